@@ -1,8 +1,8 @@
 import type { KeyRange, KeyValueStoreInfo } from '../../src/storage/index.js'
 import type { Engine, EngineBatch, EngineIterator, Entry } from './engine.js'
 import { corruptStoreError, translateEngineError } from './engine-errors.js'
-import { StoreIterator } from './store-iteration.js'
-import { stripChecksum } from './value-seal.js'
+import { StoreIterator } from './store-iterator.js'
+import { stripChecksum } from './value-checksum.js'
 
 export interface OpenedEngine {
   readonly engine: Engine

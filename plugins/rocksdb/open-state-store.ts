@@ -12,9 +12,9 @@ import {
   type InstalledBinding
 } from './installed-binding.js'
 import { probe } from './probe.js'
+import { ProbeCache } from './probe-cache.js'
 import { currentRuntime, describeRuntime } from './runtime.js'
 import { engineLocation, MARKER_FORMAT, readMarker, type StoreMarker, writeMarker } from './store-marker.js'
-import { ProbeCache } from './verdict-cache.js'
 import { type ProbeSources, verifyBinding } from './verify-binding.js'
 
 export interface StateStoreOptions {

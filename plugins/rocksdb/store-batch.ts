@@ -1,6 +1,6 @@
 import { checkKey, type KeyValueBatch } from '../../src/storage/index.js'
 import type { EngineBatch } from './engine.js'
-import { appendChecksum } from './value-seal.js'
+import { appendChecksum } from './value-checksum.js'
 
 /**
  * Maximum size of a batch, which engines build in off-heap memory. The limit is high because a checkpoint is a single batch that cannot be

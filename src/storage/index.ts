@@ -1,6 +1,5 @@
 export { CacheBudget } from './cache-budget.js'
 export { CheckpointChain, type CheckpointChainOptions } from './checkpoint-chain.js'
-export { FileSystem, type OpenFile, openIfExists } from './file-system.js'
 export {
   type Evidence,
   protectEventFiles,
@@ -8,9 +7,10 @@ export {
   STAGING_DIRECTORY,
   truncateEventFile,
   unlinkEventFile
-} from './gate.js'
+} from './event-file-guard.js'
+export { FileSystem, type OpenFile, openIfExists } from './file-system.js'
 export { Journal, type JournalOptions } from './journal/journal.js'
-export { journalDirectory } from './journal-directory.js'
+export { journalDirectory } from './journal/journal-directory.js'
 export {
   checkKey,
   isEmptyRange,
@@ -38,32 +38,44 @@ export {
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
 export { isDiskFull, NodeFileSystem } from './node-file-system.js'
-export { REJOIN_ADVICE, REPLACE_ADVICE, RESTORE_ADVICE } from './replace-advice.js'
+export {
+  EventSegments,
+  type EventSegmentsOptions
+} from './segments/event-segments.js'
+export {
+  encodeEventFrames,
+  FRAME_HEADER_BYTES,
+  iterateEvents
+} from './segments/format/event-frames.js'
+export { RECORD_HEADER_BYTES } from './segments/format/record-header.js'
+export {
+  decodeExtent,
+  EXTENT_BYTES,
+  encodeExtent,
+  type SegmentExtent
+} from './segments/format/segment-extent.js'
+export { isStubFile, writeStub, writeSynced } from './segments/format/segment-stub.js'
+export { removeSegments } from './segments/lifecycle/segment-removal.js'
 export {
   findStamp,
   type OfflineSegment,
   OfflineSegments,
   readStampFromHeader,
   type TransactionStamp
-} from './segments/closed-segments.js'
-export type { EventCursor } from './segments/event-cursor.js'
-export {
-  encodeEventFrames,
-  FRAME_HEADER_BYTES,
-  iterateEvents
-} from './segments/event-frames.js'
-export {
-  EventSegments,
-  type EventSegmentsOptions
-} from './segments/event-segments.js'
+} from './segments/offline-segments.js'
+export type { EventCursor } from './segments/read/event-cursor.js'
+export { cacheKey, ReadCache } from './segments/read/read-cache.js'
+export { decodeTransactionId, readFirstTransactionId } from './segments/recovery/segment-identity.js'
 export {
   findUncheckpointedTransactions,
   type UncheckpointedTransactions
-} from './segments/later-transactions.js'
-export { repairRecords } from './segments/partial-repair.js'
-export { cacheKey, ReadCache } from './segments/read-cache.js'
-export { RECORD_HEADER_BYTES } from './segments/record-header.js'
-export { LocalRecordSource, readIntactEvents } from './segments/record-source.js'
+} from './segments/recovery/uncheckpointed-transactions.js'
+export { type BeforeRead, findCorruption, MISSING_FILE } from './segments/repair/corruption-scan.js'
+export { repairRecords } from './segments/repair/partial-repair.js'
+export { LocalRecordSource, readIntactEvents } from './segments/repair/record-source.js'
+export { ForeignRecordsError } from './segments/repair/segment-assembler.js'
+export { type RebuildOptions, rebuildSegment, repairOfflineFile } from './segments/repair/segment-repair.js'
+export { SegmentViews } from './segments/repair/segment-views.js'
 export {
   parseSegmentFileName,
   REPAIR_FILE,
@@ -71,17 +83,9 @@ export {
   segmentFileName,
   TEMPORARY_FILES
 } from './segments/segment.js'
-export { ForeignRecordsError } from './segments/segment-assembly.js'
-export { UnreadableSegmentError } from './segments/segment-damage.js'
-export { decodeTransactionId, readFirstTransactionId } from './segments/segment-identity.js'
+export { UnreadableSegmentError } from './segments/segment-errors.js'
 export { EventDeletedError } from './segments/segment-list.js'
-export { decodeExtent, EXTENT_BYTES, encodeExtent, type SegmentExtent } from './segments/segment-part.js'
-export { removeSegments } from './segments/segment-removal.js'
-export { type RebuildOptions, rebuildSegment, repairOfflineFile } from './segments/segment-repair.js'
-export { isStubFile, writeStub, writeSynced } from './segments/segment-stub.js'
 export { isSameSegment, scanFile, verifySegment } from './segments/segment-summary.js'
-export { type BeforeRead, findCorruption, MISSING_FILE } from './segments/segment-survey.js'
-export { SegmentViews } from './segments/segment-views.js'
 export type {
   Corrections,
   Corruption,
@@ -100,4 +104,5 @@ export type {
   TransactionRecord
 } from './segments/types.js'
 export { RECORDS_BYTES_MAX } from './segments/types.js'
-export { probeWrites } from './segments/write-probe.js'
+export { probeWrites } from './segments/write/write-probe.js'
+export { REJOIN_ADVICE, REPLACE_ADVICE, RESTORE_ADVICE } from './storage-errors.js'

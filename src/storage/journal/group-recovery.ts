@@ -1,5 +1,5 @@
 import type { LogCheckpoint } from '../log-storage.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE } from '../replace-advice.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE } from '../storage-errors.js'
 import { GroupIndex } from './group-index.js'
 import type { Manifest, ManifestItem } from './manifest.js'
 import {

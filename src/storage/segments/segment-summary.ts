@@ -1,9 +1,9 @@
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { type RecordVisitor, type ScanResult, scanRecords } from './record-scan.js'
+import { decodeFooterIndex, decodeTrailer } from './format/segment-footer.js'
+import { decodeShifts } from './format/shift-table.js'
+import { type RecordVisitor, type ScanResult, scanRecords } from './read/record-scan.js'
 import type { Segment } from './segment.js'
-import { corruptSegmentError } from './segment-damage.js'
-import { decodeFooterIndex, decodeTrailer } from './segment-footer.js'
-import { decodeShifts } from './shift-table.js'
+import { corruptSegmentError } from './segment-errors.js'
 import type { SegmentSummary } from './types.js'
 
 /** Returns the summary of a segment, or undefined if its expected content is unknown because its footer is corrupt. */

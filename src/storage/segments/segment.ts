@@ -1,10 +1,10 @@
 import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
 import { StorageCorruptionError } from '../log-storage.js'
-import { BLOCK_ENTRY_BYTES, BlockIndex } from './block-index.js'
-import { ChecksumChain } from './checksum-chain.js'
-import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './record-header.js'
-import { EXTENT_BYTES, type SegmentExtent } from './segment-part.js'
+import { BLOCK_ENTRY_BYTES, BlockIndex } from './format/block-index.js'
+import { ChecksumChain } from './format/checksums.js'
+import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './format/record-header.js'
+import { EXTENT_BYTES, type SegmentExtent } from './format/segment-extent.js'
 import type { Corruption, SegmentSummary, TransactionRecord } from './types.js'
 
 const NAME_DIGITS = 20

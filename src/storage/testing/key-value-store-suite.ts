@@ -1,7 +1,7 @@
 import { testBatches } from './key-value-store/batches.js'
 import type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'
-import { testIterators } from './key-value-store/iterations.js'
-import { testLifecycle } from './key-value-store/life-cycle.js'
+import { testIterators } from './key-value-store/iterators.js'
+import { testLifecycle } from './key-value-store/lifecycle.js'
 import { testValues } from './key-value-store/values.js'
 
 export type { StoreUnderTest, SuiteTest } from './key-value-store/fixture.js'

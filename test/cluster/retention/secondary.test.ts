@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { DELETED_EVENTS } from '../../../src/cluster/index.js'
-import { writeSynced } from '../../../src/storage/segments/segment-stub.js'
+import { writeSynced } from '../../../src/storage/segments/format/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { connectTo } from '../../eventstore/streams/stream-fixture.js'

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { stateStoreMetrics } from '../../../plugins/rocksdb/metrics.js'
-import { appendChecksum, stripChecksum } from '../../../plugins/rocksdb/value-seal.js'
+import { appendChecksum, stripChecksum } from '../../../plugins/rocksdb/value-checksum.js'
 import { StorageBusyError, StorageCorruptionError, StoreClosedError } from '../../../src/storage/index.js'
 import { fixture, MIB, put, ROWS } from './support/engine-store-fixture.js'
 

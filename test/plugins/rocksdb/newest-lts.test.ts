@@ -7,7 +7,7 @@ import t from 'tap'
 import { bindingNamed } from '../../../plugins/rocksdb/bindings.js'
 import { findInstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { BATCHES, damageChild } from './support/damage-child.js'
+import { BATCHES, damageChild } from './support/corruption-child.js'
 import { openChild } from './support/open-child.js'
 import { temporaryDirectory, whyNot } from './support/state-stores.js'
 

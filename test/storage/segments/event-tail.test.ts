@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ReadCache } from '../../../src/storage/index.js'
-import { BLOCK_BYTES } from '../../../src/storage/segments/block-index.js'
-import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/record-header.js'
+import { BLOCK_BYTES } from '../../../src/storage/segments/format/block-index.js'
+import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import { FRAME, MIB, newDisk, start } from './stores.js'
 import { eventOf, firstDifference, Model, readFrom } from './transactions.js'
 

@@ -1,7 +1,7 @@
 import { crc32 } from 'node:zlib'
 import fc from 'fast-check'
 import t from 'tap'
-import { BLOCK_BYTES, BlockIndex } from '../../../src/storage/segments/block-index.js'
+import { BLOCK_BYTES, BlockIndex } from '../../../src/storage/segments/format/block-index.js'
 import {
   EVENT_CRC_SEED,
   encodeEventFrames,
@@ -9,15 +9,15 @@ import {
   iterateEvents,
   readU32,
   verifyFrame
-} from '../../../src/storage/segments/event-frames.js'
+} from '../../../src/storage/segments/format/event-frames.js'
 import {
   decodeRecordHeader,
   RECORD_HEADER_BYTES,
   RecordHeaderEncoder,
   unsupportedFormat
-} from '../../../src/storage/segments/record-header.js'
+} from '../../../src/storage/segments/format/record-header.js'
+import { crc32OfEight, crc32OfFour } from '../../../src/storage/segments/format/short-crc32.js'
 import { parseSegmentFileName, segmentFileName } from '../../../src/storage/segments/segment.js'
-import { crc32OfEight, crc32OfFour } from '../../../src/storage/segments/short-crc32.js'
 import { Model } from './transactions.js'
 
 const bytes = (max: number) => fc.uint8Array({ maxLength: max }).map(array => Buffer.from(array))

@@ -1,5 +1,5 @@
 import { EventSegments, type EventSegmentsOptions } from '../../../src/storage/segments/event-segments.js'
-import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/record-header.js'
+import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { FaultyFileSystem, type Operation } from '../../../src/storage/testing/faulty-file-system.js'
 import { DIRECTORY, type Model, optionsOn } from './transactions.js'

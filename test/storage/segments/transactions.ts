@@ -1,8 +1,8 @@
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { FileSystem } from '../../../src/storage/file-system.js'
-import { encodeEventFrames } from '../../../src/storage/segments/event-frames.js'
 import type { EventSegments, EventSegmentsOptions } from '../../../src/storage/segments/event-segments.js'
-import { ReadCache } from '../../../src/storage/segments/read-cache.js'
+import { encodeEventFrames } from '../../../src/storage/segments/format/event-frames.js'
+import { ReadCache } from '../../../src/storage/segments/read/read-cache.js'
 import type { RecordLocation, TransactionRecord } from '../../../src/storage/segments/types.js'
 
 export const DIRECTORY = '/data/orders'

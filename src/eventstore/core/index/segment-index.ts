@@ -33,7 +33,7 @@ export interface TimePoint {
 
 const EVENTS_PER_TIME_POINT = 4096
 
-/** The index of one part of a segment in memory (`storage/segments/segment-part.ts`). */
+/** The index of one extent of a segment in memory (`storage/segments/format/segment-extent.ts`). */
 export class SegmentIndex {
   readonly #runs = new Map<string, MutableRun>()
   readonly #timePoints: TimePoint[] = []

@@ -45,7 +45,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a start accepts an event file from before a transformation',
     patches: [
       {
-        file: 'src/storage/segments/segment-identity',
+        file: 'src/storage/segments/recovery/segment-identity',
         find: ' && (file.version ?? 0) > (entry.version ?? 0)',
         replace: ''
       }

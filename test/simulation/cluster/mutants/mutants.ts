@@ -171,7 +171,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a failed fsync of an event file is repeated, and then counts as durable',
     patches: [
       {
-        file: 'src/storage/segments/segment-writer',
+        file: 'src/storage/segments/write/segment-writer',
         find: 'await segment.writer.sync()',
         replace: 'await segment.writer.sync().catch(() => segment.writer.sync().catch(() => {}))'
       }

@@ -1,0 +1,110 @@
+import assert from 'node:assert'
+import { crc32 } from 'node:zlib'
+import { type Evidence, isJustifiedBy, truncateEventFile } from '../../event-file-guard.js'
+import type { FileSystem } from '../../file-system.js'
+import type { SegmentSummary } from '../types.js'
+import { readU64 } from './record-header.js'
+import { TRAILER_BYTES } from './segment-footer.js'
+
+/**
+ * Size of a stub, the file that replaces an offloaded segment under the same name: `"dropped\n", u64 firstToken, u64 nextToken,
+ * u32 dataLength, u32 fileLength, u32 checksum over the record headers' checksums, u32 version, u32 stub checksum`. No segment is this short.
+ */
+export const STUB_BYTES = TRAILER_BYTES
+const MAGIC = 'dropped\n'
+const CRC_AT = 40
+
+/** Writes and fsyncs the stub for a segment, replacing any existing file. */
+export async function writeStub(fs: FileSystem, path: string, summary: SegmentSummary): Promise<void> {
+  await writeSynced(fs, path, [encodeStub(summary)])
+}
+
+/**
+ * Converts a segment file into its stub in place, for a disk that has no space for another file. Recovery reads only the end of a file, so
+ * the stub overwrites the trailer first.
+ */
+export async function shrinkToStub(
+  fs: FileSystem,
+  { path, summary }: { readonly path: string; readonly summary: SegmentSummary },
+  evidence: Evidence
+): Promise<void> {
+  assert(
+    isJustifiedBy(evidence, { kind: 'truncate', path, length: STUB_BYTES }),
+    'the evidence must permit truncation before the file is overwritten'
+  )
+  const file = await fs.open(path, 'write')
+  try {
+    for (const position of [summary.fileLength - STUB_BYTES, 0]) {
+      await file.write([encodeStub(summary)], position)
+      await file.sync()
+    }
+    await truncateEventFile(file, STUB_BYTES, evidence)
+  } finally {
+    await file.close()
+  }
+}
+
+function encodeStub(summary: SegmentSummary): Buffer {
+  const stub = Buffer.alloc(STUB_BYTES)
+  stub.write(MAGIC)
+  stub.writeBigUInt64BE(BigInt(summary.segment), 8)
+  stub.writeBigUInt64BE(BigInt(summary.nextToken), 16)
+  stub.writeUInt32BE(summary.dataLength, 24)
+  stub.writeUInt32BE(summary.fileLength, 28)
+  stub.writeUInt32BE(summary.recordsCrc, 32)
+  stub.writeUInt32BE(summary.version ?? 0, 36)
+  stub.writeUInt32BE(crc32(stub.subarray(0, CRC_AT)), CRC_AT)
+  return stub
+}
+
+/** Returns whether a file is a stub, and therefore contains no events. */
+export async function isStubFile(fs: FileSystem, path: string): Promise<boolean> {
+  const file = await fs.open(path, 'read')
+  try {
+    const size = await file.size()
+    const bytes = Buffer.alloc(Math.min(size, STUB_BYTES))
+    await file.read(bytes, size - bytes.length)
+    return decodeStub(bytes) !== undefined
+  } finally {
+    await file.close()
+  }
+}
+
+/** Decodes a stub from the last bytes of a file. Returns undefined if they are not a valid stub. */
+export function decodeStub(bytes: Buffer): SegmentSummary | undefined {
+  if (
+    bytes.length !== STUB_BYTES ||
+    bytes.indexOf(MAGIC) !== 0 ||
+    bytes.readUInt32BE(CRC_AT) !== crc32(bytes.subarray(0, CRC_AT))
+  )
+    return undefined
+  const version = bytes.readUInt32BE(36)
+  return {
+    segment: readU64(bytes, 8),
+    nextToken: readU64(bytes, 16),
+    dataLength: bytes.readUInt32BE(24),
+    fileLength: bytes.readUInt32BE(28),
+    recordsCrc: bytes.readUInt32BE(32),
+    ...(version > 0 && { version })
+  }
+}
+
+/** Creates or replaces a file. Fsyncs after each chunk, because one fsync of a whole segment would delay the journal's fsyncs. */
+export async function writeSynced(
+  fs: FileSystem,
+  path: string,
+  chunks: AsyncIterable<Buffer> | readonly Buffer[]
+): Promise<void> {
+  if (await fs.exists(path)) await fs.remove(path)
+  const file = await fs.open(path, 'create')
+  try {
+    let position = 0
+    for await (const chunk of chunks) {
+      await file.write([chunk], position)
+      await file.sync()
+      position += chunk.length
+    }
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,30 @@
+import { join } from 'node:path'
+import { type Evidence, unlinkEventFile } from '../../event-file-guard.js'
+import type { FileSystem } from '../../file-system.js'
+import { parseSegmentFileName, TEMPORARY_FILES } from '../segment.js'
+
+interface SegmentDirectory {
+  readonly fs: FileSystem
+  readonly directory: string
+  readonly suffix: string
+}
+
+/**
+ * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is durable: if a power failure
+ * brought files back, the next context to use this directory would mistake them for its own.
+ */
+export async function removeSegments(
+  { fs, directory, suffix }: SegmentDirectory,
+  evidence: Evidence
+): Promise<void> {
+  const names = await fs.list(directory)
+  const ours = names.filter(
+    name => TEMPORARY_FILES.includes(name) || parseSegmentFileName(name, suffix) !== undefined
+  )
+  for (const name of ours) {
+    const path = join(directory, name)
+    await (TEMPORARY_FILES.includes(name) ? fs.remove(path) : unlinkEventFile(fs, path, evidence))
+  }
+  if (names.length > 0) await fs.syncDirectory(directory)
+  if (ours.length === names.length) await fs.removeIfEmpty(directory)
+}

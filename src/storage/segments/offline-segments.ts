@@ -1,0 +1,202 @@
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { OpenFile } from '../file-system.js'
+import { StorageCorruptionError } from '../log-storage.js'
+import { TRAILER_BYTES } from './format/segment-footer.js'
+import { decodeStub } from './format/segment-stub.js'
+import { type RecordVisitor, scanRecords } from './read/record-scan.js'
+import { matchesManifest } from './recovery/segment-identity.js'
+import {
+  findUncheckpointedTransactions,
+  type SegmentDirectory
+} from './recovery/uncheckpointed-transactions.js'
+import { findCorruption } from './repair/corruption-scan.js'
+import { LocalRecordSource } from './repair/record-source.js'
+import { ByteWindow, walkRecords } from './repair/record-walk.js'
+import { rebuildSegment, repairOfflineFile } from './repair/segment-repair.js'
+import { parseSegmentFileName, segmentFileName } from './segment.js'
+import { corruptSegmentError } from './segment-errors.js'
+import { exactReader, summaryInTrailer, verifySegment } from './segment-summary.js'
+import type {
+  ManifestEntry,
+  QuarantineFile,
+  RecordSource,
+  SegmentCheckpoint,
+  SegmentSummary,
+  TransactionRecord
+} from './types.js'
+
+/** Identifies a transaction by its log entry. Two stores that share a stamp have the same history up to that point (Raft §5.3). */
+export type TransactionStamp = Omit<TransactionRecord, 'events'>
+
+/** The summary of a segment file, as found by `OfflineSegments.describe`. It is stored as JSON in the manifest of a preserved store. */
+export interface OfflineSegment extends SegmentSummary {
+  /** Set if the segment is offloaded, so that this node has only a stub. */
+  readonly isDropped?: true
+}
+
+/**
+ * Inspects, verifies and repairs the event files in a directory without opening them as a store, which would truncate them to a checkpoint.
+ */
+export class OfflineSegments {
+  constructor(private readonly location: SegmentDirectory) {}
+
+  /**
+   * Fsyncs the data beyond the checkpoint and returns a summary of each file, in token order. `expected` lists what the sealed files should
+   * contain, where known, and takes precedence over a file that is missing, corrupt or outdated. Any other file with a corrupt footer is
+   * omitted.
+   */
+  async describe(
+    checkpoint: SegmentCheckpoint,
+    expected: readonly ManifestEntry[] = []
+  ): Promise<OfflineSegment[]> {
+    const later = await findUncheckpointedTransactions(this.location, checkpoint, () => {})
+    // The checkpoint's segment may have gained nothing but its footer since the checkpoint.
+    const unsynced = (await this.#firstTokens()).filter(token => token >= checkpoint.segment)
+    for (const segment of unsynced) await this.#withFile(segment, file => file.sync(), 'write')
+    const { segment, length, nextToken, recordsCrc = 0 } = later?.end ?? checkpoint
+    const sealed: OfflineSegment[] = []
+    const present = await this.#firstTokens()
+    const tokens = [...new Set([...present, ...expected.map(one => one.segment)])].sort((a, b) => a - b)
+    for (const token of tokens.filter(token => token < segment)) {
+      const found = present.includes(token) ? await this.#withFile(token, readSummary) : undefined
+      const valid = expected.filter(one => one.segment === token)
+      const file = found && { path: this.#path(token), summary: found, isStub: found.isDropped === true }
+      const summary = file && (await matchesManifest(this.location.fs, file, valid)) ? found : valid[0]
+      if (summary === undefined) continue
+      // A power failure may have torn a footer that no checkpoint had fsynced.
+      const isTorn = token >= checkpoint.segment && !(await this.#isIntact(summary))
+      if (isTorn) return [...sealed, { ...summary, fileLength: summary.dataLength }]
+      sealed.push(summary)
+    }
+    return [...sealed, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
+  }
+
+  /** Reads every byte of the files. Throws StorageCorruptionError unless they match what `describe` returned for this checkpoint. */
+  async verify(summaries: readonly OfflineSegment[], checkpoint: SegmentCheckpoint): Promise<void> {
+    const found = await this.#firstTokens()
+    const last = summaries.at(-1)!
+    const stray = found.find(token => token < last.segment && !summaries.some(one => one.segment === token))
+    if (stray !== undefined)
+      throw this.#corruptionError(stray, 'it has no valid footer, or belongs to another store')
+    for (const summary of summaries.filter(({ dataLength }) => dataLength > 0)) {
+      const { segment, recordsCrc } = summary
+      if (!found.includes(segment)) throw this.#corruptionError(segment, 'the file is missing')
+      if (summary.isDropped) await this.#verifyStub(summary)
+      else if (summary !== last) await verifySegment(this.location.fs, this.#path(segment), summary)
+      else if ((await this.scan(summary, () => {})).recordsCrc !== recordsCrc)
+        throw this.#corruptionError(segment, 'the file contains different events')
+    }
+    if ((await this.describe(checkpoint)).at(-1)!.nextToken !== last.nextToken)
+      throw this.#corruptionError(last.segment, 'the files contain more events than expected')
+  }
+
+  /**
+   * Rebuilds the files that are corrupt or missing. Throws StorageCorruptionError unless every event is intact in the files or in a source.
+   */
+  async repair(
+    summaries: readonly OfflineSegment[],
+    {
+      sources,
+      quarantineFile
+    }: { readonly sources: readonly RecordSource[]; readonly quarantineFile: QuarantineFile }
+  ): Promise<void> {
+    const { fs, directory, suffix } = this.location
+    for (const expected of summaries.filter(({ dataLength, isDropped }) => dataLength > 0 && !isDropped)) {
+      const path = this.#path(expected.segment)
+      if ((await findCorruption(fs, path, expected)) === undefined) continue
+      const own = LocalRecordSource.inDirectory(fs, directory, [suffix])
+      await repairOfflineFile({ fs, quarantineFile }, { path, expected }, rebuilt =>
+        rebuildSegment(fs, { expected, path: rebuilt, sources: [own, ...sources] })
+      )
+    }
+  }
+
+  /** Returns the stamp of the last transaction, or undefined if there are no events or the last segment is offloaded. */
+  async lastStamp(summaries: readonly OfflineSegment[]): Promise<TransactionStamp | undefined> {
+    const summary = summaries.findLast(({ dataLength }) => dataLength > 0)
+    if (summary === undefined || summary.isDropped) return undefined
+    return findStamp(summary.nextToken - 1, visit => this.scan(summary, visit))
+  }
+
+  async #verifyStub(expected: OfflineSegment): Promise<void> {
+    const found = await this.#withFile(expected.segment, readSummary)
+    if (!isDeepStrictEqual(found, expected))
+      throw this.#corruptionError(expected.segment, 'the stub has changed')
+  }
+
+  async #isIntact(summary: SegmentSummary): Promise<boolean> {
+    try {
+      await verifySegment(this.location.fs, this.#path(summary.segment), summary)
+      return true
+    } catch (error) {
+      if (error instanceof StorageCorruptionError) return false
+      throw error
+    }
+  }
+
+  /** Verifies and visits the records that the summary covers. The file may contain more. */
+  scan({ segment, dataLength }: SegmentSummary, visit: RecordVisitor) {
+    return this.#withFile(segment, file =>
+      scanRecords(
+        { path: file.path, firstToken: segment, length: dataLength, read: exactReader(file) },
+        visit
+      )
+    )
+  }
+
+  async #firstTokens(): Promise<number[]> {
+    const { fs, directory, suffix } = this.location
+    return (await fs.list(directory)).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
+  }
+
+  async #withFile<T>(segment: number, use: (file: OpenFile) => Promise<T>, mode: 'read' | 'write' = 'read') {
+    const file = await this.location.fs.open(this.#path(segment), mode)
+    return use(file).finally(() => file.close())
+  }
+
+  #corruptionError(segment: number, detail: string): Error {
+    return corruptSegmentError({ path: this.#path(segment), position: 0 }, detail)
+  }
+
+  #path(segment: number): string {
+    return join(this.location.directory, segmentFileName(segment, this.location.suffix))
+  }
+}
+
+/** Returns the stamp of the transaction that contains the token. `scan` must visit the records of the token's segment. */
+export async function findStamp(
+  token: number,
+  scan: (visit: (record: TransactionRecord) => void) => Promise<unknown>
+): Promise<TransactionStamp | undefined> {
+  let found: TransactionStamp | undefined
+  await scan(({ firstToken, count, logIndex, logTerm, storedAtMs }) => {
+    if (firstToken <= token) found = { firstToken, count, logIndex, logTerm, storedAtMs }
+  })
+  return found
+}
+
+/** Returns the stamp of the transaction that contains the token, or undefined if its record header is corrupt. Does not verify events. */
+export async function readStampFromHeader(
+  source: RecordSource,
+  { firstToken, nextToken }: { readonly firstToken: number; readonly nextToken: number },
+  token: number
+): Promise<TransactionStamp | undefined> {
+  const window = new ByteWindow((offset, length) => source.records(firstToken, offset, length))
+  const limit = { position: Number.POSITIVE_INFINITY, token: nextToken }
+  for await (const { end, header } of walkRecords(window, { position: 0, token: firstToken }, limit)) {
+    if (end.token <= token) continue
+    if (header === undefined) break
+    const { count, logIndex, logTerm, storedAtMs } = header
+    return { firstToken: header.firstToken, count, logIndex, logTerm, storedAtMs }
+  }
+  return undefined
+}
+
+async function readSummary(file: OpenFile): Promise<OfflineSegment | undefined> {
+  const fileLength = await file.size()
+  const bytes = Buffer.allocUnsafe(Math.min(TRAILER_BYTES, fileLength))
+  await exactReader(file)(bytes, fileLength - bytes.length)
+  const stub = decodeStub(bytes)
+  return stub === undefined ? summaryInTrailer(bytes, fileLength) : { ...stub, isDropped: true }
+}

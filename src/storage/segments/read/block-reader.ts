@@ -1,0 +1,194 @@
+import { setMaxListeners } from 'node:events'
+import { Semaphore } from '../../../kernel/index.js'
+import type { BlockIndex } from '../format/block-index.js'
+import { decodeFooterIndex, decodeTrailer, footerBytesMax } from '../format/segment-footer.js'
+import type { Segment } from '../segment.js'
+import { corruptSegmentError, isMediumError } from '../segment-errors.js'
+import { summaryOf } from '../segment-summary.js'
+import type { OffloadedReader } from '../types.js'
+import { cacheKey, type ReadCache } from './read-cache.js'
+import { type BlockLocation, SegmentBlock } from './segment-block.js'
+
+const UNLIMITED = new Semaphore(Number.POSITIVE_INFINITY)
+
+/**
+ * Loads blocks and block indexes from the cache or from disk. Disk reads use the thread pool, because old events may not be in the page
+ * cache, and a synchronous read from a slow disk would delay the heartbeats of all groups.
+ */
+export class BlockReader {
+  /** Aborts the reads that are waiting for another node. */
+  readonly closing = new AbortController()
+
+  constructor(
+    readonly cache: ReadCache,
+    private readonly readOffloaded?: OffloadedReader
+  ) {
+    // Every read that waits for a repair adds a listener.
+    setMaxListeners(0, this.closing.signal)
+  }
+
+  /**
+   * Returns the limiter for reads of this segment. Remote reads can be slow, so they must not hold up disk reads; `readOffloaded` has its
+   * own limit.
+   */
+  limiterFor(segment: Segment): Semaphore {
+    return segment.isOffloaded ? UNLIMITED : this.cache.limiter
+  }
+
+  index(segment: Segment): BlockIndex | Promise<BlockIndex> {
+    if (segment.index !== undefined) return segment.index
+    const key = cacheKey(segment.cacheId, 0)
+    return (
+      this.cache.get<BlockIndex>(key) ??
+      this.cache.load(key, () => this.#loadIndex(segment), this.limiterFor(segment))
+    )
+  }
+
+  block(segment: Segment, index: BlockIndex, block: number): SegmentBlock | Promise<SegmentBlock> {
+    // Bypass the cache, because the next repair or check changes which events are known to be corrupt.
+    if (segment.corruption !== undefined)
+      return this.limiterFor(segment).run(() =>
+        this.#loadBlock(segment, locateBlock(segment, index, block), blockEnd(segment, index, block), false)
+      )
+    const key = cacheKey(segment.cacheId, block + 1)
+    const known = this.cache.get<SegmentBlock>(key)
+    if (known !== undefined) return known
+    const location = locateBlock(segment, index, block)
+    return this.cache.load(
+      key,
+      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
+      this.limiterFor(segment)
+    )
+  }
+
+  /** Prefetches a block that a sequential reader will need soon, unless that would slow down other readers. */
+  readAhead(segment: Segment, index: BlockIndex, block: number): void {
+    const key = cacheKey(segment.cacheId, block + 1)
+    if (segment.corruption !== undefined || !this.cache.canReadAhead || this.cache.has(key)) return
+    const location = locateBlock(segment, index, block)
+    this.cache.loadAhead(
+      key,
+      () => this.#loadBlock(segment, location, blockEnd(segment, index, block)),
+      this.limiterFor(segment)
+    )
+  }
+
+  /** Fills `target` with the bytes at `position`. Throws StorageCorruptionError if the file is too short. */
+  async readFully(segment: Segment, target: Buffer, position: number): Promise<void> {
+    const count = await this.#read(segment, target, position)
+    if (count < target.length) throw truncatedError(segment, position + count)
+  }
+
+  /**
+   * Synchronous version of `readFully`. Returns false if the caller must fall back to `readFully`, for example because the file is not open
+   * yet.
+   */
+  readFullyNow(segment: Segment, target: Buffer, position: number): boolean {
+    if (segment.corruption !== undefined) return false
+    let count: number | undefined
+    try {
+      count = this.cache.files.readNow(segment, target, position)
+    } catch (error) {
+      if (!isMediumError(error)) throw error
+    }
+    if (count === undefined) return false
+    if (count < target.length) throw truncatedError(segment, position + count)
+    return true
+  }
+
+  async #loadBlock(
+    segment: Segment,
+    location: BlockLocation,
+    end: number,
+    isForCache = true
+  ): Promise<SegmentBlock> {
+    const bytes = Buffer.allocUnsafeSlow(end - location.position)
+    await this.readFully(segment, bytes, location.position)
+    const regions = segment.corruption?.regions.filter(
+      ({ firstToken, nextToken }) => firstToken < location.nextToken && nextToken > location.firstToken
+    )
+    const block = SegmentBlock.verify(location, bytes, regions)
+    // A load for the cache may have started before the corruption was discovered.
+    if (regions?.length && isForCache)
+      throw corruptSegmentError(
+        { path: segment.path, position: regions[0]!.position },
+        'an event does not match its checksum'
+      )
+    return block
+  }
+
+  async #loadIndex(segment: Segment): Promise<BlockIndex> {
+    const bytes = Buffer.allocUnsafeSlow(footerBytesMax(segment.fileLength))
+    await this.readFully(segment, bytes, segment.fileLength - bytes.length)
+    const trailer = decodeTrailer(bytes, segment.fileLength)
+    const index = trailer === undefined ? undefined : decodeFooterIndex(bytes, trailer)
+    if (
+      trailer?.firstToken === segment.firstToken &&
+      trailer.nextToken === segment.nextToken &&
+      index !== undefined
+    ) {
+      return index
+    }
+    throw corruptSegmentError(
+      { path: segment.path, position: segment.dataLength },
+      'its footer does not match its checksum'
+    )
+  }
+
+  async #read(segment: Segment, target: Buffer, position: number): Promise<number> {
+    if (segment.isOffloaded) return this.#readRemote(segment, target, position)
+    const { corruption, path } = segment
+    if (corruption !== undefined && corruption.identity !== 'proven')
+      throw corruptSegmentError({ path, position: 0 }, corruption.reason)
+    try {
+      return await this.cache.files.read(segment, target, position)
+    } catch (error) {
+      if (segment.isOffloaded) return this.#readRemote(segment, target, position)
+      if (isMediumError(error))
+        throw corruptSegmentError({ path, position }, 'the disk cannot read it', error)
+      if (segment.closed || (await segment.fs.exists(segment.path))) throw error
+      throw corruptSegmentError({ path: segment.path, position: 0 }, 'the file is missing', error)
+    }
+  }
+
+  async #readRemote(segment: Segment, target: Buffer, position: number): Promise<number> {
+    const signal = {
+      throwIfAborted: () => {
+        this.closing.signal.throwIfAborted()
+        if (segment.replacement !== undefined)
+          throw new Error(
+            `${segment.path} was replaced by a transformation or repair while it was being read: try again`
+          )
+      }
+    }
+    signal.throwIfAborted()
+    if (this.readOffloaded === undefined)
+      throw corruptSegmentError(
+        { path: segment.path, position },
+        'its events have been offloaded to another node'
+      )
+    const firstReplica = segment.nextReplica
+    await this.readOffloaded({ summary: summaryOf(segment)!, target, position, firstReplica, signal })
+    segment.lastReplica = firstReplica
+    return target.length
+  }
+}
+
+function locateBlock(segment: Segment, index: BlockIndex, block: number): BlockLocation {
+  const isLast = block + 1 === index.length
+  return {
+    path: segment.path,
+    position: index.position(block),
+    firstToken: index.firstToken(block),
+    remainingFrames: index.remainingFrames(block),
+    nextToken: isLast ? segment.nextToken : index.firstToken(block + 1)
+  }
+}
+
+function blockEnd(segment: Segment, index: BlockIndex, block: number): number {
+  return block + 1 === index.length ? segment.dataLength : index.position(block + 1)
+}
+
+function truncatedError(segment: Segment, at: number): Error {
+  return corruptSegmentError({ path: segment.path, position: at }, 'the file is truncated')
+}

@@ -1,0 +1,156 @@
+import { LRUCache } from 'lru-cache'
+import { defaultNumber, Semaphore } from '../../../kernel/index.js'
+import { CacheBudget } from '../../cache-budget.js'
+import { OpenFileCache } from './open-file-cache.js'
+
+export interface ReadCacheOptions {
+  /** Maximum size of the cached blocks and indexes. Default: 32 MiB. */
+  readonly bytesMax?: number
+  /** Maximum total size of the in-memory tails of all contexts. Default: unlimited. */
+  readonly tailsBytesMax?: number
+  /** Maximum number of segment files open for reading. Default: 128. */
+  readonly openFilesMax?: number
+  /** Maximum number of concurrent reads in the thread pool. Default: 8. */
+  readonly readsMax?: number
+}
+
+export interface Cacheable {
+  readonly byteLength: number
+}
+
+interface Entry {
+  readonly value: Cacheable
+  /** Whether the entry was prefetched and has not been used yet. */
+  ahead: boolean
+}
+
+export interface ReadCacheStats {
+  readonly bytes: number
+  readonly entries: number
+  readonly hits: number
+  readonly misses: number
+  readonly readsAhead: number
+  readonly openFiles: number
+  readonly waitingReads: number
+}
+
+/** Number of cache keys per segment. Item 0 is its block index, and item n + 1 is block n. */
+const ITEMS_PER_FILE = 2 ** 20
+
+/** A process-wide LRU cache of verified blocks and block indexes. */
+export class ReadCache {
+  readonly files: OpenFileCache
+  /**
+   * Limits the reads in the thread pool, so that they never delay an fsync of the journal. Each waiting read belongs to a reader that does
+   * nothing else meanwhile, so the number of readers bounds the queue.
+   */
+  readonly limiter: Semaphore
+  readonly tails: CacheBudget
+  readonly bytesMax: number
+  readonly #entries: LRUCache<number, Entry>
+  readonly #loading = new Map<number, Promise<Cacheable>>()
+  #lastId = 0
+  #aheadBytes = 0
+  #hits = 0
+  #misses = 0
+  #readsAhead = 0
+
+  constructor(options: ReadCacheOptions = {}) {
+    this.bytesMax = options.bytesMax ?? defaultNumber('myelin.event.read-cache-size')
+    this.#entries = new LRUCache({
+      maxSize: Math.max(1, Math.floor(this.bytesMax)),
+      dispose: entry => this.#markUsed(entry)
+    })
+    this.files = new OpenFileCache(options.openFilesMax ?? 128)
+    this.tails = new CacheBudget(options.tailsBytesMax ?? Number.POSITIVE_INFINITY)
+    this.limiter = new Semaphore(options.readsMax ?? 8)
+  }
+
+  get stats(): ReadCacheStats {
+    return {
+      bytes: this.#entries.calculatedSize,
+      entries: this.#entries.size,
+      hits: this.#hits,
+      misses: this.#misses,
+      readsAhead: this.#readsAhead,
+      openFiles: this.files.open,
+      waitingReads: this.limiter.waiting
+    }
+  }
+
+  /** Returns a new id under which a file can cache its items. */
+  newId(): number {
+    return ++this.#lastId
+  }
+
+  /** Returns a cached value, or undefined on a miss. The caller must know the type of the value for this key. */
+  get<T extends Cacheable>(key: number): T | undefined {
+    const entry = this.#entries.get(key)
+    if (entry === undefined) return undefined
+    this.#hits++
+    this.#markUsed(entry)
+    return entry.value as T
+  }
+
+  has(key: number): boolean {
+    return this.#entries.has(key) || this.#loading.has(key)
+  }
+
+  /** Loads and caches a value after a miss. Concurrent callers share one load. Failures are not cached. */
+  load<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): Promise<T> {
+    this.#misses++
+    return this.#load(key, () => limiter.run(load), false)
+  }
+
+  /** Whether read-ahead is allowed, which requires that most read slots are free and few prefetched blocks are still unused. */
+  get canReadAhead(): boolean {
+    return this.limiter.available > this.limiter.permits / 2 && this.#aheadBytes < this.bytesMax / 4
+  }
+
+  loadAhead<T extends Cacheable>(key: number, load: () => Promise<T>, limiter = this.limiter): void {
+    this.#readsAhead++
+    // A reader that needs this block will load it again and get the error.
+    this.#load(key, () => limiter.run(load), true).catch(() => {})
+  }
+
+  /** Evicts all items of a file. */
+  evictFile(cacheId: number): void {
+    for (const key of [...this.#entries.keys()])
+      if (Math.floor(key / ITEMS_PER_FILE) === cacheId) this.#entries.delete(key)
+  }
+
+  #load<T extends Cacheable>(key: number, load: () => Promise<T>, ahead: boolean): Promise<T> {
+    const loading = this.#loading.get(key)
+    if (loading !== undefined) return loading as Promise<T>
+    const promise = load().then(
+      value => {
+        this.#loading.delete(key)
+        this.#insert(key, value, ahead)
+        return value
+      },
+      error => {
+        this.#loading.delete(key)
+        throw error
+      }
+    )
+    this.#loading.set(key, promise)
+    return promise
+  }
+
+  #insert(key: number, value: Cacheable, ahead: boolean): void {
+    if (value.byteLength > this.bytesMax) return
+    this.#entries.set(key, { value, ahead }, { size: Math.max(1, value.byteLength) })
+    if (ahead) this.#aheadBytes += value.byteLength
+  }
+
+  #markUsed(entry: Entry): void {
+    if (!entry.ahead) return
+    entry.ahead = false
+    this.#aheadBytes -= entry.value.byteLength
+  }
+}
+
+/** Returns the cache key for an item of a file. `cacheId` comes from `ReadCache.newId`, and `item` must be less than 2^20. */
+export function cacheKey(cacheId: number, item: number): number {
+  return cacheId * ITEMS_PER_FILE + item
+}

@@ -1,0 +1,308 @@
+import { StorageCorruptionError } from '../../log-storage.js'
+import { correctSingleBit } from '../bit-correction.js'
+import { BlockIndex } from '../format/block-index.js'
+import { ChecksumChain, computeFramesCrc } from '../format/checksums.js'
+import {
+  decodeRecordHeader,
+  RECORD_CHECKSUMS_AT,
+  RECORD_HEADER_BYTES,
+  type RecordHeader,
+  RecordHeaderEncoder
+} from '../format/record-header.js'
+import { encodeFooter } from '../format/segment-footer.js'
+import { decodeShifts, ShiftSide, ShiftTableWriter, translatePosition } from '../format/shift-table.js'
+import type { Segment } from '../segment.js'
+import { type LostFrames, RECORDS_BYTES_MAX, type RecordSource, type SegmentSummary } from '../types.js'
+import {
+  ByteWindow,
+  completeFromVersion,
+  decodeHeaderForToken,
+  isIntactRecord,
+  mergeFrames,
+  type RecordBoundary,
+  walkRecords
+} from './record-walk.js'
+
+/**
+ * The segment to assemble. The result is checked against every field that is present. It gets no footer if `fileLength` equals
+ * `dataLength`.
+ */
+export type ExpectedSegment = Pick<SegmentSummary, 'segment' | 'nextToken'> & Partial<SegmentSummary>
+
+export interface AssemblyOptions {
+  readonly expected: ExpectedSegment
+  /** The sources, in the order in which they are tried. */
+  readonly sources: readonly RecordSource[]
+  /** Receives the bytes of the file in order. They are valid only if the assembly succeeds. */
+  readonly write: (bytes: Buffer) => Promise<void>
+  /**
+   * Returns placeholder frames for events that no source has. Without it, such an event fails the assembly. With it, the records can be
+   * verified against the segment's checksum only if all their headers survive.
+   */
+  readonly fill?: ((lost: LostFrames) => Buffer) | undefined
+  /** Used with `fill`. The events before this token are deleted, so a source's files may start here. */
+  readonly deletedBefore?: number
+  /**
+   * Used with `fill`. The segments that other members have offloaded. A record must end where each of them ends, or no node could serve it.
+   */
+  readonly stubs?: readonly SegmentSummary[]
+}
+
+/** The sources have intact records that do not belong to the expected segment, because one of them has a different version or history. */
+export class ForeignRecordsError extends StorageCorruptionError {}
+
+interface Candidate {
+  readonly source: RecordSource
+  /** Bytes read from the position where the next record should start. */
+  readonly bytes: Buffer
+}
+
+/**
+ * Builds a segment file from the records of several sources, each of which may be corrupt, incomplete or segmented differently. Every event
+ * is verified, and the checksum over all record headers proves that the result is the expected segment.
+ */
+export class SegmentAssembler {
+  #shifts: Buffer | undefined
+  #lostEvents = 0
+  /** Checksum over the original record headers, before any placeholders. Undefined once a header is lost. */
+  #originalHeaders: ChecksumChain | undefined = new ChecksumChain()
+  /** Maps the first token of each of the `stubs` to its file offset. */
+  readonly #stubStarts = new Map<number, number>()
+  #last = { logIndex: 0, logTerm: 0, storedAtMs: 0 }
+
+  constructor(
+    /** An empty segment, which describes the new file afterwards. */
+    private readonly next: Segment,
+    private readonly options: AssemblyOptions
+  ) {
+    next.index = new BlockIndex(next.firstToken)
+  }
+
+  /** Writes the segment and returns its footer. Throws StorageCorruptionError if the sources together do not have all of it. */
+  async run(): Promise<Buffer> {
+    const { next } = this
+    const { expected, write, fill } = this.options
+    const table = expected.version ? await this.#shiftTable() : undefined
+    while (next.nextToken < expected.nextToken) await write(await this.#nextRecords())
+    const isActive = expected.dataLength !== undefined && expected.dataLength === expected.fileLength
+    // A segment of only placeholders needs no shift table, because they are where the indexes expect them.
+    if (expected.version && table === undefined && this.#lostEvents < expected.nextToken - expected.segment)
+      throw new StorageCorruptionError('no source has an intact shift table for this segment')
+    next.version = expected.version ?? 0
+    const shifts = next.version > 0 ? [table ?? new ShiftTableWriter().encode()] : []
+    const footer = Buffer.concat(isActive ? [] : [...shifts, encodeFooter(next)])
+    if (!isActive) next.seal(footer.length)
+    const { recordsCrc = next.recordsCrc, fileLength = next.fileLength } = expected
+    // A member that accepted the loss earlier also has different headers, so a mismatch counts only against an operator-specified
+    // directory.
+    const isForeign =
+      fill === undefined
+        ? recordsCrc !== next.recordsCrc || fileLength !== next.fileLength
+        : this.options.sources.some(({ origin }) => origin === 'named') &&
+          (this.#originalHeaders?.value ?? recordsCrc) !== recordsCrc
+    if (isForeign)
+      throw new ForeignRecordsError('the records in the sources differ from those of this segment')
+    await write(footer)
+    return footer
+  }
+
+  async #shiftTable(): Promise<Buffer | undefined> {
+    for (const source of this.options.sources) {
+      const table = await source.shifts(this.options.expected)
+      this.#shifts = decodeShifts(table)
+      if (this.#shifts !== undefined) return table
+    }
+    return undefined
+  }
+
+  async #nextRecords(): Promise<Buffer> {
+    const { nextToken: token } = this.next
+    const candidates: Candidate[] = []
+    const otherVersions: Buffer[] = []
+    for (const source of this.options.sources) {
+      const first = await source.records(token, 0, RECORDS_BYTES_MAX)
+      if (first.length === 0) continue
+      const bytes = await readUpTo(
+        { source, bytes: first },
+        token,
+        decodeHeaderForToken(first, token)?.length ?? 0
+      )
+      const head = candidates.map(({ bytes }) => bytes).find(bytes => decodeHeaderForToken(bytes, token))
+      const isOther =
+        decodeHeaderForToken(bytes, token) &&
+        head?.compare(bytes, 0, RECORD_HEADER_BYTES, 0, RECORD_HEADER_BYTES)
+      if (isOther) {
+        otherVersions.push(bytes)
+        continue
+      }
+      // A fallback source may have another version of the following records, so take only the corrupt record from it.
+      const length = this.#addIntact(bytes, candidates.length > 0 ? 1 : Number.POSITIVE_INFINITY)
+      for (let at = 0; at < length; at += decodeRecordHeader(bytes, at)!.length)
+        this.#originalHeaders?.add(bytes, at + RECORD_CHECKSUMS_AT)
+      if (length > 0) return bytes.subarray(0, length)
+      candidates.push({ source, bytes })
+    }
+    const records = await this.#merge(candidates, otherVersions)
+    if (this.#addIntact(records, Number.POSITIVE_INFINITY) < records.length)
+      throw new ForeignRecordsError('a record extends past the end of the segment')
+    return records
+  }
+
+  /** Adds the intact records at the start of the bytes, and returns their total length. */
+  #addIntact(bytes: Buffer, recordsMax: number): number {
+    const { next } = this
+    let offset = 0
+    for (let records = 0; records < recordsMax; records++) {
+      const record = bytes.subarray(offset)
+      const header = decodeHeaderForToken(record, next.nextToken)
+      if (header === undefined || next.nextToken + header.count > this.options.expected.nextToken) break
+      if (!isIntactRecord(record, header)) break
+      if (this.options.stubs?.some(({ segment }) => segment === next.nextToken))
+        this.#stubStarts.set(next.nextToken, next.dataLength)
+      next.add({ ...header, events: record.subarray(RECORD_HEADER_BYTES, header.length) }, record, 0)
+      this.#last = header
+      offset += header.length
+    }
+    return offset
+  }
+
+  /** Merges the next record from several copies, because no single source has it intact. */
+  async #merge(candidates: readonly Candidate[], otherVersions: readonly Buffer[]): Promise<Buffer> {
+    const { nextToken: token, dataLength: position } = this.next
+    const heads = candidates.map(({ bytes }) => bytes.subarray(0, RECORD_HEADER_BYTES))
+    const head = [...heads, ...heads.flatMap(bytes => correctHeader(bytes, token) ?? [])].find(bytes =>
+      decodeHeaderForToken(bytes, token)
+    )
+    if (head === undefined) return this.#replaceRecords(candidates)
+    this.#originalHeaders?.add(head, RECORD_CHECKSUMS_AT)
+    const header = decodeHeaderForToken(head, token)!
+    const copies = await Promise.all(candidates.map(candidate => readUpTo(candidate, token, header.length)))
+    const { record, corrupt } = mergeFrames(copies, header)
+    head.copy(record)
+    for (const version of corrupt.length > 0 ? otherVersions : []) {
+      const completed = completeFromVersion({ record, corrupt }, header, version)
+      if (completed !== undefined) return completed
+    }
+    for (const { index, count, offset, end } of corrupt) {
+      const lost = { firstToken: token + index, count, position: position + offset, length: end - offset }
+      this.#fill(lost, header.storedAtMs).copy(record, offset)
+    }
+    return corrupt.length === 0 ? record : encodeRecord(header, record.subarray(RECORD_HEADER_BYTES))
+  }
+
+  /**
+   * Used when no source has the next record header. Replaces everything up to the next valid header with as few placeholder records as
+   * possible.
+   */
+  async #replaceRecords(candidates: readonly Candidate[]): Promise<Buffer> {
+    const { nextToken: token, dataLength: position } = this.next
+    const { expected, fill, deletedBefore = 0 } = this.options
+    if (fill === undefined || expected.dataLength === undefined) throw noIntactCopyError(token)
+    this.#originalHeaders = undefined
+    let to = { position: expected.dataLength - position, token: expected.nextToken }
+    for (const { source } of candidates) {
+      const window = new ByteWindow((offset, length) => source.records(token, offset, length))
+      const span = await walkRecords(window, { position: 0, token }, to).next()
+      if (!span.done) to = span.value.end
+    }
+    if (token < deletedBefore && deletedBefore < to.token) {
+      const remaining = await this.#lengthOfRecords(deletedBefore, to.token)
+      if (remaining !== undefined) to = { position: to.position - remaining, token: deletedBefore }
+    }
+    const end = { token: to.token, position: position + to.position }
+    const bounds = [{ token, position }, ...(await this.#stubEndsBefore(end)), end]
+    const records = bounds.slice(1).map((to, i) => {
+      const from = bounds[i]!
+      const lost = { firstToken: from.token, count: to.token - from.token }
+      const range = {
+        position: from.position + RECORD_HEADER_BYTES,
+        length: to.position - from.position - RECORD_HEADER_BYTES
+      }
+      return encodeRecord(
+        { ...this.#last, ...lost },
+        this.#fill({ ...lost, ...range }, this.#last.storedAtMs)
+      )
+    })
+    return Buffer.concat(records)
+  }
+
+  /** Returns the ends of stubs between the next record and `end`, in order. A stub ends `dataLength` bytes after its first record. */
+  async #stubEndsBefore(end: RecordBoundary): Promise<RecordBoundary[]> {
+    const { nextToken: token, dataLength: position } = this.next
+    const { expected, stubs = [] } = this.options
+    // Without its shift table, a rewritten segment becomes a single record with each event at its original position.
+    if (expected.version && this.#shifts === undefined) return []
+    const ends: RecordBoundary[] = []
+    const starts = new Map([...this.#stubStarts, [token, position]])
+    for (const { segment, nextToken, dataLength } of stubs.toSorted((a, b) => a.nextToken - b.nextToken)) {
+      const last = ends.at(-1) ?? { token, position }
+      if (nextToken <= last.token || nextToken >= end.token) continue
+      const earlierBytes =
+        segment < expected.segment ? await this.#lengthOfRecords(segment, expected.segment) : undefined
+      const start = earlierBytes === undefined ? starts.get(segment) : -earlierBytes
+      if (start === undefined || start + dataLength <= last.position || start + dataLength >= end.position)
+        continue
+      ends.push({ token: nextToken, position: start + dataLength })
+      starts.set(nextToken, start + dataLength)
+    }
+    return ends
+  }
+
+  /** Returns the total size of the records with `from` ≤ token < `to`, or undefined unless the sources have all their headers. */
+  async #lengthOfRecords(from: number, to: number): Promise<number | undefined> {
+    let length = 0
+    let token = from
+    for (let before = -1; before < token && token < to; ) {
+      before = token
+      for (const source of this.options.sources) {
+        let bytes = await source.records(token, 0, RECORDS_BYTES_MAX)
+        for (
+          let header = decodeHeaderForToken(bytes, token);
+          header && token < to;
+          header = decodeHeaderForToken(bytes, token)
+        ) {
+          bytes = bytes.subarray(header.length)
+          length += header.length
+          token += header.count
+        }
+        if (token > before) break
+      }
+    }
+    return token === to ? length : undefined
+  }
+
+  #fill(lost: Omit<LostFrames, 'currentPositionOf' | 'storedAtMs'>, storedAtMs: number): Buffer {
+    const { fill } = this.options
+    if (fill === undefined) throw noIntactCopyError(lost.firstToken)
+    this.#lostEvents += lost.count
+    const currentPositionOf = (original: number) =>
+      translatePosition(this.#shifts, original, ShiftSide.original)
+    return fill({ ...lost, storedAtMs, currentPositionOf })
+  }
+}
+
+/** Reads more from the candidate's source until there are `length` bytes or the source is exhausted, and returns all of them. */
+export async function readUpTo({ source, bytes }: Candidate, token: number, length: number): Promise<Buffer> {
+  const chunks = [bytes]
+  for (let offset = bytes.length; offset < length; offset += chunks.at(-1)!.length) {
+    chunks.push(await source.records(token, offset, Math.min(RECORDS_BYTES_MAX, length - offset)))
+    if (chunks.at(-1)!.length === 0) break
+  }
+  return chunks.length === 1 ? bytes : Buffer.concat(chunks)
+}
+
+/** Corrects a single flipped bit. A wrong guess would have to match the checksums of the header, its frames and the segment. */
+function correctHeader(head: Buffer, token: number): Buffer | undefined {
+  return correctSingleBit(head, guess => decodeHeaderForToken(guess, token) !== undefined)
+}
+
+function encodeRecord(fields: Omit<RecordHeader, 'length' | 'framesCrc'>, events: Buffer): Buffer {
+  return Buffer.concat([
+    new RecordHeaderEncoder().encode({ ...fields, events }, computeFramesCrc(events)),
+    events
+  ])
+}
+
+function noIntactCopyError(token: number): Error {
+  return new StorageCorruptionError(`no source has an intact copy of event ${token}`)
+}

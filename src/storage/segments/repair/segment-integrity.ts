@@ -1,0 +1,286 @@
+import { join } from 'node:path'
+import { openIfExists } from '../../file-system.js'
+import { StorageCorruptionError, StorageIoError } from '../../log-storage.js'
+import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
+import type { SegmentRetention } from '../lifecycle/segment-retention.js'
+import type { SegmentVersions } from '../lifecycle/segment-versions.js'
+import type { EventSource } from '../read/event-cursor.js'
+import type { SegmentFilesOptions } from '../recovery/segment-recovery.js'
+import { REPAIR_FILE, REPLACEMENT_FILE, type Segment } from '../segment.js'
+import { UnreadableSegmentError } from '../segment-errors.js'
+import { isSameSegment, summaryOf } from '../segment-summary.js'
+import type { Corruption, CorruptSegment, RecordSource, RepairCoordinator } from '../types.js'
+import { type BeforeRead, findCorruption, readUnverified } from './corruption-scan.js'
+import { repairRecords } from './partial-repair.js'
+import { LocalRecordSource, RecordFile } from './record-source.js'
+import type { ExpectedSegment } from './segment-assembler.js'
+import { patchFile, rebuildSegment } from './segment-repair.js'
+
+interface Dependencies extends Pick<EventSource, 'segments' | 'blocks'> {
+  readonly retention: SegmentRetention
+  readonly versions: SegmentVersions
+  readonly flush: () => Promise<void>
+  readonly failWriter: (error: StorageIoError) => StorageIoError
+  readonly reopenWriter: (segment: Segment) => Promise<void>
+}
+
+/** Detects, tracks and repairs corruption in open segments. The caller schedules the work, and must run only one repair at a time. */
+export class SegmentIntegrity {
+  /** Serves the records of these segments for local and remote repairs, except from files that are known to be foreign or outdated. */
+  readonly source = new LocalRecordSource(token => this.#fileOf(token))
+  /** Once this is set, a read that hits corruption waits for a repair. */
+  repairs: RepairCoordinator | undefined
+  readonly #files = new WeakMap<Segment, RecordFile>()
+  /** Running checks that were triggered by failed reads. */
+  readonly #checks = new Map<Segment, Promise<void>>()
+  readonly #corrupt: Set<Segment>
+  readonly #running = new Set<Promise<unknown>>()
+
+  constructor(
+    private readonly options: SegmentFilesOptions,
+    private readonly dependencies: Dependencies
+  ) {
+    this.#corrupt = new Set(dependencies.segments.all.filter(({ corruption }) => corruption !== undefined))
+  }
+
+  /**
+   * The segments that are known to be corrupt, in token order. `ranges` excludes deleted events and so may be empty. Such a segment is
+   * still listed, because backups and transfers need the whole file.
+   */
+  get corrupt(): CorruptSegment[] {
+    if (this.#corrupt.size === 0) return []
+    const { firstToken } = this.dependencies.segments
+    for (const segment of this.#corrupt)
+      if (segment.corruption === undefined || !this.#isListed(segment)) this.#corrupt.delete(segment)
+    return [...this.#corrupt]
+      .filter(({ nextToken }) => nextToken > firstToken)
+      .sort((a, b) => a.firstToken - b.firstToken)
+      .map(({ firstToken: segment, path, corruption }) => ({
+        segment,
+        path,
+        reason: corruption!.reason,
+        ranges: corruption!.ranges
+          .filter(([, to]) => to > firstToken)
+          .map(([from, to]) => [Math.max(from, firstToken), to] as const)
+      }))
+  }
+
+  isCorrupt(segment: number): boolean {
+    return this.dependencies.segments.find(segment)?.corruption !== undefined
+  }
+
+  /** Waits for the segment to be repaired if it is known to be corrupt. Resolves to false if it is still corrupt afterwards. */
+  async awaitRepair(segment: number): Promise<boolean> {
+    if (this.isCorrupt(segment)) await this.repairs?.wait(segment, this.dependencies.blocks.closing.signal)
+    return !this.isCorrupt(segment)
+  }
+
+  /**
+   * Returns this replica as a source for a repair that the segment's checksum cannot verify. Returns no source for a rewritten segment that
+   * has lost its footer, because it is indistinguishable from its older versions, which may contain erased content.
+   */
+  ownSources(firstToken: number): RecordSource[] {
+    const { version = 0, corruption } = this.dependencies.segments.find(firstToken) ?? {}
+    return version > 0 && corruption?.identity === 'unproven' ? [] : [this.source]
+  }
+
+  /**
+   * Verifies the whole file of the segment that starts with this token, and records the result. A corrupt stub is rewritten immediately.
+   */
+  check(firstToken: number, throttle?: BeforeRead): Promise<void> {
+    const segment = this.dependencies.segments.find(firstToken)
+    return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
+  }
+
+  /**
+   * Rebuilds a corrupt file from its own intact records and those of other sources. If some events are not available, repairs the records
+   * that it can verify and throws StorageCorruptionError. `summaries` is called only if neither the manifest nor a footer gives the
+   * expected content.
+   */
+  repair(
+    firstToken: number,
+    others: readonly RecordSource[],
+    summaries: () => Promise<readonly ExpectedSegment[]>
+  ): Promise<void> {
+    const segment = this.dependencies.segments.find(firstToken)
+    if (segment?.corruption === undefined) return Promise.resolve()
+    return this.#track(this.#repair(segment, [this.source, ...others], summaries))
+  }
+
+  /**
+   * Handles a failed read: resolves if the read should be retried, and otherwise rethrows the error. `known` is the corruption that was
+   * known when the read started.
+   */
+  async recover(segment: Segment, error: unknown, known: Corruption | undefined): Promise<void> {
+    const { repairs } = this
+    if (segment.replacement !== undefined || segment.isOffloaded) return segment.awaitReplacement(error)
+    if (!(error instanceof StorageCorruptionError)) throw error
+    // At startup, the log is replayed before `repairs` is set. The replica then stays closed until the file is repaired.
+    if (repairs === undefined) {
+      const expected = segment.sealed ? summaryOf(segment) : undefined
+      throw expected === undefined ? error : new UnreadableSegmentError(expected, error)
+    }
+    const { fileChanges } = segment
+    // The events of this read may be among the intact ones, or may have been repaired by now.
+    const hasChanged = () =>
+      segment.corruption !== known ||
+      segment.fileChanges !== fileChanges ||
+      segment.isOffloaded ||
+      segment.replacement !== undefined
+    // A running check may already be past the corrupt position.
+    await this.#checks.get(segment)
+    if (known === undefined && !hasChanged()) await this.#checkOnce(segment)
+    if (hasChanged()) return segment.replacement
+    if (
+      known === undefined ||
+      !(await repairs.wait(segment.firstToken, this.dependencies.blocks.closing.signal))
+    )
+      throw error
+  }
+
+  /** Resolves once no check or repair is running. Closing the segments aborts them. */
+  async idle(): Promise<void> {
+    await Promise.allSettled(this.#running)
+  }
+
+  #checkOnce(segment: Segment): Promise<void> {
+    const check =
+      this.#checks.get(segment) ??
+      this.#track(this.#check(segment)).finally(() => this.#checks.delete(segment))
+    this.#checks.set(segment, check)
+    return check
+  }
+
+  async #check(segment: Segment, throttle?: BeforeRead): Promise<void> {
+    const { fs } = this.options
+    const { signal } = this.dependencies.blocks.closing
+    signal.throwIfAborted()
+    const expected = summaryOf(segment)
+    if (expected === undefined || expected.dataLength === 0) return
+    if (segment.isOffloaded) return this.#checkStub(segment)
+    if (segment.written < expected.fileLength) await this.dependencies.flush()
+    const { fileChanges } = segment
+    const found = await findCorruption(fs, segment.path, expected, async bytes => {
+      await throttle?.(bytes)
+      signal.throwIfAborted()
+    })
+    if (segment.closed || segment.isOffloaded || segment.fileChanges !== fileChanges) return
+    if (JSON.stringify(found) !== JSON.stringify(segment.corruption))
+      await this.#setCorruption(segment, found)
+  }
+
+  async #checkStub(segment: Segment): Promise<void> {
+    const { retention, versions } = this.dependencies
+    const summary = summaryOf(segment)!
+    const file = await openIfExists(this.options.fs, segment.path)
+    const bytes = await (file && readUnverified(file, 0, STUB_BYTES + 1).finally(() => file.close()))
+    const stub = bytes && decodeStub(bytes)
+    // A longer file may contain events, so leave it to recovery at the next startup.
+    if ((stub && isSameSegment(stub, summary)) || (bytes?.length ?? 0) > STUB_BYTES) return
+    await retention.runExclusive(async () => {
+      if (segment.closed || !segment.isOffloaded) return
+      await versions.adopt(summary, join(this.options.directory, REPLACEMENT_FILE))
+      this.options.log.warn({ file: segment.path }, 'repaired the corrupt stub of an event segment')
+    })
+  }
+
+  async #setCorruption(segment: Segment, corruption: Corruption | undefined): Promise<void> {
+    const { cache } = this.options
+    segment.corruption = corruption
+    if (corruption === undefined) this.#corrupt.delete(segment)
+    else this.#corrupt.add(segment)
+    cache.evictFile(segment.cacheId)
+    this.repairs?.changed()
+    // The descriptor may refer to a file that has been removed or replaced.
+    await cache.files.reopen(segment)
+  }
+
+  async #repair(
+    segment: Segment,
+    sources: readonly RecordSource[],
+    summaries: () => Promise<readonly ExpectedSegment[]>
+  ): Promise<void> {
+    const known = summaryOf(segment)
+    const { firstToken, nextToken, fileLength } = segment
+    const expected = known ??
+      (await summaries()).find(one => one.nextToken === nextToken) ?? {
+        segment: firstToken,
+        nextToken,
+        fileLength
+      }
+    const rebuilding = {
+      expected,
+      sources,
+      path: this.#repairPath,
+      check: () => this.dependencies.blocks.closing.signal.throwIfAborted()
+    }
+    try {
+      await this.dependencies.flush()
+      if (segment.sealed && segment.writer === undefined) {
+        const { replace } = await this.dependencies.versions.rebuild(rebuilding)
+        await this.dependencies.retention.runExclusive(replace)
+        await this.#setCorruption(segment, undefined)
+      } else {
+        await rebuildSegment(this.options.fs, rebuilding)
+        // The writer has the file open. If the segment is sealed and replaced in the meantime, `SegmentVersions` waits for the patch.
+        await segment.patch(() =>
+          patchFile(this.options.fs, { from: rebuilding.path, path: segment.path }).catch(
+            (error: unknown) => {
+              // The failed fsync may also have lost appended records.
+              throw error instanceof StorageIoError ? this.dependencies.failWriter(error) : error
+            }
+          )
+        )
+        await this.dependencies.reopenWriter(segment)
+        // If the file had been removed, it lacks the records that were appended during the patch.
+        await this.#check(segment)
+        if (segment.corruption !== undefined) throw new Error('the file is still corrupt after the repair')
+      }
+    } catch (error) {
+      if (!(error instanceof StorageCorruptionError)) throw error
+      await this.#repairRecords(segment, sources)
+      await this.#check(segment)
+      throw error
+    } finally {
+      await this.options.fs.remove(rebuilding.path)
+    }
+  }
+
+  async #repairRecords(segment: Segment, sources: readonly RecordSource[]): Promise<void> {
+    const { path, corruption } = segment
+    const expected = summaryOf(segment)
+    if (expected === undefined || corruption === undefined) return
+    const change = (write: () => Promise<void>) => segment.patch(write)
+    await repairRecords(this.options.fs, { path, expected, corruption, sources, change }).catch(
+      (error: unknown) => {
+        // The failed fsync may also have lost appended records.
+        if (error instanceof StorageIoError && segment.writer !== undefined)
+          throw this.dependencies.failWriter(error)
+        this.options.log.warn({ file: path, error }, 'failed to write repaired records')
+      }
+    )
+  }
+
+  async #fileOf(token: number): Promise<RecordFile | undefined> {
+    const { segments, flush } = this.dependencies
+    if (token < segments.all[0]!.firstToken || token >= segments.active.nextToken) return undefined
+    const segment = segments.ofToken(token)
+    if (segment.isOffloaded || segment.corruption?.identity === 'foreign') return undefined
+    if (segment.written < segment.fileLength) await flush()
+    if (!this.#files.has(segment)) this.#files.set(segment, new RecordFile(segment))
+    return this.#files.get(segment)
+  }
+
+  get #repairPath(): string {
+    return join(this.options.directory, REPAIR_FILE)
+  }
+
+  #isListed(segment: Segment): boolean {
+    return this.dependencies.segments.find(segment.firstToken) === segment
+  }
+
+  #track(work: Promise<void>): Promise<void> {
+    this.#running.add(work)
+    return work.finally(() => this.#running.delete(work))
+  }
+}

@@ -1,0 +1,159 @@
+import { FRAME_HEADER_BYTES, readU32, verifyFrame } from '../format/event-frames.js'
+import { RECORD_HEADER_BYTES } from '../format/record-header.js'
+import type { Segment } from '../segment.js'
+import type { EventRun, TransactionRecord } from '../types.js'
+
+/** A reader's position in the tail, which lets it continue without a search. */
+export interface TailPosition {
+  token: number
+  /** Sequence number of the record, counted since the tail was created. */
+  record: number
+  /** Offset of the next frame within that record's events. */
+  offset: number
+}
+
+const COMPACT_MIN = 1024
+
+/** The most recent records, held in the buffers in which they were appended. Always includes all records that are not in the file yet. */
+export class EventTail {
+  #events: (Buffer | undefined)[] = []
+  #tokens: number[] = []
+  #positions: number[] = []
+  #head = 0
+  /** Number of records that have been removed from the front of the arrays. */
+  #removed = 0
+  #bytes = 0
+
+  constructor(private nextTokenValue: number) {}
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  get firstToken(): number {
+    return this.#head < this.#tokens.length ? this.#tokens[this.#head]! : this.nextTokenValue
+  }
+
+  get nextToken(): number {
+    return this.nextTokenValue
+  }
+
+  push(record: TransactionRecord, position: number): void {
+    this.#events.push(record.events)
+    this.#tokens.push(record.firstToken)
+    this.#positions.push(position)
+    this.#bytes += RECORD_HEADER_BYTES + record.events.length
+    this.nextTokenValue = record.firstToken + record.count
+  }
+
+  /**
+   * Evicts the oldest records until at most `bytesMax` bytes remain. Never evicts records from `readableToken` onward, which cannot be read
+   * from the file yet.
+   */
+  trim(bytesMax: number, readableToken: number): void {
+    while (this.#bytes > bytesMax && this.#head < this.#tokens.length) {
+      const end = this.#head + 1 < this.#tokens.length ? this.#tokens[this.#head + 1]! : this.nextTokenValue
+      if (end > readableToken) break
+      this.#bytes -= RECORD_HEADER_BYTES + this.#events[this.#head]!.length
+      this.#events[this.#head++] = undefined
+    }
+    if (this.#head >= COMPACT_MIN && this.#head * 2 >= this.#events.length) this.#compact()
+  }
+
+  /** Evicts every record that can be read from the file, and copies the rest, because they may be slices of much larger buffers. */
+  shrink(readableToken: number): void {
+    this.trim(0, readableToken)
+    this.#compact()
+    this.#events = this.#events.map(events => Buffer.from(events!))
+  }
+
+  /** Returns as many events as both limits allow, but at least one, and advances `at`. `at.token` must be in the tail. */
+  run(at: TailPosition, countMax: number, bytesMax: number, positions?: number[]): EventRun {
+    if (at.record < this.#removed + this.#head) this.#locate(at)
+    const firstToken = at.token
+    const events: Buffer[] = []
+    let bytes = 0
+    let { offset } = at
+    let record = at.record - this.#removed
+    while (record < this.#events.length && events.length < countMax) {
+      const frames = this.#events[record]!
+      if (offset === frames.length) {
+        record++
+        offset = 0
+        continue
+      }
+      const length = readU32(frames, offset)
+      bytes += length
+      if (bytes > bytesMax && events.length > 0) break
+      positions?.push(this.#positions[record]! + RECORD_HEADER_BYTES + offset)
+      const start = offset + FRAME_HEADER_BYTES
+      offset = start + length
+      events.push(frames.subarray(start, offset))
+    }
+    at.token = firstToken + events.length
+    at.record = record + this.#removed
+    at.offset = offset
+    return { firstToken, events }
+  }
+
+  /** Returns the file offset of the segment's first record in the tail, or undefined if the tail has none of its records. */
+  firstPosition(segment: Segment): number | undefined {
+    const first = this.#lowerBound(segment.firstToken)
+    return first < this.#tokens.length && this.#tokens[first]! < segment.nextToken
+      ? this.#positions[first]!
+      : undefined
+  }
+
+  /** Returns the event whose frame starts at this file offset, or undefined if no frame starts there. */
+  eventAt(segment: Segment, position: number): Buffer | undefined {
+    const record = this.#recordAt(segment, position)
+    const frames = this.#events[record]!
+    const offset = position - this.#positions[record]! - RECORD_HEADER_BYTES
+    if (offset < 0 || !verifyFrame(frames, offset)) return undefined
+    const start = offset + FRAME_HEADER_BYTES
+    return frames.subarray(start, start + readU32(frames, offset))
+  }
+
+  #locate(at: TailPosition): void {
+    let record = this.#lowerBound(at.token)
+    if (record === this.#tokens.length || this.#tokens[record]! > at.token) record--
+    let offset = 0
+    const frames = this.#events[record]!
+    for (let token = this.#tokens[record]!; token < at.token; token++) {
+      offset += FRAME_HEADER_BYTES + readU32(frames, offset)
+    }
+    at.record = record + this.#removed
+    at.offset = offset
+  }
+
+  /** Returns the first record whose first token is at least `token`. */
+  #lowerBound(token: number): number {
+    let low = this.#head
+    let high = this.#tokens.length
+    while (low < high) {
+      const middle = (low + high) >>> 1
+      if (this.#tokens[middle]! < token) low = middle + 1
+      else high = middle
+    }
+    return low
+  }
+
+  #recordAt(segment: Segment, position: number): number {
+    let low = this.#lowerBound(segment.firstToken)
+    let high = this.#lowerBound(segment.nextToken)
+    while (low + 1 < high) {
+      const middle = (low + high) >>> 1
+      if (this.#positions[middle]! <= position) low = middle
+      else high = middle
+    }
+    return low
+  }
+
+  #compact(): void {
+    this.#events = this.#events.slice(this.#head)
+    this.#tokens = this.#tokens.slice(this.#head)
+    this.#positions = this.#positions.slice(this.#head)
+    this.#removed += this.#head
+    this.#head = 0
+  }
+}

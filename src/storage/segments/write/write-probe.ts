@@ -1,0 +1,22 @@
+import { join } from 'node:path'
+import type { FileSystem } from '../../file-system.js'
+import { PROBE_FILE } from '../segment.js'
+
+/**
+ * Checks that a file can be created, written, fsynced and removed in a context's directory, and rejects otherwise. Without this check,
+ * every attempt to reopen a failed replica would rejoin its group only to leave it again.
+ */
+export async function probeWrites(fs: FileSystem, directory: string): Promise<void> {
+  const path = join(directory, PROBE_FILE)
+  await fs.createDirectory(directory)
+  await fs.remove(path)
+  const file = await fs.open(path, 'create')
+  try {
+    await file.write([Buffer.from('probe\n')], 0)
+    await file.sync()
+  } finally {
+    await file.close()
+    await fs.remove(path)
+  }
+  await fs.syncDirectory(directory)
+}

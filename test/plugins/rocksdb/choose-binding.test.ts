@@ -1,0 +1,357 @@
+import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import t from 'tap'
+import { BINDINGS, type Binding, bindingNamed } from '../../../plugins/rocksdb/bindings.js'
+import { type BindingChoice, chooseBinding } from '../../../plugins/rocksdb/choose-binding.js'
+import { findInstalledBinding, type InstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
+import { type ProbeResult, probe } from '../../../plugins/rocksdb/probe.js'
+import { ProbeCache } from '../../../plugins/rocksdb/probe-cache.js'
+import { currentRuntime, describeRuntime, type Runtime } from '../../../plugins/rocksdb/runtime.js'
+import { readMarker, type StoreMarker, writeMarker } from '../../../plugins/rocksdb/store-marker.js'
+import { verifyBinding } from '../../../plugins/rocksdb/verify-binding.js'
+import { NodeFileSystem } from '../../../src/storage/index.js'
+import { temporaryDirectory } from './support/state-stores.js'
+
+const NODE_20: Runtime = {
+  nodeVersion: '20.20.2',
+  platform: 'linux',
+  arch: 'x64',
+  libc: 'glibc',
+  cpuModel: 'a CPU'
+}
+const NODE_24: Runtime = { ...NODE_20, nodeVersion: '24.21.0' }
+
+const VERSIONS: Readonly<Record<string, readonly [version: string, engineVersion: string]>> = {
+  rocksdb: ['5.2.1', '6.17.3'],
+  harperfast: ['2.15.0', '11.13.2'],
+  'classic-level': ['3.0.0', '1.20']
+}
+
+function installed(name: string, overrides: Partial<InstalledBinding> = {}): InstalledBinding {
+  const [version, engineVersion] = VERSIONS[name]!
+  return {
+    binding: bindingNamed(name)!,
+    version,
+    engineVersion,
+    entry: '/nowhere.js',
+    isPrebuilt: true,
+    ...overrides
+  }
+}
+
+function markerOf(name: string, overrides: Partial<StoreMarker> = {}): StoreMarker {
+  const { binding, version, engineVersion } = installed(name)
+  const { family } = binding
+  return {
+    format: 1,
+    family,
+    binding: binding.name,
+    bindingVersion: version,
+    engineVersion,
+    createdBy: 'a test',
+    isInitialized: true,
+    ...overrides
+  }
+}
+
+interface World {
+  readonly setting?: string
+  readonly marker?: StoreMarker
+  readonly missing?: readonly string[]
+  readonly broken?: Readonly<Record<string, string>>
+  readonly found?: readonly InstalledBinding[]
+}
+
+function choose({
+  setting = 'auto',
+  marker,
+  missing = [],
+  broken = {},
+  found = []
+}: World): Promise<BindingChoice> {
+  return chooseBinding({
+    directory: '/data/state',
+    setting,
+    marker,
+    runtime: 'Node 24.21.0 on linux-x64 (glibc)',
+    find: ({ name }: Binding) =>
+      missing.includes(name)
+        ? undefined
+        : (found.find(candidate => candidate.binding.name === name) ?? installed(name)),
+    verify: async ({ binding: { name } }): Promise<ProbeResult> =>
+      name in broken ? { works: false, why: broken[name]!, isFinal: true } : { works: true, isFinal: true }
+  })
+}
+
+const chosen = async (world: World): Promise<string> => (await choose(world)).installed.binding.name
+
+t.test('one of the installed bindings is chosen', async t => {
+  await t.test(
+    'the first working binding is chosen, and the reasons for skipping the others are reported',
+    async t => {
+      t.equal(await chosen({}), 'rocksdb')
+      t.equal(await chosen({ broken: { rocksdb: 'it aborts' } }), 'harperfast')
+      const choice = await choose({
+        broken: { rocksdb: 'it aborts' },
+        missing: ['harperfast']
+      })
+      t.equal(choice.installed.binding.name, 'classic-level')
+      t.strictSame(choice.skipped, [
+        'rocksdb: it aborts',
+        'harperfast: the package @harperfast/rocksdb-js is not installed'
+      ])
+    }
+  )
+
+  await t.test('the binding that wrote the directory is tried first', async t => {
+    for (const { name } of BINDINGS) t.equal(await chosen({ marker: markerOf(name) }), name)
+  })
+
+  await t.test(
+    'a newer engine of the same family can open the store, but an older one or another family cannot',
+    async t => {
+      t.equal(await chosen({ marker: markerOf('rocksdb'), broken: { rocksdb: 'it aborts' } }), 'harperfast')
+      await t.rejects(choose({ marker: markerOf('harperfast'), missing: ['harperfast'] }), {
+        message:
+          /^No storage engine can open \/data\/state, which was written by harperfast 2\.15\.0, with Node 24.*rocksdb 5\.2\.1 \(RocksDB 6\.17\.3\) is older than the RocksDB 11\.13\.2 that wrote.*classic-level 3\.0\.0 \(LevelDB 1\.20\) destroys what harperfast/
+      })
+      await t.rejects(choose({ marker: markerOf('classic-level'), missing: ['classic-level'] }), {
+        message:
+          /would destroy data written by classic-level 3\.0\.0.*run a Node version that classic-level supports/
+      })
+      await t.rejects(choose({ marker: markerOf('rocksdb'), setting: 'classic-level' }), {
+        message: /would destroy/
+      })
+    }
+  )
+
+  await t.test('only harperfast can open a directory written by the retired nxtedition binding', async t => {
+    const directory = await temporaryDirectory(t)
+    const written = { binding: 'nxtedition', bindingVersion: '12.2.12', engineVersion: '9.7.4' } as const
+    const fs = new NodeFileSystem()
+    await writeMarker(fs, directory, markerOf('rocksdb', { ...written, isInitialized: false }))
+    const marker = (await readMarker(fs, directory))!
+    t.equal(await chosen({ marker }), 'harperfast')
+    await t.rejects(choose({ marker, missing: ['harperfast'] }), {
+      message: /written by nxtedition 12\.2\.12.*on Node 22\.18 or later it can open/
+    })
+  })
+
+  await t.test('an older release of the same binding is rejected', async t => {
+    const older = installed('harperfast', { version: '2.14.0', engineVersion: '11.12.0' })
+    await t.rejects(choose({ marker: markerOf('harperfast'), found: [older] }), {
+      message: /@harperfast\/rocksdb-js 2\.14\.0 \(RocksDB 11\.12\.0\) is older than/
+    })
+  })
+
+  await t.test(
+    'if the engine version is unknown, only the same or a newer release of the same binding is used',
+    async t => {
+      const stripped = { engineVersion: undefined }
+      const marker = markerOf('rocksdb', stripped)
+      const world = { marker, found: [installed('rocksdb', stripped), installed('harperfast', stripped)] }
+      t.equal(await chosen(world), 'rocksdb')
+      await t.rejects(choose({ ...world, broken: { rocksdb: 'it aborts' } }), {
+        message:
+          /@harperfast\/rocksdb-js 2\.15\.0 \(RocksDB\) may not be able to read data written by rocksdb 5\.2\.1/
+      })
+    }
+  )
+
+  await t.test(
+    'a configured binding is either used or rejected with a reason, but never substituted',
+    async t => {
+      t.equal(await chosen({ setting: 'classic-level' }), 'classic-level')
+      await t.rejects(choose({ setting: 'rocksdb', broken: { rocksdb: 'it aborts' } }), {
+        message:
+          'myelin.storage.engine=rocksdb does not work with Node 24.21.0 on linux-x64 (glibc) (rocksdb: it aborts). Set myelin.storage.engine=auto, or run a Node version that this engine supports'
+      })
+      await t.rejects(choose({ setting: 'harperfast', missing: ['harperfast'] }), {
+        message: /is not installed/
+      })
+      await t.rejects(choose({ setting: 'lmdb' }), {
+        message:
+          'myelin.storage.engine=lmdb is not a known engine: use one of auto, rocksdb, harperfast, classic-level'
+      })
+    }
+  )
+
+  await t.test('when no binding works, the error lists each reason and what to install', async t => {
+    await t.rejects(choose({ missing: ['rocksdb', 'harperfast', 'classic-level'] }), {
+      message:
+        /^No storage engine works with Node 24.*Install one of the packages rocksdb, @harperfast\/rocksdb-js, classic-level$/
+    })
+  })
+})
+
+t.test('bindings are verified before use', async t => {
+  const verify = async (name: string, runtime: Runtime, overrides: Partial<InstalledBinding> = {}) => {
+    let probes = 0
+    const verdict = await verifyBinding(installed(name, overrides), runtime, {
+      find: async () => undefined,
+      store: async () => {},
+      probe: async () => {
+        probes++
+        return { works: true, isFinal: true }
+      }
+    })
+    return [verdict.works, probes]
+  }
+
+  await t.test(
+    'the prebuilt rocksdb binary is accepted on Node 20 and rejected on 22 and later, without a probe',
+    async t => {
+      t.strictSame(await verify('rocksdb', NODE_20), [true, 0])
+      for (const nodeVersion of ['22.1.0', '24.21.0', '26.0.0']) {
+        t.strictSame(await verify('rocksdb', { ...NODE_20, nodeVersion }), [false, 0])
+      }
+    }
+  )
+
+  await t.test('harperfast is probed only on the Node versions that it supports', async t => {
+    t.strictSame(await verify('harperfast', { ...NODE_20, nodeVersion: '22.17.1' }), [false, 0])
+    t.strictSame(await verify('harperfast', NODE_24), [true, 1])
+  })
+
+  await t.test('all other bindings are probed', async t => {
+    t.strictSame(await verify('rocksdb', NODE_24, { isPrebuilt: false }), [true, 1])
+    t.strictSame(await verify('rocksdb', { ...NODE_20, libc: 'musl' }), [true, 1])
+    t.strictSame(await verify('rocksdb', { ...NODE_20, arch: 'arm64' }), [true, 1])
+    t.strictSame(await verify('rocksdb', { ...NODE_20, nodeVersion: '21.7.0' }), [true, 1])
+    t.strictSame(await verify('classic-level', NODE_20), [true, 1])
+  })
+})
+
+t.test('probe results are cached', async t => {
+  const file = join(await temporaryDirectory(t), 'deep', 'bindings.json')
+  const works: ProbeResult = { works: true, isFinal: true }
+  const crashes: ProbeResult = { works: false, why: 'it crashed the probe with SIGILL', isFinal: true }
+
+  await t.test('a result applies only to the same Node version, CPU and package', async t => {
+    const cache = new ProbeCache(file, NODE_24)
+    await cache.store(installed('harperfast'), works)
+    await cache.store(installed('rocksdb'), crashes)
+    t.strictSame(await new ProbeCache(file, NODE_24).find(installed('harperfast')), works)
+    t.strictSame(await cache.find(installed('rocksdb')), crashes)
+    t.equal(await cache.find(installed('rocksdb', { version: '5.2.2' })), undefined)
+    t.equal(await cache.find(installed('rocksdb', { isPrebuilt: false })), undefined)
+    for (const change of [
+      { nodeVersion: '24.22.0' },
+      { arch: 'arm64' },
+      { libc: 'musl' },
+      { processor: 'old' }
+    ]) {
+      const elsewhere = new ProbeCache(file, { ...NODE_24, ...change } as Runtime)
+      t.equal(await elsewhere.find(installed('harperfast')), undefined)
+    }
+  })
+
+  await t.test('a result that may change is not cached', async t => {
+    const cache = new ProbeCache(file, NODE_20)
+    await cache.store(installed('harperfast'), { works: false, why: 'no space left', isFinal: false })
+    t.equal(await cache.find(installed('harperfast')), undefined)
+  })
+
+  await t.test('the number of cached results is limited', async t => {
+    for (let i = 0; i < 40; i++) {
+      await new ProbeCache(file, { ...NODE_20, nodeVersion: `20.0.${i}` }).store(installed('rocksdb'), works)
+    }
+    t.equal(Object.keys(JSON.parse(await readFile(file, 'utf8')) as object).length, 32)
+  })
+
+  await t.test('an unreadable cache file is treated as empty', async t => {
+    for (const text of ['{', 'null', '7']) {
+      await writeFile(file, text)
+      const cache = new ProbeCache(file, NODE_20)
+      t.equal(await cache.find(installed('rocksdb')), undefined)
+      await cache.store(installed('rocksdb'), works)
+      t.strictSame(await cache.find(installed('rocksdb')), works)
+    }
+  })
+
+  await t.test('an unwritable cache file merely causes another probe', async t => {
+    const inTheWay = join(await temporaryDirectory(t), 'file')
+    await writeFile(inTheWay, '')
+    const cache = new ProbeCache(join(inTheWay, 'bindings.json'), NODE_20)
+    await cache.store(installed('rocksdb'), works)
+    t.equal(await cache.find(installed('rocksdb')), undefined)
+  })
+})
+
+/** The test runner adds its own options to every child process, so the test for clean options cannot run under it. */
+const recorded = Object.keys(process.env).some(name => name.startsWith('_TAPJS_PROCESSINFO'))
+  ? 'cannot run under the test runner: run this file on its own'
+  : false
+
+t.test('a binding is probed in a child process', async t => {
+  const directory = await temporaryDirectory(t)
+  const libraries = join(directory, 'libraries')
+  await mkdir(libraries)
+  const tryLibrary = async (source: string): Promise<ProbeResult> => {
+    const entry = join(libraries, `${Math.abs(source.length)}.cjs`)
+    await writeFile(entry, source)
+    return probe(installed('classic-level', { entry }), join(directory, 'state'))
+  }
+
+  await t.test('a library that aborts its process is reported with a final result', async t => {
+    t.match(await tryLibrary('process.abort()'), {
+      works: false,
+      why: /^it crashed the probe with SIGABRT/,
+      isFinal: true
+    })
+  })
+
+  await t.test('a library that fails to load is reported with its error and a final result', async t => {
+    t.match(await tryLibrary('throw new Error("GLIBC_2.34 not found")'), {
+      works: false,
+      why: 'it failed to load: GLIBC_2.34 not found',
+      isFinal: true
+    })
+  })
+
+  await t.test('a library that fails during use is reported with a result that is not final', async t => {
+    const source =
+      'exports.ClassicLevel = class { async open() { throw new Error("No space left on device") } }'
+    t.match(await tryLibrary(source), {
+      works: false,
+      why: 'the probe failed: No space left on device',
+      isFinal: false
+    })
+  })
+
+  await t.test('a library that returns wrong data is reported as not working', async t => {
+    const source = `exports.ClassicLevel = class {
+      async open() {}
+      batch() { return { put() {}, async write() {} } }
+      async getMany() { return [undefined] }
+    }`
+    t.match(await tryLibrary(source), {
+      works: false,
+      why: /the value read back differs from the value written/
+    })
+  })
+
+  await t.test(
+    "the server's options do not reach the child process, and no files are left behind",
+    { skip: recorded },
+    async t => {
+      const before = process.env.NODE_OPTIONS
+      process.env.NODE_OPTIONS = '--require=/does/not/exist.js'
+      try {
+        t.match(await tryLibrary('throw new Error("reached")'), { why: 'it failed to load: reached' })
+      } finally {
+        if (before === undefined) delete process.env.NODE_OPTIONS
+        else process.env.NODE_OPTIONS = before
+      }
+      t.strictSame(await readdir(join(directory, 'state')), [])
+    }
+  )
+
+  await t.test('classic-level works on every machine that runs this test', async t => {
+    const found = findInstalledBinding(bindingNamed('classic-level')!)
+    if (found === undefined) return t.pass('not installed', { skip: 'classic-level is not installed' })
+    t.strictSame(await probe(found, join(directory, 'state')), { works: true, isFinal: true })
+  })
+
+  t.match(describeRuntime(currentRuntime()), /^Node \d+\.\d+\.\d+ on \w+-\w+/)
+})
