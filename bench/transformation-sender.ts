@@ -1,5 +1,5 @@
 import { parentPort, workerData } from 'node:worker_threads'
-import { embeddedMessage, withEmbeddedMessage, wrapMessage } from '../src/wire/index.js'
+import { readEmbeddedMessage, withEmbeddedMessage, wrapMessage } from '../src/wire/index.js'
 import { TransformationClient } from '../test/support/transformation-client.js'
 
 // Replaces every tenth event for each id that it gets. It has its own thread, so that it does not delay the client that measures.
@@ -7,7 +7,7 @@ const { address, events } = workerData as { address: string; events: number }
 const client = new TransformationClient(address)
 const everyTenth: Buffer[] = []
 await client.read(events, (message, token) => {
-  if (token % 10 === 0) everyTenth.push(Buffer.from(embeddedMessage(message, 2)!))
+  if (token % 10 === 0) everyTenth.push(Buffer.from(readEmbeddedMessage(message, 2)!))
 })
 let payloadBytes = 100
 parentPort!.on('message', async (id: string) => {

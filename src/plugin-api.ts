@@ -51,7 +51,7 @@ export {
   type StreamMethod,
   type UnaryCall,
   type UnaryMethod
-} from './wire/grpc/boundary.js'
+} from './wire/grpc/service-api.js'
 export { defineRoute, type RouteDefinition, type RouteRequest } from './wire/http/define-route.js'
 export {
   BadRequest,

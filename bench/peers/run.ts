@@ -35,7 +35,7 @@ const network = new PeerNetwork({
   clock: systemClock,
   log: silentLogger
 })
-network.know(new Map([['echo', { host: 'localhost', port: node.port }]]))
+network.setMembers(new Map([['echo', { host: 'localhost', port: node.port }]]))
 const client = new Client(`localhost:${server.port}`, credentials.createInsecure())
 const bytes = (buffer: Buffer) => buffer
 

@@ -29,7 +29,7 @@ import {
 import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
-import { ContextGate, ContextPlaces, GrpcService, waitForLeaderMs } from '../../src/wire/grpc/index.js'
+import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { HttpRoutes, tlsDemand } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
@@ -59,7 +59,7 @@ export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
   kernel: '*',
-  provides: [ClusterToken, ClusterWait, Administration, AccessAdministration, ContextGate, ContextPlaces],
+  provides: [ClusterToken, ClusterWait, Administration, AccessAdministration, ContextGate, RouteResolver],
   requires: [
     EventStoreToken,
     Sequencer,
@@ -95,7 +95,7 @@ export default definePlugin({
     )
     services.bind(AccessAdministration, bound => new ClusterAccess(bound.get(ClusterToken), new Passwords()))
     services.bind(ContextGate, bound => bound.get(ClusterToken).router)
-    services.bind(ContextPlaces, bound => bound.get(ClusterToken).router)
+    services.bind(RouteResolver, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
     services.add(HttpRoutes, bound =>
       scrubRoutes(bound.get(ClusterToken).repair, settings.string(`${PREFIX}.controldb-backup-location`)!)

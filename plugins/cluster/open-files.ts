@@ -1,6 +1,6 @@
 import type { Administration } from '../../src/cluster/index.js'
 import type { Logger } from '../../src/kernel/index.js'
-import { affordableContexts, descriptorsMax } from '../../src/wire/index.js'
+import { contextBudget, fileDescriptorLimit } from '../../src/wire/index.js'
 
 /** Warns once when this node stores more contexts than its limit of open files is certain to allow. */
 export function warnOfOpenFiles(
@@ -10,10 +10,10 @@ export function warnOfOpenFiles(
 ): void {
   let hasWarned = false
   const look = () => {
-    if (hasWarned || countContexts() <= affordableContexts()) return
+    if (hasWarned || countContexts() <= contextBudget()) return
     hasWarned = true
     log.warn(
-      { contexts: countContexts(), openFilesMax: descriptorsMax() },
+      { contexts: countContexts(), openFilesMax: fileDescriptorLimit() },
       'this node may run out of open files, because each context keeps one open: raise the limit (ulimit -n, LimitNOFILE) to 65536'
     )
   }

@@ -1,6 +1,6 @@
 import { type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
-import { int64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
+import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
 import type { EventServiceOptions } from './event-service.js'
 import { checkReadable } from './event-size.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
@@ -38,6 +38,6 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
 
   answer(marker: number | undefined): Buffer {
     if (marker === undefined) return CONFIRMED
-    return Buffer.concat([CONFIRMED, wrapMessage(MARKER_FIELD, int64Fields([marker]))])
+    return Buffer.concat([CONFIRMED, wrapMessage(MARKER_FIELD, encodeInt64Fields([marker]))])
   }
 }

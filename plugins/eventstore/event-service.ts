@@ -16,8 +16,8 @@ import {
 import {
   type GrpcMethod,
   type GrpcService,
+  type MemoryQuota,
   type ServerCall,
-  type SharedBytes,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
 import {
@@ -39,7 +39,7 @@ export interface EventServiceOptions {
   readonly clock: Clock
   /** axoniq.axonserver.event.aggregate.timeout */
   readonly stallTimeoutMs: number
-  readonly budget: SharedBytes
+  readonly budget: MemoryQuota
   readonly readLimits: ReadLimits
   readonly limits: AppendLimits
   /** axoniq.axonserver.max-message-size */

@@ -20,8 +20,8 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, journalDirectory, KeyValueStore } from '../../src/storage/index.js'
-import { GrpcService, messageBytesMax, SharedBytes } from '../../src/wire/grpc/index.js'
-import { interceptionOf } from '../../src/wire/index.js'
+import { GrpcService, MemoryQuota, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { createInterception } from '../../src/wire/index.js'
 import { dcbService } from './dcb/dcb-service.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
@@ -48,7 +48,7 @@ export default definePlugin({
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
   extends: [GrpcService, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
-    const budget = new SharedBytes(RECEIVE_BYTES_MAX)
+    const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
     services.bind(
       EventStoreToken,
@@ -63,13 +63,13 @@ export default definePlugin({
           budget,
           readLimits,
           limits: limitsOf(settings),
-          interception: interceptionOf(bound, settings),
+          interception: createInterception(bound, settings),
           messageBytesMax: messageBytesMax(settings)
         })
       )
     services.add(GrpcService, bound =>
       schedulerService(bound.get(EventStoreToken), {
-        interception: interceptionOf(bound, settings),
+        interception: createInterception(bound, settings),
         messageBytesMax: messageBytesMax(settings)
       })
     )
@@ -79,7 +79,7 @@ export default definePlugin({
     services.add(GrpcService, bound =>
       transformationService(bound.get(EventStoreToken), {
         isEnabled: settings.boolean(`${PREFIX}.event-transformation.enabled`),
-        interception: interceptionOf(bound, settings),
+        interception: createInterception(bound, settings),
         messageBytesMax: messageBytesMax(settings)
       })
     )

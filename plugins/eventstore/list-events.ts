@@ -44,9 +44,9 @@ export class ListEventsCall implements StreamListener {
     for (const { type, revision } of request.blacklist) {
       const bytes = ENTRY_BYTES + type.length + revision.length
       // Without memory the type is still sent, and the client ignores it.
-      if (!this.limits.blacklists.take(this.call.peer, bytes)) break
+      if (!this.limits.blacklists.tryAcquire(this.call.peer, bytes)) break
       if (tracker.blacklist(type, revision)) this.#blacklistBytes += bytes
-      else this.limits.blacklists.give(this.call.peer, bytes)
+      else this.limits.blacklists.release(this.call.peer, bytes)
     }
     if (isFirst) tracker.start(request.numberOfPermits)
     else tracker.addPermits(request.numberOfPermits)
@@ -68,7 +68,7 @@ export class ListEventsCall implements StreamListener {
 
   #release(): void {
     this.#writer.endTurn()
-    this.limits.blacklists.give(this.call.peer, this.#blacklistBytes)
+    this.limits.blacklists.release(this.call.peer, this.#blacklistBytes)
     this.#blacklistBytes = 0
   }
 }

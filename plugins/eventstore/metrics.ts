@@ -8,7 +8,7 @@ import {
   type Tags,
   timer
 } from '../../src/kernel/index.js'
-import type { SharedBytes } from '../../src/wire/grpc/index.js'
+import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 import { dcbMetrics } from './dcb/dcb-metrics.js'
 import { streamMetrics } from './streams/stream-metrics.js'
 import { transformationMetrics } from './transformations/transformation-metrics.js'
@@ -16,7 +16,7 @@ import { transformationMetrics } from './transformations/transformation-metrics.
 /** Metrics of each context, and of the parts that all contexts share. */
 export function eventStoreMetrics(
   eventStore: EventStore,
-  budget: SharedBytes,
+  budget: MemoryQuota,
   withOldNames: boolean
 ): MetricsSource {
   return {

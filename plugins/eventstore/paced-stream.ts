@@ -1,6 +1,6 @@
 import type { Clock } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
-import { keepable } from '../../src/wire/http2/index.js'
+import { retainableSlice } from '../../src/wire/http2/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import type { ReadLimits } from './read-limits.js'
 import type { Task } from './turns.js'
@@ -40,7 +40,7 @@ export class PacedStream implements StreamListener {
   }
 
   onMessage(request: Buffer): void {
-    this.#send(keepable(request)).then(
+    this.#send(retainableSlice(request)).then(
       () => this.call.end(),
       (error: unknown) => this.call.fail(error)
     )
@@ -63,7 +63,7 @@ export class PacedStream implements StreamListener {
     const pieces = this.answer(request)[Symbol.asyncIterator]()
     const { requests } = this.options.readLimits
     const heldBytes = this.options.heldBytes?.(request)
-    if (heldBytes !== undefined && !requests.take(this.call.peer, heldBytes))
+    if (heldBytes !== undefined && !requests.tryAcquire(this.call.peer, heldBytes))
       throw new ServerError(
         'AXONIQ-1900',
         `The criteria of open reads take ${requests.usedBytes} bytes already: close some reads, or try again later`
@@ -73,7 +73,7 @@ export class PacedStream implements StreamListener {
       while (outcome !== 'over')
         outcome = await (outcome === 'sent' ? this.#sendPiece(pieces) : this.#sendLarge(pieces))
     } finally {
-      if (heldBytes !== undefined) requests.give(this.call.peer, heldBytes)
+      if (heldBytes !== undefined) requests.release(this.call.peer, heldBytes)
       await pieces.return?.()
     }
   }

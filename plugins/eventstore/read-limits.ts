@@ -1,5 +1,5 @@
 import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
-import { SharedBytes } from '../../src/wire/grpc/index.js'
+import { MemoryQuota } from '../../src/wire/grpc/index.js'
 import { Turns } from './turns.js'
 
 const READS_PER_CONTEXT = 128
@@ -15,11 +15,11 @@ export class ReadLimits implements MetricsSource {
   /** Large events from their read until the client has taken them, by connection. */
   readonly largeEvents = new Turns(LARGE_EVENTS_PER_CONNECTION)
   /** The criteria and keys of open DCB reads. */
-  readonly requests = new SharedBytes(REQUEST_BYTES_MAX)
+  readonly requests = new MemoryQuota(REQUEST_BYTES_MAX)
   /** The same for event streams, which all get a new event at once. A stream that stalls does not hold up reads of aggregates. */
   readonly streamedEvents = new Turns(STREAMED_EVENTS_PER_CONNECTION)
   /** The payload types that event streams exclude. */
-  readonly blacklists = new SharedBytes(BLACKLIST_BYTES_MAX);
+  readonly blacklists = new MemoryQuota(BLACKLIST_BYTES_MAX);
 
   *measurements(): Iterable<Measurement> {
     const waiting = this.reads.waiting + this.largeEvents.waiting + this.streamedEvents.waiting

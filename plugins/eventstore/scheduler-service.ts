@@ -4,11 +4,11 @@ import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/gener
 import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
-  embeddedMessage,
   encodeMessage,
   FieldReader,
   type Interception,
   type Operation,
+  readEmbeddedMessage,
   ServerError
 } from '../../src/wire/index.js'
 import { checkReadable } from './event-size.js'
@@ -95,7 +95,7 @@ function readRequest(
     else if (tag === fields.token) replaces = reader.string()
     else reader.skip(tag)
   }
-  return { dueMs, replaces, event: embeddedMessage(request, fields.event >>> 3) }
+  return { dueMs, replaces, event: readEmbeddedMessage(request, fields.event >>> 3) }
 }
 
 function scheduleToken(token: string): Buffer {

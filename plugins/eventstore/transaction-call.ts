@@ -1,4 +1,4 @@
-import type { SharedBytes, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
+import type { MemoryQuota, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 
 /** Even an empty event takes this much memory. */
@@ -23,7 +23,7 @@ export class TransactionCall<Result> implements StreamListener {
     /** Undefined once it is committed or discarded. */
     private transaction: IncomingTransaction<Result> | undefined,
     /** Limits the bytes of all transactions that are being received. */
-    private readonly budget: SharedBytes
+    private readonly budget: MemoryQuota
   ) {}
 
   onMessage(message: Buffer): void {
@@ -47,17 +47,17 @@ export class TransactionCall<Result> implements StreamListener {
         },
         (error: unknown) => this.call.fail(error)
       )
-      .finally(() => this.budget.give(this.call.peer, this.#heldBytes))
+      .finally(() => this.budget.release(this.call.peer, this.#heldBytes))
   }
 
   onCancel(): void {
     if (this.transaction === undefined) return
     this.transaction = undefined
-    this.budget.give(this.call.peer, this.#heldBytes)
+    this.budget.release(this.call.peer, this.#heldBytes)
   }
 
   #count(bytes: number): ServerError | undefined {
-    if (!this.budget.take(this.call.peer, bytes))
+    if (!this.budget.tryAcquire(this.call.peer, bytes))
       return new ServerError(
         'AXONIQ-1900',
         `Too many transactions are being received at the same time (${this.budget.usedBytes} bytes); try again later`

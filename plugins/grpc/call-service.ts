@@ -5,7 +5,7 @@ import { StreamExchange } from './stream-exchange.js'
 import { UnaryExchange } from './unary-exchange.js'
 
 /** Creates the function that dispatches a transport's calls to service methods. That function returns false for an unknown path. */
-export function callService(methods: MethodTable, options: ExchangeOptions) {
+export function createCallDispatcher(methods: MethodTable, options: ExchangeOptions) {
   return (path: string, call: TransportCall): boolean => {
     const served = methods.paths.get(path)
     if (served === undefined) return false

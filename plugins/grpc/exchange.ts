@@ -3,12 +3,12 @@ import {
   type CallMetadata,
   type ContextGate,
   type GrpcMethod,
+  type MemoryQuota,
   refusalOf,
   type ServerCall,
-  type SharedBytes,
-  statusOf
+  toCallStatus
 } from '../../src/wire/grpc/index.js'
-import { CallFault, type CallListener, type TransportCall } from '../../src/wire/http2/index.js'
+import { type CallListener, GrpcStatusError, type TransportCall } from '../../src/wire/http2/index.js'
 import {
   type AccessGate,
   anonymousRights,
@@ -18,7 +18,7 @@ import {
   MalformedMessageError,
   ServerError
 } from '../../src/wire/index.js'
-import type { Callers } from './callers.js'
+import type { CallerRegistry } from './caller-registry.js'
 import type { MethodCounters } from './method-counters.js'
 
 export interface ExchangeOptions {
@@ -26,19 +26,19 @@ export interface ExchangeOptions {
   readonly gate?: ContextGate | undefined
   /** Undefined if access control is disabled, in which case every call is allowed. */
   readonly access?: AccessGate | undefined
-  readonly callers: Callers
+  readonly callers: CallerRegistry
   /** Limits the memory of calls to methods that require no token. */
-  readonly openCalls: SharedBytes
+  readonly anonymousCalls: MemoryQuota
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
 }
 
 /** Maximum message size, before and after decompression, for a method that requires no token. */
-const OPEN_MESSAGE_BYTES_MAX = 12 * 1024
+const ANONYMOUS_MESSAGE_BYTES_MAX = 12 * 1024
 /** The memory charged for each such call, covering its headers and its message. */
-const OPEN_CALL_BYTES = 16 * 1024
+const ANONYMOUS_CALL_BYTES = 16 * 1024
 
-export type ExchangeSubject = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
+export type MethodInfo = Pick<GrpcMethod, 'path' | 'kind' | 'anyContext' | 'place' | 'operation'>
 
 /** One call from headers to trailers. It ends exactly once: either the server sends a status or the call is aborted. */
 export abstract class Exchange implements ServerCall, CallListener {
@@ -47,19 +47,19 @@ export abstract class Exchange implements ServerCall, CallListener {
   rights: CallRights
   /** Whether the service has paused the call. */
   protected isPaused = false
-  #over = false
-  #gone = false
-  #letGo: (() => void) | undefined
+  #isEnded = false
+  #isAborted = false
+  #releaseQuota: (() => void) | undefined
   #unwatch: (() => void) | undefined
 
   constructor(
     protected readonly call: TransportCall,
-    private readonly subject: ExchangeSubject,
+    private readonly subject: MethodInfo,
     protected readonly counters: MethodCounters,
     protected readonly options: ExchangeOptions
   ) {
     this.path = subject.path
-    this.context = contextOf(call.metadata)
+    this.context = readContext(call.metadata)
     this.rights = anonymousRights(options.access)
     counters.calls++
     counters.active++
@@ -74,17 +74,17 @@ export abstract class Exchange implements ServerCall, CallListener {
   }
 
   get cancelled(): boolean {
-    return this.#gone || (!this.#over && this.call.isGone)
+    return this.#isAborted || (!this.#isEnded && this.call.isAborted)
   }
 
   /** Whether either side has ended the call. */
-  protected get over(): boolean {
-    return this.#over
+  protected get isEnded(): boolean {
+    return this.#isEnded
   }
 
   /** Authorizes the caller and checks the context before any message is read, then hands the call to the service. */
   open(): void {
-    if (this.subject.operation === 'OPEN' && !this.#admitAnybody()) return
+    if (this.subject.operation === 'OPEN' && !this.#admitAnonymous()) return
     try {
       const identity = this.#identify()
       if (identity instanceof Promise) this.#admitLater(identity)
@@ -92,12 +92,12 @@ export abstract class Exchange implements ServerCall, CallListener {
     } catch (error) {
       this.fail(error)
     }
-    if (!this.#over) this.call.start(this, this.subject.kind)
+    if (!this.#isEnded) this.call.start(this, this.subject.kind)
   }
 
   fail(error: unknown): void {
-    if (this.#over) return
-    if (error instanceof CallFault) {
+    if (this.#isEnded) return
+    if (error instanceof GrpcStatusError) {
       this.finish(error.status, error.message)
       return
     }
@@ -107,7 +107,7 @@ export abstract class Exchange implements ServerCall, CallListener {
         'call failed unexpectedly'
       )
     }
-    const { status, description, errorCode } = statusOf(error)
+    const { status, description, errorCode } = toCallStatus(error)
     this.finish(status, description, errorCode)
   }
 
@@ -119,13 +119,13 @@ export abstract class Exchange implements ServerCall, CallListener {
   /** Notifies the service, once, that the call was aborted. Returns true if the service keeps working and will end the call later. */
   protected abstract release(): boolean
 
-  onFault(fault: CallFault): void {
-    this.abort(() => this.fail(fault))
+  onError(error: GrpcStatusError): void {
+    this.abort(() => this.fail(error))
   }
 
-  onGone(): boolean {
-    if (this.#over) return false
-    this.#gone = true
+  onAbort(): boolean {
+    if (this.#isEnded) return false
+    this.#isAborted = true
     this.#close()
     this.counters.cancelled++
     let isWorking = false
@@ -136,7 +136,7 @@ export abstract class Exchange implements ServerCall, CallListener {
   }
 
   protected finish(status: GrpcStatus, description: string, errorCode?: string): void {
-    if (this.#over) return
+    if (this.#isEnded) return
     this.#close()
     if (status !== GrpcStatus.OK) this.counters.errors++
     this.call.finish(status, description, errorCode)
@@ -144,7 +144,7 @@ export abstract class Exchange implements ServerCall, CallListener {
 
   /** Ends the call for a reason that did not originate in the service, then notifies the service. */
   protected abort(end: () => void): void {
-    if (this.#over) return
+    if (this.#isEnded) return
     end()
     this.guarded(() => this.release())
   }
@@ -164,17 +164,17 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.#unwatch = undefined
   }
 
-  #admitAnybody(): boolean {
-    const { openCalls } = this.options
-    if (!openCalls.take(this.peer, OPEN_CALL_BYTES)) {
+  #admitAnonymous(): boolean {
+    const { anonymousCalls } = this.options
+    if (!anonymousCalls.tryAcquire(this.peer, ANONYMOUS_CALL_BYTES)) {
       this.finish(
         GrpcStatus.RESOURCE_EXHAUSTED,
         'Too many unauthenticated calls are open; close some and retry'
       )
       return false
     }
-    this.#letGo = () => openCalls.give(this.peer, OPEN_CALL_BYTES)
-    this.call.limitMessages(OPEN_MESSAGE_BYTES_MAX)
+    this.#releaseQuota = () => anonymousCalls.release(this.peer, ANONYMOUS_CALL_BYTES)
+    this.call.limitMessages(ANONYMOUS_MESSAGE_BYTES_MAX)
     return true
   }
 
@@ -196,8 +196,8 @@ export abstract class Exchange implements ServerCall, CallListener {
     this.call.pause(true)
     identified
       .then(identity => {
-        if (!this.#over) this.#admit(identity)
-        if (!this.#over && !this.isPaused) this.call.resume()
+        if (!this.#isEnded) this.#admit(identity)
+        if (!this.#isEnded && !this.isPaused) this.call.resume()
       })
       .catch((error: unknown) => this.abort(() => this.fail(error)))
   }
@@ -214,18 +214,18 @@ export abstract class Exchange implements ServerCall, CallListener {
     const context = anyContext ? undefined : this.context
     this.rights = new CallRights(this.options.access!, identity, operation)
     this.rights.check(context)
-    this.options.callers.recognise(this.peer)
+    this.options.callers.markAuthenticated(this.peer)
     this.#unwatch = this.rights.hold(context, error => this.abort(() => this.fail(error)))
   }
 
   #close(): void {
-    this.#letGo?.()
+    this.#releaseQuota?.()
     this.unwatchRights()
-    this.#over = true
+    this.#isEnded = true
     this.counters.active--
   }
 }
 
-function contextOf(metadata: CallMetadata): string {
+function readContext(metadata: CallMetadata): string {
   return metadata.get('axoniq-context') || metadata.get('context') || 'default'
 }

@@ -30,7 +30,7 @@ export interface GatewayOptions extends Omit<GrpcServerOptions, 'services' | 'ga
 }
 
 /** What other plugins contribute to the gRPC port. */
-export interface GatewayParts {
+export interface GatewayDependencies {
   readonly services: readonly GrpcService[]
   readonly checks: readonly HealthCheck[]
   readonly gate: ContextGate | undefined
@@ -56,16 +56,16 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     return this.#server?.port ?? 0
   }
 
-  async start(parts: GatewayParts): Promise<void> {
+  async start(dependencies: GatewayDependencies): Promise<void> {
     const { clock, log } = this.options
     const served = (): readonly string[] => server.methods.services
     const isServed = (service: string): boolean => served().includes(service)
-    const health = new HealthService({ isServed, checks: parts.checks, clock, log })
-    const services = [...parts.services, health, new ReflectionService(served)]
-    const { access, gate, forwarding } = parts
-    for (const { methods } of services) methods.forEach(refuseUndeclared)
-    const placed = forwarding === undefined ? services : services.map(service => forwarding.apply(service))
-    const named = placed.map(({ methods }) => ({
+    const health = new HealthService({ isServed, checks: dependencies.checks, clock, log })
+    const services = [...dependencies.services, health, new ReflectionService(served)]
+    const { access, gate, forwarding } = dependencies
+    for (const { methods } of services) methods.forEach(requireOperation)
+    const routed = forwarding === undefined ? services : services.map(service => forwarding.apply(service))
+    const named = routed.map(({ methods }) => ({
       methods: methods.map(method => withNamedContext(method, gate))
     }))
     const server = new GrpcServer({ ...this.options, services: named, gate, access })
@@ -111,19 +111,19 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
     const endMs = clock.monotonicMs() + drainMs
     this.#health?.setServing(false)
     // Keep accepting connections for now, so that clients that another node has just redirected here can be redirected again.
-    await this.#tellServices(service => service.leave?.(drainMs))
+    await this.#runShutdownStep(service => service.leave?.(drainMs))
     this.#server.connections.stopAccepting()
-    await this.#tellServices(service => service.drain?.())
+    await this.#runShutdownStep(service => service.drain?.())
     this.#forwarding?.drain()
     await this.#server.stop(Math.max(CLOSING_MS, endMs - clock.monotonicMs()))
     log.info('Axon Server Gateway stopped')
   }
 
   /** Runs a shutdown step on every service. A service that fails or times out does not keep the others or the node from stopping. */
-  async #tellServices(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
+  async #runShutdownStep(step: (service: GrpcService) => void | Promise<void>): Promise<void> {
     const { clock, drainMs, log } = this.options
     const limits = { clock, timeoutMs: drainMs + CLOSING_MS }
-    const tell = async (service: GrpcService) => {
+    const runOn = async (service: GrpcService) => {
       const method = service.methods[0]?.path
       try {
         if ((await withTimeout(limits, () => step(service))) !== TIMED_OUT) return
@@ -132,7 +132,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
         log.error({ method, error }, 'service failed while finishing its work; continuing shutdown')
       }
     }
-    await Promise.all(this.#services.map(tell))
+    await Promise.all(this.#services.map(runOn))
   }
 
   *measurements(): Iterable<Measurement> {
@@ -142,7 +142,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
 }
 
 /** Throws if a method declares no `operation`, so that none is left unprotected by mistake. */
-function refuseUndeclared({ path, operation }: GrpcMethod): void {
+function requireOperation({ path, operation }: GrpcMethod): void {
   if (operation === undefined)
     throw new Error(
       `The gRPC method ${path} must declare the operation that its callers need to be authorized for`

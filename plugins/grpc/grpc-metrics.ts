@@ -2,55 +2,55 @@ import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/in
 import type { GrpcServer } from './grpc-server.js'
 import type { MethodCounters } from './method-counters.js'
 
-type Figure = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
+type MethodMetric = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
   readonly read: (counters: MethodCounters) => number
 }
 
-const FIGURES: readonly Figure[] = [
-  { name: 'grpc.server.calls', kind: 'counter', description: 'Calls started', read: of => of.calls },
+const METHOD_METRICS: readonly MethodMetric[] = [
+  { name: 'grpc.server.calls', kind: 'counter', description: 'Calls started', read: stats => stats.calls },
   {
     name: 'grpc.server.calls.active',
     kind: 'gauge',
     description: 'Calls in progress',
-    read: of => of.active
+    read: stats => stats.active
   },
   {
     name: 'grpc.server.errors',
     kind: 'counter',
     description: 'Calls that ended with an error status',
-    read: of => of.errors
+    read: stats => stats.errors
   },
   {
     name: 'grpc.server.cancelled',
     kind: 'counter',
     description: 'Calls cancelled by the client or by a lost connection',
-    read: of => of.cancelled
+    read: stats => stats.cancelled
   },
   {
     name: 'grpc.server.messages.received',
     kind: 'counter',
     description: 'Messages received',
-    read: of => of.messagesReceived
+    read: stats => stats.messagesReceived
   },
   {
     name: 'grpc.server.messages.sent',
     kind: 'counter',
     description: 'Messages sent',
-    read: of => of.messagesSent
+    read: stats => stats.messagesSent
   },
   {
     name: 'grpc.server.received',
     kind: 'counter',
     unit: 'bytes',
     description: 'Bytes received',
-    read: of => of.bytesReceived
+    read: stats => stats.bytesReceived
   },
   {
     name: 'grpc.server.sent',
     kind: 'counter',
     unit: 'bytes',
     description: 'Bytes sent',
-    read: of => of.bytesSent
+    read: stats => stats.bytesSent
   }
 ]
 
@@ -61,7 +61,7 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
       for (const { method, counters } of server.methods.methods) {
         if (counters.calls === 0) continue
         const tags = { method: method.path.slice(1) }
-        for (const { read, ...figure } of FIGURES) yield { ...figure, tags, value: read(counters) }
+        for (const { read, ...metric } of METHOD_METRICS) yield { ...metric, tags, value: read(counters) }
       }
       const { open, dropped } = server.connections
       yield {
@@ -69,7 +69,7 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
         kind: 'gauge',
         unit: 'bytes',
         description: 'Bytes buffered for incomplete messages',
-        value: server.awaited.bytes
+        value: server.reassembly.bytes
       }
       yield { name: 'grpc.server.connections', kind: 'gauge', description: 'Open connections', value: open }
       yield {
@@ -81,7 +81,7 @@ export function grpcMetrics(server: GrpcServer): MetricsSource {
       yield gauge(
         'grpc.server.anonymous.memory',
         'Memory reserved for calls that require no token',
-        server.openCalls.usedBytes,
+        server.anonymousCalls.usedBytes,
         {},
         'bytes'
       )

@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, systemClock } from '../../src/kernel/index.js'
-import { type ContextGate, type GrpcService, SharedBytes } from '../../src/wire/grpc/index.js'
-import { AwaitedBytes } from '../../src/wire/http2/index.js'
-import { type AccessGate, Connections, type PortTls } from '../../src/wire/index.js'
-import { callService } from './call-service.js'
-import { Callers } from './callers.js'
+import { type ContextGate, type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
+import { ReassemblyBudget } from '../../src/wire/http2/index.js'
+import { type AccessGate, type PortTls, TcpListener } from '../../src/wire/index.js'
+import { createCallDispatcher } from './call-service.js'
+import { CallerRegistry } from './caller-registry.js'
 import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
 import { OwnTransport } from './own/own-transport.js'
@@ -28,48 +28,48 @@ export interface GrpcServerOptions {
   readonly keepAliveTimeoutMs: number
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
-  readonly awaitedBytesMax?: number
+  readonly reassemblyBytesMax?: number
   readonly connectionsMax: number
   readonly drainMs: number
   readonly sessionCheckMs?: number
 }
 
 /** Maximum total size of the incomplete messages of all calls. */
-const AWAITED_BYTES_MAX = 256 * 1024 * 1024
-const OPEN_CALLS_BYTES_MAX = 32 * 1024 * 1024
+const REASSEMBLY_BYTES_MAX = 256 * 1024 * 1024
+const ANONYMOUS_CALLS_BYTES_MAX = 32 * 1024 * 1024
 /** Default for `TransportOptions.sessionCheckMs`. */
 const SESSION_CHECK_MS = 20_000
 
 /** Serves methods over gRPC, using one of the two transports. */
 export class GrpcServer {
   readonly methods: MethodTable
-  readonly connections: Connections
-  readonly awaited: AwaitedBytes
+  readonly connections: TcpListener
+  readonly reassembly: ReassemblyBudget
   readonly transport: Transport
   /** The memory quota for calls to methods that require no token. */
-  readonly openCalls = new SharedBytes(OPEN_CALLS_BYTES_MAX)
-  readonly #callers = new Callers(peer => this.connections.trust(peer))
+  readonly anonymousCalls = new MemoryQuota(ANONYMOUS_CALLS_BYTES_MAX)
+  readonly #callers = new CallerRegistry(peer => this.connections.trust(peer))
 
   constructor(private readonly options: GrpcServerOptions) {
     this.methods = new MethodTable(options.services)
-    this.awaited = new AwaitedBytes(options.awaitedBytesMax ?? AWAITED_BYTES_MAX)
+    this.reassembly = new ReassemblyBudget(options.reassemblyBytesMax ?? REASSEMBLY_BYTES_MAX)
     const transportOptions = {
       ...options,
       clock: options.clock ?? systemClock,
-      awaited: this.awaited,
-      isStranger: (peer: string) => this.#callers.isStranger(peer),
+      reassembly: this.reassembly,
+      isUnauthenticated: (peer: string) => this.#callers.isUnauthenticated(peer),
       sessionCheckMs: options.sessionCheckMs ?? SESSION_CHECK_MS,
-      serve: callService(this.methods, {
+      serve: createCallDispatcher(this.methods, {
         ...options,
         callers: this.#callers,
-        openCalls: this.openCalls
+        anonymousCalls: this.anonymousCalls
       })
     }
     this.transport =
       options.transport === 'own'
         ? new OwnTransport(transportOptions)
         : new GrpcJsTransport(transportOptions, this.methods)
-    this.connections = new Connections({
+    this.connections = new TcpListener({
       port: options.port,
       purpose: 'gRPC',
       property: 'axoniq.axonserver.port',

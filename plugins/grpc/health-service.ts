@@ -10,7 +10,7 @@ import {
   type StreamListener,
   unaryMethod
 } from '../../src/wire/grpc/index.js'
-import { CallFault } from '../../src/wire/http2/index.js'
+import { GrpcStatusError } from '../../src/wire/http2/index.js'
 import { decodeMessage, encodeMessage, GrpcStatus } from '../../src/wire/index.js'
 
 export interface HealthServiceOptions {
@@ -31,7 +31,7 @@ const RECHECK_MS = 5000
  */
 export class HealthService implements GrpcService {
   readonly methods = [
-    unaryMethod(`${PATH}/Check`, async request => this.#check(serviceOf(request)), {
+    unaryMethod(`${PATH}/Check`, async request => this.#check(readServiceName(request)), {
       anyContext: true,
       operation: 'OPEN'
     }),
@@ -70,14 +70,14 @@ export class HealthService implements GrpcService {
   async #check(service: string): Promise<Buffer> {
     const status = await this.#statusOf(service)
     if (status !== ServingStatus.SERVICE_UNKNOWN) return encodeMessage(HealthCheckResponse, { status })
-    throw new CallFault(GrpcStatus.NOT_FOUND, `Unknown gRPC service "${service}"`)
+    throw new GrpcStatusError(GrpcStatus.NOT_FOUND, `Unknown gRPC service "${service}"`)
   }
 
   #watch(call: StreamCall): StreamListener {
     let watch: Watch | undefined
     return {
       onMessage: request => {
-        const service = serviceOf(request)
+        const service = readServiceName(request)
         watch = new Watch(call, () => this.#statusOf(service))
         if (this.#isStopping) {
           watch.end()
@@ -129,14 +129,14 @@ export class HealthService implements GrpcService {
 
 /** One `Watch` call. It receives the current status immediately, and again whenever the status changes. */
 class Watch {
-  #told: ServingStatus | undefined
-  #asking = false
-  #again = false
+  #lastSent: ServingStatus | undefined
+  #isChecking = false
+  #isStale = false
   #isLast = false
 
   constructor(
     private readonly call: StreamCall,
-    private readonly ask: () => Promise<ServingStatus>
+    private readonly getStatus: () => Promise<ServingStatus>
   ) {}
 
   /** Sends the current status, then ends the stream. */
@@ -146,25 +146,25 @@ class Watch {
   }
 
   refresh(): void {
-    this.#again = true
-    if (this.#asking) return
-    this.#asking = true
-    this.#askWhileNeeded().catch((error: unknown) => this.call.fail(error))
+    this.#isStale = true
+    if (this.#isChecking) return
+    this.#isChecking = true
+    this.#checkWhileStale().catch((error: unknown) => this.call.fail(error))
   }
 
-  async #askWhileNeeded(): Promise<void> {
-    while (this.#again) {
-      this.#again = false
-      const status = await this.ask()
-      if (status === this.#told) continue
-      this.#told = status
+  async #checkWhileStale(): Promise<void> {
+    while (this.#isStale) {
+      this.#isStale = false
+      const status = await this.getStatus()
+      if (status === this.#lastSent) continue
+      this.#lastSent = status
       this.call.write(encodeMessage(HealthCheckResponse, { status }))
     }
-    this.#asking = false
+    this.#isChecking = false
     if (this.#isLast) this.call.end()
   }
 }
 
-function serviceOf(request: Buffer): string {
+function readServiceName(request: Buffer): string {
   return decodeMessage(HealthCheckRequest, request).service
 }

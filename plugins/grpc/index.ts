@@ -11,22 +11,22 @@ import {
 import { ClientMethods, Forwarding, NodeCalls } from '../../src/peers/index.js'
 import {
   ContextGate,
-  ContextPlaces,
   GrpcEndpoint,
   GrpcService,
   LocalCalls,
   messageBytesMax,
+  RouteResolver,
   waitForLeaderMs
 } from '../../src/wire/grpc/index.js'
 import {
   AccessGate,
-  affordableConnections,
+  activeAccessGate,
   checkPort,
-  closedGate,
-  descriptorsMax,
+  connectionBudget,
+  fileDescriptorLimit,
   Interceptor,
-  Tls,
-  tlsOfPort
+  resolvePortTls,
+  Tls
 } from '../../src/wire/index.js'
 import { Gateway, type GatewayOptions, GatewayToken } from './gateway.js'
 import type { TransportName } from './grpc-server.js'
@@ -41,7 +41,7 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   requires: [Logger, Clock],
-  optional: [Tls, AccessGate, ContextGate, ContextPlaces, NodeCalls, ClientMethods],
+  optional: [Tls, AccessGate, ContextGate, RouteResolver, NodeCalls, ClientMethods],
   // Services run the interceptors, so the plugins that provide them must start before the first call.
   collects: [Interceptor, GrpcService, HealthCheck],
   extends: [MetricsSource],
@@ -52,8 +52,8 @@ export default definePlugin({
     services.bind(GatewayToken, bound => {
       const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.grpc.Gateway' })
       return new Gateway({
-        ...optionsOf(settings),
-        tls: tlsOfPort(bound, settings, 'grpc'),
+        ...readOptions(settings),
+        tls: resolvePortTls(bound, settings, 'grpc'),
         clock: bound.get(Clock),
         log
       })
@@ -64,15 +64,15 @@ export default definePlugin({
   },
   check: checkPort('grpc'),
   start: async ({ services, settings, log }) => {
-    warnOfFewDescriptors(settings, log)
+    warnAboutDescriptorLimit(settings, log)
     const gate = services.find(ContextGate)
     const served = services.all(GrpcService)
     await services.get(GatewayToken).start({
       services: served,
       checks: services.all(HealthCheck),
       gate,
-      access: closedGate(services, settings),
-      forwarding: forwardingOf(services, settings)
+      access: activeAccessGate(services, settings),
+      forwarding: createForwarding(services, settings)
     })
     // Peers forward appends here until this node has transferred its last leadership, which may be after this port has closed.
     services.find(ClientMethods)?.serve(
@@ -84,7 +84,7 @@ export default definePlugin({
   stop: ({ services }) => services.get(GatewayToken).stop()
 })
 
-function optionsOf(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
+function readOptions(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
   return {
     transport: settings.string('myelin.grpc.transport') as TransportName,
     host: bindAddress(settings.string('myelin.grpc.bind-address')),
@@ -93,28 +93,28 @@ function optionsOf(settings: Settings): Omit<GatewayOptions, 'clock' | 'log'> {
     keepAliveTimeoutMs: settings.number(`${PREFIX}.keep-alive-timeout`),
     messageBytesMax: messageBytesMax(settings),
     streamBufferBytes: settings.number('myelin.grpc.stream-buffer-bytes'),
-    connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), affordableConnections('grpc')),
+    connectionsMax: Math.min(settings.number('myelin.grpc.max-connections'), connectionBudget('grpc')),
     drainMs: settings.number('myelin.grpc.drain-timeout')
   }
 }
 
-function warnOfFewDescriptors(settings: Settings, log: Logger): void {
+function warnAboutDescriptorLimit(settings: Settings, log: Logger): void {
   const property = 'myelin.grpc.max-connections'
-  const connections = affordableConnections('grpc')
+  const connections = connectionBudget('grpc')
   if (connections >= (settings.isSet(property) ? settings.number(property) : CONNECTIONS_EXPECTED)) return
   log.warn(
-    { connections, openFilesMax: descriptorsMax() },
+    { connections, openFilesMax: fileDescriptorLimit() },
     `the open file limit allows fewer client connections than ${property}; raise it with ulimit -n, or LimitNOFILE in systemd`
   )
 }
 
 /** Returns undefined on a node without a cluster. */
-function forwardingOf(services: Services, settings: Settings): Forwarding | undefined {
-  const places = services.find(ContextPlaces)
+function createForwarding(services: Services, settings: Settings): Forwarding | undefined {
+  const routes = services.find(RouteResolver)
   const calls = services.find(NodeCalls)
-  if (places === undefined || calls === undefined) return undefined
+  if (routes === undefined || calls === undefined) return undefined
   return new Forwarding({
-    places,
+    routes,
     calls,
     clock: services.get(Clock),
     waitForLeaderMs: waitForLeaderMs(settings)

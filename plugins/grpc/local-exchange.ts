@@ -22,7 +22,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
   readonly #unsent: Buffer[] = []
   #listener: Pick<StreamListener, 'onCancel' | 'onDrain'> | undefined
   #failure: { readonly error: unknown } | undefined
-  #isOver = false
+  #isEnded = false
   #isFull = false
   #wake = () => {}
 
@@ -44,13 +44,13 @@ export class LocalExchange implements StreamCall, UnaryCall {
     try {
       this.#send(requests)
       while (!signal.aborted) {
-        const answer = this.#unsent.shift()
-        if (answer !== undefined) {
-          this.unsentBytes -= answer.length
-          yield answer
+        const response = this.#unsent.shift()
+        if (response !== undefined) {
+          this.unsentBytes -= response.length
+          yield response
         } else if (this.#failure !== undefined) throw this.#failure.error
-        else if (this.#isOver) return
-        else await this.#nextAnswer()
+        else if (this.#isEnded) return
+        else await this.#nextResponse()
       }
     } finally {
       signal.removeEventListener('abort', this.#cancel)
@@ -59,7 +59,7 @@ export class LocalExchange implements StreamCall, UnaryCall {
   }
 
   write(message: Buffer): boolean {
-    if (this.#isOver) return false
+    if (this.#isEnded) return false
     this.#unsent.push(message)
     this.unsentBytes += message.length
     this.#isFull ||= this.unsentBytes >= UNSENT_BYTES_MAX
@@ -73,12 +73,12 @@ export class LocalExchange implements StreamCall, UnaryCall {
   }
 
   end(): void {
-    this.#isOver = true
+    this.#isEnded = true
     this.#wake()
   }
 
   fail(error: unknown): void {
-    if (!this.#isOver) this.#failure = { error }
+    if (!this.#isEnded) this.#failure = { error }
     this.end()
   }
 
@@ -99,11 +99,11 @@ export class LocalExchange implements StreamCall, UnaryCall {
     }
     const listener = method.open(this)
     this.#listener = listener
-    for (const request of requests) if (!this.#isOver) listener.onMessage(request)
-    if (!this.#isOver && method.kind !== 'bidiStream') listener.onHalfClose()
+    for (const request of requests) if (!this.#isEnded) listener.onMessage(request)
+    if (!this.#isEnded && method.kind !== 'bidiStream') listener.onHalfClose()
   }
 
-  async #nextAnswer(): Promise<void> {
+  async #nextResponse(): Promise<void> {
     if (!this.#isFull)
       return new Promise(resolve => {
         this.#wake = resolve
@@ -111,11 +111,11 @@ export class LocalExchange implements StreamCall, UnaryCall {
     // Yield to the event loop, or a service that always has more data and a consumer that never waits would starve it.
     await yieldToEventLoop(systemClock)
     this.#isFull = false
-    if (!this.#isOver) this.#listener?.onDrain?.()
+    if (!this.#isEnded) this.#listener?.onDrain?.()
   }
 
   readonly #cancel = (): void => {
-    if (this.#isOver) return
+    if (this.#isEnded) return
     this.cancelled = true
     this.end()
     this.#listener?.onCancel()

@@ -1,4 +1,4 @@
-import { EndingStream } from '../../src/peers/index.js'
+import { ObservedStream } from '../../src/peers/index.js'
 import {
   type ContextGate,
   type GrpcMethod,
@@ -16,7 +16,7 @@ export function withNamedContext(method: GrpcMethod, gate: ContextGate | undefin
 
 class NamedContextStream implements StreamListener {
   #target: StreamListener | undefined
-  #letGo = () => {}
+  #unwatchRights = () => {}
 
   constructor(
     private readonly method: StreamMethod,
@@ -35,7 +35,7 @@ class NamedContextStream implements StreamListener {
   }
 
   onCancel(): void {
-    this.#letGo()
+    this.#unwatchRights()
     this.#target?.onCancel()
   }
 
@@ -48,15 +48,15 @@ class NamedContextStream implements StreamListener {
     call.rights.check(context)
     const refusal = refusalOf(method, context, this.gate)
     if (refusal !== undefined) throw refusal
-    this.#letGo = call.rights.hold(context, error => {
+    this.#unwatchRights = call.rights.hold(context, error => {
       call.fail(error)
       this.onCancel()
     })
-    return method.open(new CallInContext(call, context, this.#letGo))
+    return method.open(new CallInContext(call, context, this.#unwatchRights))
   }
 }
 
-class CallInContext extends EndingStream {
+class CallInContext extends ObservedStream {
   constructor(
     call: StreamCall,
     private readonly named: string,

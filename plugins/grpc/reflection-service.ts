@@ -7,7 +7,7 @@ import type { GrpcMethod, GrpcService, StreamCall, StreamListener } from '../../
 import { decodeMessage, encodeMessage, GrpcStatus } from '../../src/wire/index.js'
 import { DescriptorIndex } from './descriptor-index.js'
 
-type Answer = NonNullable<ServerReflectionResponse['messageResponse']>
+type Response = NonNullable<ServerReflectionResponse['messageResponse']>
 
 /** Implements server reflection for tools such as grpcurl. v1 and v1alpha have identical messages under different names. */
 export class ReflectionService implements GrpcService {
@@ -39,11 +39,11 @@ export class ReflectionService implements GrpcService {
     return encodeMessage(ServerReflectionResponse, {
       validHost: request.host,
       originalRequest: request,
-      messageResponse: this.#answer(request.messageRequest)
+      messageResponse: this.#lookUp(request.messageRequest)
     })
   }
 
-  #answer(request: Request['messageRequest']): Answer {
+  #lookUp(request: Request['messageRequest']): Response {
     switch (request?.$case) {
       case 'listServices':
         return {
@@ -62,7 +62,7 @@ export class ReflectionService implements GrpcService {
     }
   }
 
-  #files(file: Parameters<DescriptorIndex['withImports']>[0] | undefined, missing: string): Answer {
+  #files(file: Parameters<DescriptorIndex['withImports']>[0] | undefined, missing: string): Response {
     if (file === undefined) return failure(GrpcStatus.NOT_FOUND, missing)
     return {
       $case: 'fileDescriptorResponse',
@@ -71,6 +71,6 @@ export class ReflectionService implements GrpcService {
   }
 }
 
-function failure(errorCode: number, errorMessage: string): Answer {
+function failure(errorCode: number, errorMessage: string): Response {
   return { $case: 'errorResponse', value: { errorCode, errorMessage } }
 }

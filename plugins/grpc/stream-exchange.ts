@@ -37,7 +37,7 @@ export class StreamExchange extends Exchange implements StreamCall {
   }
 
   onEnd(): void {
-    if (this.over || this.cancelled) return
+    if (this.isEnded || this.cancelled) return
     if (this.#received === 0 && this.#method.kind === 'serverStream') {
       this.abort(() =>
         this.finish(GrpcStatus.INTERNAL, 'The method expects one request message but received none')
@@ -46,11 +46,11 @@ export class StreamExchange extends Exchange implements StreamCall {
   }
 
   onDrain(): void {
-    if (!this.over && !this.cancelled) this.guarded(() => this.#listener?.onDrain?.())
+    if (!this.isEnded && !this.cancelled) this.guarded(() => this.#listener?.onDrain?.())
   }
 
   write(message: Buffer): boolean {
-    if (this.over || this.cancelled) return true
+    if (this.isEnded || this.cancelled) return true
     this.counters.messagesSent++
     this.counters.bytesSent += message.length
     return this.call.write(message)

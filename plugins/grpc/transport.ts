@@ -1,6 +1,6 @@
 import type { Duplex } from 'node:stream'
 import type { Clock, Logger, Measurement } from '../../src/kernel/index.js'
-import type { AwaitedBytes, TransportCall } from '../../src/wire/http2/index.js'
+import type { ReassemblyBudget, TransportCall } from '../../src/wire/http2/index.js'
 
 /** An HTTP/2 and gRPC implementation that serves accepted connections. */
 export interface Transport {
@@ -20,13 +20,13 @@ export interface TransportOptions {
   /** Dispatches a call. Returns false if the method does not exist. */
   readonly serve: (path: string, call: TransportCall) => boolean
   /** Returns whether access control is enabled and no call on the connection has passed it yet. */
-  readonly isStranger: (peer: string) => boolean
+  readonly isUnauthenticated: (peer: string) => boolean
   /** Idle time before a keepalive ping. 0 disables keepalive. */
   readonly keepAliveMs: number
   readonly keepAliveTimeoutMs: number
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
-  readonly awaited: AwaitedBytes
+  readonly reassembly: ReassemblyBudget
   /** For the built-in transport, the preface timeout when keepalive is disabled. For grpc-js, the `SessionWatchdog` interval. */
   readonly sessionCheckMs: number
 }

@@ -1,5 +1,5 @@
 import type { UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
-import { type TransportCall, tooManyAwaited } from '../../src/wire/http2/index.js'
+import { reassemblyLimitError, type TransportCall } from '../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../src/wire/index.js'
 import { Exchange, type ExchangeOptions } from './exchange.js'
 import type { MethodCounters } from './method-counters.js'
@@ -10,7 +10,7 @@ export class UnaryExchange extends Exchange implements UnaryCall {
   #request: Buffer | undefined
   #cancelListener: (() => void) | undefined
   /** Whether the service has received the request and not yet responded. */
-  #isAtWork = false
+  #isHandling = false
 
   constructor(call: TransportCall, method: UnaryMethod, counters: MethodCounters, options: ExchangeOptions) {
     super(call, method, counters, options)
@@ -28,8 +28,8 @@ export class UnaryExchange extends Exchange implements UnaryCall {
 
   onEnd(): void {
     const request = this.#request
-    this.#letGo()
-    if (this.over || this.cancelled) return
+    this.#releaseRequest()
+    if (this.isEnded || this.cancelled) return
     // The caller was authorized when the request arrived, so it gets the result even if its rights are revoked now.
     this.unwatchRights()
     if (request === undefined)
@@ -40,8 +40,8 @@ export class UnaryExchange extends Exchange implements UnaryCall {
   onDrain(): void {}
 
   reply(message: Buffer): void {
-    this.#isAtWork = false
-    if (this.over) {
+    this.#isHandling = false
+    if (this.isEnded) {
       this.call.release()
       return
     }
@@ -55,8 +55,8 @@ export class UnaryExchange extends Exchange implements UnaryCall {
   }
 
   override fail(error: unknown): void {
-    this.#isAtWork = false
-    if (this.over) this.call.release()
+    this.#isHandling = false
+    if (this.isEnded) this.call.release()
     else super.fail(error)
   }
 
@@ -66,22 +66,22 @@ export class UnaryExchange extends Exchange implements UnaryCall {
   }
 
   protected override finish(status: GrpcStatus, description: string, errorCode?: string): void {
-    this.#letGo()
+    this.#releaseRequest()
     super.finish(status, description, errorCode)
   }
 
   /** A handler without a cancel listener keeps working until it has a response. */
   protected override release(): boolean {
-    this.#letGo()
+    this.#releaseRequest()
     const listener = this.#cancelListener
     this.#cancelListener = undefined
     listener?.()
-    return listener === undefined && this.#isAtWork
+    return listener === undefined && this.#isHandling
   }
 
   /** Runs the handler, so that an exception fails only this call. */
   #handle(request: Buffer): void {
-    this.#isAtWork = true
+    this.#isHandling = true
     try {
       this.#method.handle(request, this)
     } catch (error) {
@@ -91,14 +91,14 @@ export class UnaryExchange extends Exchange implements UnaryCall {
 
   /** Buffers the request until the half-close arrives. */
   #hold(request: Buffer): void {
-    const { awaited } = this.call
+    const { reassembly } = this.call
     this.#request = request
-    awaited?.change(request.length)
-    if (awaited?.isOver) this.fail(tooManyAwaited(awaited))
+    reassembly?.change(request.length)
+    if (reassembly?.isExceeded) this.fail(reassemblyLimitError(reassembly))
   }
 
-  #letGo(): void {
-    if (this.#request !== undefined) this.call.awaited?.change(-this.#request.length)
+  #releaseRequest(): void {
+    if (this.#request !== undefined) this.call.reassembly?.change(-this.#request.length)
     this.#request = undefined
   }
 }

@@ -3,7 +3,7 @@ import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../s
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
-import { interceptionOf } from '../../src/wire/index.js'
+import { createInterception } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -45,7 +45,7 @@ export default definePlugin({
       commandService(
         bound.get(MessagingToken),
         bound.get(Logger).child({ logger: GRPC_LOGGER }),
-        interceptionOf(bound, settings)
+        createInterception(bound, settings)
       )
     )
     services.add(GrpcService, bound =>
@@ -58,7 +58,7 @@ export default definePlugin({
           nodeName: bound.get(MessagingToken).node.name,
           log: bound.get(Logger).child({ logger: GRPC_LOGGER })
         },
-        interceptionOf(bound, settings)
+        createInterception(bound, settings)
       )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))

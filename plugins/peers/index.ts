@@ -14,7 +14,7 @@ import {
   token
 } from '../../src/kernel/index.js'
 import { ClientMethods, NodeCalls, NodeService, type PeerAddress, PeerLink } from '../../src/peers/index.js'
-import { checkPort, Tls, tlsOfPort } from '../../src/wire/index.js'
+import { checkPort, resolvePortTls, Tls } from '../../src/wire/index.js'
 import { peersHealth } from './health.js'
 import { peerMetrics } from './metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from './peer-network.js'
@@ -35,9 +35,9 @@ export default definePlugin({
   register: ({ services, settings }) => {
     services.bind(PeerNetworkToken, bound => {
       const log = bound.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster.transport' })
-      const tls = tlsOfPort(bound, settings, 'internal')
+      const tls = resolvePortTls(bound, settings, 'internal')
       const openSocket = tls && ((address: PeerAddress) => bound.get(Tls).connect(address))
-      return new PeerNetwork({ ...optionsOf(settings), tls, openSocket, clock: bound.get(Clock), log })
+      return new PeerNetwork({ ...readOptions(settings), tls, openSocket, clock: bound.get(Clock), log })
     })
     services.bind(PeerLink, bound => bound.get(PeerNetworkToken))
     services.bind(NodeCalls, bound => bound.get(PeerNetworkToken).calls)
@@ -59,13 +59,13 @@ export default definePlugin({
   stop: ({ services }) => services.get(PeerNetworkToken).close()
 })
 
-function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'> {
+function readOptions(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'> {
   const { name, internalAdvertisedHost } = nodeIdentity(settings, hostname())
   return {
     node: name,
     incarnation: randomInt(1, INCARNATION_MAX),
     advertisedHost: internalAdvertisedHost,
-    tokens: commonTokens(settings),
+    tokens: internalTokens(settings),
     host: bindAddress(settings.string('myelin.cluster.bind-address')),
     port: settings.number(`${PREFIX}.internal-port`),
     keepAliveMs: settings.number(`${PREFIX}.keep-alive-time`),
@@ -80,7 +80,7 @@ function optionsOf(settings: Settings): Omit<PeerNetworkOptions, 'clock' | 'log'
  * Returns the accepted internal tokens. During token rotation, which takes two rolling restarts, the previous token is accepted too. If
  * access control is enabled and no token is set, a random one is used, so that no other node can connect.
  */
-function commonTokens(settings: Settings): string[] {
+function internalTokens(settings: Settings): string[] {
   if (!settings.boolean(`${PREFIX}.accesscontrol.enabled`)) return []
   const names = [
     `${PREFIX}.accesscontrol.internal-token`,

@@ -8,9 +8,9 @@ import {
 } from '../../src/kernel/index.js'
 import {
   type CallLimits,
-  type Greeting,
   type Hello,
   type PeerAddress,
+  type PeerHandshake,
   type PeerInfo,
   type PeerLink,
   ServedMethods
@@ -22,7 +22,7 @@ import { type InboundCallStats, InboundLanes } from './inbound/inbound-lanes.js'
 import type { InboundStats } from './inbound/inbound-stream.js'
 import { PeerListener } from './inbound/peer-listener.js'
 import { PeerTransport } from './raft/peer-transport.js'
-import type { Identity } from './sockets/identity.js'
+import type { LocalIdentity } from './sockets/identity.js'
 import type { ConnectionOptions, TargetAddress } from './sockets/peer-connection.js'
 
 export interface PeerNetworkOptions {
@@ -82,12 +82,12 @@ export class PeerNetwork implements PeerLink {
   readonly #addresses = new AddressBook()
   readonly #listener: PeerListener
   readonly #lanes: InboundLanes
-  readonly #identity: Identity
-  #lastFromMember: Greeting | undefined
-  readonly #greetingListeners: ((greeting: Greeting) => void)[] = []
+  readonly #identity: LocalIdentity
+  #lastFromMember: PeerHandshake | undefined
+  readonly #handshakeListeners: ((handshake: PeerHandshake) => void)[] = []
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
   readonly #connected = new Set<string>()
-  readonly #sweeping: Timer
+  readonly #sweepTimer: Timer
   /** Non-members that were disconnected at the last sweep. */
   #lost: ReadonlySet<string> = new Set()
   #cluster: string | undefined
@@ -101,7 +101,7 @@ export class PeerNetwork implements PeerLink {
     const shared = { ...this.#options, identity: this.#identity, addressOf, onChange }
     this.transport = new PeerTransport(shared)
     const limits = { messageBytesMax: this.#options.messageBytesMax, ...options.callLimits }
-    this.calls = new PeerCalls({ ...shared, ...this.#patience(), limits })
+    this.calls = new PeerCalls({ ...shared, ...this.#callTimeouts(), limits })
     const receiver = () => this.transport.receiver
     this.#lanes = new InboundLanes({ ...shared, methods: this.methods, limits, receiver })
     this.#listener = new PeerListener({
@@ -109,10 +109,10 @@ export class PeerNetwork implements PeerLink {
       identity: this.#identity,
       hostOf: node => this.#addresses.known.get(node)?.host,
       isKnown: node => this.#addresses.known.has(node),
-      onGreeting: hello => this.#greeted(hello),
+      onHandshake: hello => this.#onHello(hello),
       serve: (hello, socket) => this.#lanes.serve(hello, socket, this.inbound)
     })
-    this.#sweeping = this.#options.clock.every(SWEEP_MS, () => this.#sweep())
+    this.#sweepTimer = this.#options.clock.every(SWEEP_MS, () => this.#sweep())
   }
 
   /** Opens the internal port. On failure this only sets `problem`, because a node without peers does not need the port. */
@@ -144,10 +144,10 @@ export class PeerNetwork implements PeerLink {
     return this.#lanes.callStats
   }
 
-  know(nodes: ReadonlyMap<string, PeerAddress>): void {
+  setMembers(nodes: ReadonlyMap<string, PeerAddress>): void {
     const others = new Map(nodes)
     others.delete(this.#identity.node)
-    for (const node of this.#addresses.know(others)) this.#forget(node)
+    for (const node of this.#addresses.setMembers(others)) this.#forget(node)
     this.#listener.knownNodes = others.size
     for (const node of others.keys()) {
       this.transport.connect(node)
@@ -155,9 +155,9 @@ export class PeerNetwork implements PeerLink {
     }
   }
 
-  belongTo(cluster: string | undefined): void {
+  setCluster(cluster: string | undefined): void {
     this.#cluster = cluster
-    this.#listener.review((node, other) => this.#refusalOf(node, other))
+    this.#listener.revalidate((node, other) => this.#refusalOf(node, other))
   }
 
   peers(): readonly PeerInfo[] {
@@ -165,8 +165,8 @@ export class PeerNetwork implements PeerLink {
     return [...nodes].map(node => ({ node, isConnected: this.#isConnected(node) }))
   }
 
-  onGreeting(listener: (greeting: Greeting) => void): void {
-    this.#greetingListeners.push(listener)
+  onHandshake(listener: (handshake: PeerHandshake) => void): void {
+    this.#handshakeListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
   }
 
@@ -175,13 +175,13 @@ export class PeerNetwork implements PeerLink {
   }
 
   async close(): Promise<void> {
-    this.#sweeping.cancel()
+    this.#sweepTimer.cancel()
     this.calls.close()
     await this.transport.close()
     await this.#listener.close()
   }
 
-  #identify(): Identity {
+  #identify(): LocalIdentity {
     const { node, incarnation, tokens = [], advertisedHost, port } = this.#options
     const portOf = () => this.#listener.port || port
     const clusterOf = () => this.#cluster
@@ -199,7 +199,7 @@ export class PeerNetwork implements PeerLink {
   }
 
   /** Returns the timeouts for call connections, which are shorter than those for Raft because callers are waiting for responses. */
-  #patience(): Pick<ConnectionOptions, 'connectTimeoutMs' | 'keepAliveMs' | 'keepAliveTimeoutMs'> {
+  #callTimeouts(): Pick<ConnectionOptions, 'connectTimeoutMs' | 'keepAliveMs' | 'keepAliveTimeoutMs'> {
     const { silentMsMax, connectTimeoutMs } = this.#options
     const keepAliveMs = Math.ceil(silentMsMax / 3)
     return {
@@ -210,17 +210,17 @@ export class PeerNetwork implements PeerLink {
   }
 
   /** Processes a peer's handshake. Returns the reason for rejecting the peer, or undefined to accept it. */
-  #greeted(hello: Hello): string | undefined {
+  #onHello(hello: Hello): string | undefined {
     const { node, incarnation, address: own } = this.#identity
     if (hello.node === node)
       return hello.incarnation === incarnation
         ? `Node ${node} connected to itself. If it should bootstrap the cluster, set axoniq.axonserver.autocluster.first to its own internal address, ${formatAddress(own.host, own.port)}. Otherwise, specify another node`
         : `Two nodes are named ${node}. Give each a unique axoniq.axonserver.name.`
     const { address, cluster, target } = hello
-    this.#addresses.greeted(hello.node, address)
-    const greeting = { node: hello.node, address, cluster, target }
-    if (cluster !== undefined && target === node) this.#lastFromMember = greeting
-    for (const listener of this.#greetingListeners) listener(greeting)
+    this.#addresses.learn(hello.node, address)
+    const handshake = { node: hello.node, address, cluster, target }
+    if (cluster !== undefined && target === node) this.#lastFromMember = handshake
+    for (const listener of this.#handshakeListeners) listener(handshake)
     const refusal = this.#refusalOf(hello.node, cluster)
     if (refusal !== undefined) return refusal
     this.transport.wake(hello.node)

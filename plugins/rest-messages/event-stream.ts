@@ -1,5 +1,5 @@
 import { type Clock, TIMED_OUT, withTimeout } from '../../src/kernel/index.js'
-import { statusOf } from '../../src/wire/grpc/index.js'
+import { toCallStatus } from '../../src/wire/grpc/index.js'
 import type { ContentDescription, HttpResponse } from '../../src/wire/index.js'
 
 /** Idle time before a comment is sent. The first one flushes the headers; later ones keep proxies from closing the stream. */
@@ -29,7 +29,7 @@ export function serverEvent(data: string, name?: string): string {
 }
 
 export function errorEvent(error: unknown): string {
-  return serverEvent(statusOf(error).description, 'error')
+  return serverEvent(toCallStatus(error).description, 'error')
 }
 
 async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {

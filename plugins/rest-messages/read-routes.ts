@@ -10,10 +10,10 @@ import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   defineRoute,
-  embeddedMessage,
   encodeMessage,
   type HttpRoute,
   type RouteRequest,
+  readEmbeddedMessage,
   scanEvent
 } from '../../src/wire/index.js'
 import { describeStream, eventStream, serverEvent } from './event-stream.js'
@@ -149,7 +149,7 @@ async function* allEvents(request: EventsRequest, calls: LocalCalls, clock: Cloc
   const caller = { ...request, signal: AbortSignal.any([request.signal, timeout.signal]) }
   try {
     for await (const response of calls.call(METHODS.listEvents, [message], caller)) {
-      const event = embeddedMessage(response, EVENT_FIELD) ?? Buffer.alloc(0)
+      const event = readEmbeddedMessage(response, EVENT_FIELD) ?? Buffer.alloc(0)
       yield `id:${decodeMessage(EventWithToken, response).token + 1}\n${serverEvent(eventJson(event))}`
       if (--remaining === 0) return
     }

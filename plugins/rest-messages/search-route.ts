@@ -5,10 +5,10 @@ import type { LocalCalls } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   defineRoute,
-  embeddedMessage,
   encodeMessage,
   type HttpRoute,
   type RouteRequest,
+  readEmbeddedMessage,
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
@@ -111,7 +111,7 @@ function encodeSearch(parameters: Infer<typeof SearchQuery>): Buffer {
 }
 
 function toServerEvent(response: Buffer): string {
-  const row = embeddedMessage(response, FIELDS.row)
+  const row = readEmbeddedMessage(response, FIELDS.row)
   if (row === undefined) {
     const { data } = decodeMessage(QueryEventsResponse, response)
     return data?.$case === 'columns' ? serverEvent(JSON.stringify(data.value.column), 'metadata') : DONE

@@ -2,7 +2,7 @@ import { type AddressInfo, isIPv6 } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
 import type { FastifyInstance } from 'fastify'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
-import { affordableConnections, ConnectionLimit } from '../../src/wire/index.js'
+import { ConnectionLimit, connectionBudget } from '../../src/wire/index.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from './http-server.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
@@ -74,7 +74,7 @@ export class HttpListener implements MetricsSource {
     // No connection is trusted: an HTTP client whose connection was replaced opens another one.
     this.#limit = new ConnectionLimit(
       app.server,
-      Math.min(this.options.connectionsMax, affordableConnections('http'))
+      Math.min(this.options.connectionsMax, connectionBudget('http'))
     )
     this.options.tls?.follow(app.server as unknown as TlsServer)
     try {

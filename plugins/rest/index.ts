@@ -22,13 +22,13 @@ import { NodeService } from '../../src/peers/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
+  activeAccessGate,
   BrowserPages,
   checkPort,
-  closedGate,
   HttpRoutes,
   Interceptor,
-  Tls,
-  tlsOfPort
+  resolvePortTls,
+  Tls
 } from '../../src/wire/index.js'
 import { accountRoutes } from './access/account-routes.js'
 import { guard } from './access/guard.js'
@@ -99,13 +99,13 @@ export default definePlugin({
     const open: HttpListener[] = []
     const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
     const actuator = actuatorRoutes(actuatorOptions(services, settings, options, { measurements: sources }))
-    const gate = closedGate(services, settings)
+    const gate = activeAccessGate(services, settings)
     const sessions = new Sessions(
       services.get(Clock),
       options.sessionTimeoutMs,
       settings.boolean('server.servlet.session.cookie.secure')
     )
-    const tls = tlsOfPort(services, settings, 'http')
+    const tls = resolvePortTls(services, settings, 'http')
     const clientOf = (socket: Socket) => tls?.clientOf(socket)
     const { hostName, internalHostName } = services.get(MessagingToken).node
     const common = {
@@ -139,7 +139,7 @@ export default definePlugin({
     const portProperty = 'management.server.port'
     const own = new HttpListener({
       ...common,
-      tls: tlsOfPort(services, settings, 'actuator'),
+      tls: resolvePortTls(services, settings, 'actuator'),
       hosts: options.actuatorHosts,
       port: actuatorPort,
       portProperty,

@@ -2,7 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { type Clock, systemClock } from '../../src/kernel/index.js'
-import { SharedBytes } from '../../src/wire/grpc/index.js'
+import { MemoryQuota } from '../../src/wire/grpc/index.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
 /** Enough for the form of the login page. */
@@ -18,7 +18,7 @@ const LINGER_MS = 10_000
 
 /** With access control: bounds what requests may cost, whatever their route. Add it before the guard. */
 export function limitRequests(app: FastifyInstance, clock = systemClock, meters = new LimitMeters()): void {
-  const bodies = new SharedBytes(BODIES_BYTES_MAX)
+  const bodies = new MemoryQuota(BODIES_BYTES_MAX)
   limitPipelining(app, meters)
   slowFloods(app, clock, meters)
   app.addHook('preParsing', (request, _reply, payload, done) => {
@@ -68,13 +68,15 @@ function limitPipelining({ server }: FastifyInstance, { limited }: LimitMeters):
   })
 }
 
-function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes, meters: LimitMeters): void {
+function countBody({ raw, rights }: FastifyRequest, bodies: MemoryQuota, meters: LimitMeters): void {
   const hasBody = 'transfer-encoding' in raw.headers || Number(raw.headers['content-length']) > 0
   if (!hasBody || raw.socket.destroyed) return
   const caller = rights.isIdentified ? rights.identity.id : undefined
   let bytes = 0
   const count = ({ length }: Buffer | string) => {
-    if (caller === undefined ? bytes + length <= STRANGER_BODY_BYTES_MAX : bodies.take(caller, length)) {
+    if (
+      caller === undefined ? bytes + length <= STRANGER_BODY_BYTES_MAX : bodies.tryAcquire(caller, length)
+    ) {
       bytes += length
       meters.bodyBytes = bodies.usedBytes
       return
@@ -92,7 +94,7 @@ function countBody({ raw, rights }: FastifyRequest, bodies: SharedBytes, meters:
   }
   const release = () => {
     raw.socket.off('close', release)
-    if (caller !== undefined) bodies.give(caller, bytes)
+    if (caller !== undefined) bodies.release(caller, bytes)
     meters.bodyBytes = bodies.usedBytes
     bytes = 0
   }

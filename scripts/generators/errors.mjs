@@ -38,10 +38,10 @@ const kernelIntroduction = `## Errors at start and stop
 
 These errors never reach a client. They end the start, or report a problem during the stop. Words in braces are placeholders.`
 
-function wireEntry([code, { name, grpcStatus, httpStatus, callerFault, sentence, remedy }], GrpcStatus) {
+function wireEntry([code, { name, grpcStatus, httpStatus, callerFault, summary, remedy }], GrpcStatus) {
   const status = Object.keys(GrpcStatus).find(key => GrpcStatus[key] === grpcStatus)
   const caller = callerFault ? ' · *caller*' : ''
-  return `### ${code} ${name}\n\ngRPC ${status} · HTTP ${httpStatus}${caller}\n\n${sentence}\n\n**What to do:** ${remedy}`
+  return `### ${code} ${name}\n\ngRPC ${status} · HTTP ${httpStatus}${caller}\n\n${summary}\n\n**What to do:** ${remedy}`
 }
 
 function kernelEntry([code, { title, sentence, remedy }]) {

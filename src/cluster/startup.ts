@@ -115,7 +115,7 @@ export class Startup {
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
     const oldId = clusterAt(checkpoint)
     // Before any group runs: otherwise a survivor would tell the nodes of the old cluster that they are removed, and they would obey.
-    link.belongTo(isSurvivor ? newId : oldId)
+    link.setCluster(isSurvivor ? newId : oldId)
     const position = checkpoint?.position
     const isLost = position !== undefined && consensus.recoveredLog.isLost(ADMIN_GROUP, position)
     await admin.open(
@@ -128,7 +128,7 @@ export class Startup {
       await renameCluster(admin, { cluster: newId, node, checkpointer, order }, log)
       await checkpointer.run()
       if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await markers.remove('continuing', lost)
-    } else link.belongTo(admin.metadata.cluster ?? oldId)
+    } else link.setCluster(admin.metadata.cluster ?? oldId)
     return position
   }
 }

@@ -6,9 +6,9 @@ export type {
 export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
-export { RefusedCall } from './calls/refused-call.js'
-export { EndingStream } from './forwarding/ending-stream.js'
+export { RejectedCall } from './calls/rejected-call.js'
 export { Forwarding, type ForwardingOptions } from './forwarding/forwarding.js'
+export { ObservedStream } from './forwarding/observed-stream.js'
 export * from './frames/index.js'
 export {
   type NodeCallListener,
@@ -19,7 +19,7 @@ export {
   type PeerTarget
 } from './node-calls.js'
 export { NodeService } from './node-service.js'
-export { type Greeting, type PeerInfo, PeerLink } from './peer-link.js'
+export { type PeerHandshake, type PeerInfo, PeerLink } from './peer-link.js'
 export { RefusalLog } from './refusal-log.js'
 export { defineRpc, RAW_BYTES, RpcClient, type RpcMethod, rpcHandler } from './rpc.js'
 export { ClientMethods, ServedMethods } from './served-methods.js'

@@ -48,7 +48,7 @@ export interface NodeCallListener {
    * Called with the service's error, or with AXONIQ-1500 if the connection was lost or could not be established. `isUnprocessed` is true if
    * the request is guaranteed to have had no effect, because none of it was sent or the peer did not invoke a service.
    */
-  onFail(error: ServerError, isCertain: boolean): void
+  onFail(error: ServerError, isUnprocessed: boolean): void
   onDrain?(): void
 }
 

@@ -2,7 +2,7 @@ import { token } from '../kernel/index.js'
 import type { PeerAddress } from './node-calls.js'
 
 /** What a peer stated about itself in its handshake with this node. */
-export interface Greeting {
+export interface PeerHandshake {
   readonly node: string
   /** The address at which the peer accepts connections. */
   readonly address: PeerAddress
@@ -22,16 +22,16 @@ export interface PeerLink {
   /** Why peers cannot reach this node, such as a port in use, or undefined if they can. A node with peers must not start if it is set. */
   readonly problem: string | undefined
   /** Sets the other nodes of the cluster. Connections to them are maintained, and connections to removed nodes are closed. */
-  know(nodes: ReadonlyMap<string, PeerAddress>): void
+  setMembers(nodes: ReadonlyMap<string, PeerAddress>): void
   /** Sets this node's cluster, or undefined if it has none yet. Nodes of different clusters reject each other's connections. */
-  belongTo(cluster: string | undefined): void
+  setCluster(cluster: string | undefined): void
   /** Returns every cluster member, and every other node that this node has sent something to. */
   peers(): readonly PeerInfo[]
   /**
    * Registers a listener for every inbound handshake, including those rejected for belonging to another cluster. The port opens before most
    * listeners exist, so a new listener is first given the latest handshake from a node that considers this node a member of its cluster.
    */
-  onGreeting(listener: (greeting: Greeting) => void): void
+  onHandshake(listener: (handshake: PeerHandshake) => void): void
   /** Registers a listener that is called when a peer connects or disconnects. */
   onConnection(listener: (peer: PeerInfo) => void): void
 }

@@ -12,19 +12,20 @@ export class RefusalLog {
     private readonly log: Logger,
     private readonly clock: Clock,
     /** The log message, which states what was rejected. */
-    private readonly words: string
+    private readonly message: string
   ) {}
 
   refused(caller: string, fields: object): void {
     const nowMs = this.clock.monotonicMs()
     const lastMs = this.#refusedMs.get(caller) ?? Number.NEGATIVE_INFINITY
-    if (!this.#refusedMs.has(caller) && this.#refusedMs.size >= CALLERS_MAX && !this.#makeRoom(nowMs)) return
+    if (!this.#refusedMs.has(caller) && this.#refusedMs.size >= CALLERS_MAX && !this.#evictExpired(nowMs))
+      return
     this.#refusedMs.set(caller, nowMs)
     if (nowMs - lastMs < QUIET_MS) return
-    this.log.warn(fields, this.words)
+    this.log.warn(fields, this.message)
   }
 
-  #makeRoom(nowMs: number): boolean {
+  #evictExpired(nowMs: number): boolean {
     for (const [caller, refusedMs] of this.#refusedMs)
       if (nowMs - refusedMs >= QUIET_MS) this.#refusedMs.delete(caller)
     return this.#refusedMs.size < CALLERS_MAX

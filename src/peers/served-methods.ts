@@ -35,14 +35,14 @@ export class ServedMethods implements ClientMethods {
   }
 
   serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void {
-    this.#forClients = tableOf(methods)
+    this.#forClients = indexByPath(methods)
     this.#gate = gate
     this.#access = access
   }
 
   /** Returns the method for a call. Throws a `ServerError` if it is unknown or the context is rejected; the call then has no effect. */
   find(path: string, context: string): GrpcMethod {
-    this.#forNodes ??= tableOf(this.#nodeMethods())
+    this.#forNodes ??= indexByPath(this.#nodeMethods())
     const method = this.#forNodes?.get(path) ?? this.#forClients?.get(path)
     if (method === undefined) throw this.#missing(path)
     const refusal = refusalOf(method, context, this.#gate)
@@ -63,13 +63,13 @@ export class ServedMethods implements ClientMethods {
         'AXONIQ-1500',
         `Node ${this.node} is not serving calls because it is starting or stopping`
       )
-    const words = `Node ${this.node} does not implement ${path}; it may be running a different version`
-    return new ServerError('AXONIQ-0001', words, { status: GrpcStatus.UNIMPLEMENTED })
+    const message = `Node ${this.node} does not implement ${path}; it may be running a different version`
+    return new ServerError('AXONIQ-0001', message, { status: GrpcStatus.UNIMPLEMENTED })
   }
 }
 
-function tableOf(methods: readonly GrpcMethod[]): MethodTable
-function tableOf(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined
-function tableOf(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined {
+function indexByPath(methods: readonly GrpcMethod[]): MethodTable
+function indexByPath(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined
+function indexByPath(methods: readonly GrpcMethod[] | undefined): MethodTable | undefined {
   return methods === undefined ? undefined : new Map(methods.map(method => [method.path, method]))
 }

@@ -1,7 +1,7 @@
 import type { Server, Socket } from 'node:net'
 
 /** Up to this many untrusted connections are never evicted: they are likely health probes or clients about to authenticate. */
-const STRANGERS_SPARED = 8
+const UNTRUSTED_EXEMPT_MAX = 8
 
 /**
  * Limits the number of connections on a port so that unauthenticated clients cannot lock others out. When the port is full, a new
@@ -15,10 +15,10 @@ export class ConnectionLimit {
   readonly #open = new Map<Socket, string>()
   readonly #byPeer = new Map<string, Socket>()
   /** Untrusted connections by remote address, oldest first. No set is empty. */
-  readonly #crowds = new Map<string, Set<Socket>>()
+  readonly #untrustedByAddress = new Map<string, Set<Socket>>()
   /** The largest of those sets. Updated only when a set grows, because a search on every new connection would be too expensive. */
   #largest = new Set<Socket>()
-  #strangers = 0
+  #untrustedCount = 0
 
   constructor(
     private readonly server: Server,
@@ -27,7 +27,7 @@ export class ConnectionLimit {
     // Count connections before the TLS handshake, because a handshake also uses memory.
     server.prependListener('connection', (socket: Socket) => this.#add(socket))
     server.on('drop', () => this.dropped++)
-    this.#tellServer()
+    this.#updateServerLimit()
   }
 
   get open(): number {
@@ -36,34 +36,35 @@ export class ConnectionLimit {
 
   set max(count: number) {
     this.connectionsMax = count
-    this.#tellServer()
+    this.#updateServerLimit()
   }
 
   /** Marks the connection from `peer` (address:port) as authenticated, which exempts it from eviction. */
   trust(peer: string): void {
     const socket = this.#byPeer.get(peer)
-    if (socket !== undefined) this.#leaveCrowd(socket)
+    if (socket !== undefined) this.#removeUntrusted(socket)
   }
 
   #add(socket: Socket): void {
-    if (this.#open.size >= this.connectionsMax && this.#strangers > STRANGERS_SPARED) this.#makeRoom()
+    if (this.#open.size >= this.connectionsMax && this.#untrustedCount > UNTRUSTED_EXEMPT_MAX)
+      this.#evictOne()
     const peer = `${socket.remoteAddress}:${socket.remotePort}`
     const address = socket.remoteAddress ?? ''
-    const crowd = this.#crowds.get(address) ?? new Set()
+    const untrusted = this.#untrustedByAddress.get(address) ?? new Set()
     this.#open.set(socket, address)
     this.#byPeer.set(peer, socket)
-    this.#crowds.set(address, crowd.add(socket))
-    this.#strangers++
-    if (crowd.size > this.#largest.size) this.#largest = crowd
-    this.#tellServer()
+    this.#untrustedByAddress.set(address, untrusted.add(socket))
+    this.#untrustedCount++
+    if (untrusted.size > this.#largest.size) this.#largest = untrusted
+    this.#updateServerLimit()
     socket.once('close', () => {
       if (this.#byPeer.get(peer) === socket) this.#byPeer.delete(peer)
       this.#remove(socket)
     })
   }
 
-  #makeRoom(): void {
-    const [first] = this.#crowds.values()
+  #evictOne(): void {
+    const [first] = this.#untrustedByAddress.values()
     const [oldest] = this.#largest.size > first!.size ? this.#largest : first!
     this.dropped++
     this.#remove(oldest!)
@@ -71,21 +72,21 @@ export class ConnectionLimit {
   }
 
   #remove(socket: Socket): void {
-    this.#leaveCrowd(socket)
+    this.#removeUntrusted(socket)
     this.#open.delete(socket)
   }
 
-  #leaveCrowd(socket: Socket): void {
+  #removeUntrusted(socket: Socket): void {
     const address = this.#open.get(socket) ?? ''
-    const crowd = this.#crowds.get(address)
-    if (crowd?.delete(socket) !== true) return
-    if (crowd.size === 0) this.#crowds.delete(address)
-    this.#strangers--
-    this.#tellServer()
+    const untrusted = this.#untrustedByAddress.get(address)
+    if (untrusted?.delete(socket) !== true) return
+    if (untrusted.size === 0) this.#untrustedByAddress.delete(address)
+    this.#untrustedCount--
+    this.#updateServerLimit()
   }
 
   /** Lets the server accept one connection over the limit as long as another connection can be evicted for it. */
-  #tellServer(): void {
-    this.server.maxConnections = this.connectionsMax + (this.#strangers > STRANGERS_SPARED ? 1 : 0)
+  #updateServerLimit(): void {
+    this.server.maxConnections = this.connectionsMax + (this.#untrustedCount > UNTRUSTED_EXEMPT_MAX ? 1 : 0)
   }
 }

@@ -1,6 +1,6 @@
 import { ADMINISTRATION_ERRORS } from './errors/administration-errors.js'
 import type { ErrorDescription } from './errors/error-description.js'
-import { EVENTS_ERRORS } from './errors/events-errors.js'
+import { EVENT_ERRORS } from './errors/event-errors.js'
 import { GENERAL_ERRORS } from './errors/general-errors.js'
 import { MESSAGING_ERRORS } from './errors/messaging-errors.js'
 import { STORAGE_ERRORS } from './errors/storage-errors.js'
@@ -8,7 +8,7 @@ import { STORAGE_ERRORS } from './errors/storage-errors.js'
 const TABLE = {
   ...GENERAL_ERRORS,
   ...ADMINISTRATION_ERRORS,
-  ...EVENTS_ERRORS,
+  ...EVENT_ERRORS,
   ...MESSAGING_ERRORS,
   ...STORAGE_ERRORS
 }

@@ -34,10 +34,10 @@ export function readEventContent(stored: Buffer, token = 0): EventContent {
 
 /** Decodes a `Tag` and formats it as `key=value`. */
 export function readTagText(tag: Buffer): string {
-  return textOf(decodeMessage(Tag, tag))
+  return formatTag(decodeMessage(Tag, tag))
 }
 
-function textOf({ key, value }: Tag): string {
+function formatTag({ key, value }: Tag): string {
   return `${key}=${value}`
 }
 
@@ -54,6 +54,6 @@ function readTagged(tagged: Buffer, token: number): EventContent {
       payload: event && { type: event.name, revision: event.version, data: event.payload }
     },
     metaData: () => new Map(Object.entries(event?.metadata ?? {})),
-    tags: tag.map(textOf)
+    tags: tag.map(formatTag)
   }
 }

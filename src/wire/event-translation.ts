@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer'
-import { doubleText } from './scan/double-text.js'
-import { embeddedMessage } from './scan/embedded-message.js'
+import { readEmbeddedMessage } from './scan/embedded-message.js'
 import { FieldReader } from './scan/field-reader.js'
-import { int64Fields, wrapMessage } from './scan/splice.js'
+import { formatJavaDouble } from './scan/java-double.js'
+import { encodeInt64Fields, wrapMessage } from './scan/splice.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'
 
 /** Field numbers of `Event` (event.proto), `SerializedObject` (common.proto), and `Event` and `TaggedEvent` (dcb.proto). */
@@ -28,23 +28,25 @@ const DEFAULT_VERSION = Buffer.from('0.0.1')
 const EMPTY: Buffer = Buffer.alloc(0)
 
 /** The type and identifier of an aggregate, as UTF-8 bytes. */
-export interface AggregateName {
+export interface AggregateKey {
   readonly type: Buffer
   readonly id: Buffer
 }
 
 /** Converts a classic `Event` (event.proto) to a DCB `Event` (dcb.proto). Metadata values become strings; null values are omitted. */
 export function toDcbEvent(event: Buffer): Buffer {
-  const payload = embeddedMessage(event, Classic.payload) ?? EMPTY
+  const payload = readEmbeddedMessage(event, Classic.payload) ?? EMPTY
   const revision = lastValue(payload, Payload.revision)
   const metaData = [...readTypedMap(event, Classic.metaData)].filter(([, value]) => value !== null)
   return Buffer.concat([
     wrapMessage(Dcb.id, lastValue(event, Classic.id)),
-    int64Fields([lastNumber(event, Classic.timestamp)], Dcb.timestamp),
+    encodeInt64Fields([lastNumber(event, Classic.timestamp)], Dcb.timestamp),
     wrapMessage(Dcb.name, lastValue(payload, Payload.type)),
     wrapMessage(Dcb.version, revision.length > 0 ? revision : DEFAULT_VERSION),
     wrapMessage(Dcb.payload, lastValue(payload, Payload.data)),
-    ...metaData.map(([key, value]) => wrapMessage(Dcb.metaData, encodePair(Buffer.from(key), textOf(value))))
+    ...metaData.map(([key, value]) =>
+      wrapMessage(Dcb.metaData, encodePair(Buffer.from(key), encodeAsString(value)))
+    )
   ])
 }
 
@@ -57,7 +59,7 @@ export function toClassicEvent(
   sequenceNumber: number,
   aggregate = firstAggregate(tagged)
 ): Buffer {
-  const event = embeddedMessage(tagged, Tagged.event) ?? EMPTY
+  const event = readEmbeddedMessage(tagged, Tagged.event) ?? EMPTY
   const payload = Buffer.concat([
     wrapMessage(Payload.type, lastValue(event, Dcb.name)),
     wrapMessage(Payload.revision, lastValue(event, Dcb.version)),
@@ -65,8 +67,8 @@ export function toClassicEvent(
   ])
   return Buffer.concat([
     wrapMessage(Classic.id, lastValue(event, Dcb.id)),
-    aggregate === undefined ? EMPTY : aggregateFields(aggregate, sequenceNumber),
-    int64Fields([lastNumber(event, Dcb.timestamp)], Classic.timestamp),
+    aggregate === undefined ? EMPTY : encodeAggregateFields(aggregate, sequenceNumber),
+    encodeInt64Fields([lastNumber(event, Dcb.timestamp)], Classic.timestamp),
     wrapMessage(Classic.payload, payload),
     ...values(event, Dcb.metaData).map(entry =>
       wrapMessage(
@@ -78,23 +80,23 @@ export function toClassicEvent(
 }
 
 /** Encodes the aggregate fields of a classic `Event`. Appended to an encoded event, they override its existing values. */
-export function aggregateFields({ type, id }: AggregateName, sequenceNumber: number): Buffer {
+export function encodeAggregateFields({ type, id }: AggregateKey, sequenceNumber: number): Buffer {
   return Buffer.concat([
     wrapMessage(Classic.aggregateId, id),
-    int64Fields([sequenceNumber], Classic.sequence),
+    encodeInt64Fields([sequenceNumber], Classic.sequence),
     wrapMessage(Classic.type, type)
   ])
 }
 
 /** Returns the aggregate of an encoded classic `Event`, or undefined if it has none. */
-export function aggregateOf(event: Buffer): AggregateName | undefined {
+export function readAggregateKey(event: Buffer): AggregateKey | undefined {
   const type = lastValue(event, Classic.type)
   return type.length === 0 ? undefined : { type, id: lastValue(event, Classic.aggregateId) }
 }
 
 /** Returns the payload type of an encoded classic `Event`, as UTF-8 bytes. */
-export function payloadTypeOf(event: Buffer): Buffer {
-  return lastValue(embeddedMessage(event, Classic.payload) ?? EMPTY, Payload.type)
+export function readPayloadType(event: Buffer): Buffer {
+  return lastValue(readEmbeddedMessage(event, Classic.payload) ?? EMPTY, Payload.type)
 }
 
 /** Encodes a `Tag` or a protobuf map entry. */
@@ -108,7 +110,7 @@ export function isAggregateType(key: Buffer): boolean {
 }
 
 /** Returns the aggregate that a `TaggedEvent` is presented under: its first tag in byte order that is valid UTF-8, if there is one. */
-export function firstAggregate(tagged: Buffer): AggregateName | undefined {
+export function firstAggregate(tagged: Buffer): AggregateKey | undefined {
   return values(tagged, Tagged.tag)
     .map(tag => ({ type: lastValue(tag, Pair.key), id: lastValue(tag, Pair.value) }))
     .filter(({ type, id }) => isAggregateType(type) && isUtf8(id))
@@ -133,6 +135,6 @@ function lastNumber(message: Buffer, field: number): number {
   return value
 }
 
-function textOf(value: TypedValue): Buffer {
-  return Buffer.from(typeof value === 'number' ? doubleText(value) : String(value))
+function encodeAsString(value: TypedValue): Buffer {
+  return Buffer.from(typeof value === 'number' ? formatJavaDouble(value) : String(value))
 }

@@ -2,34 +2,34 @@ import { readFileSync } from 'node:fs'
 
 /** Each port's share of the descriptors that are not reserved for files. The HTTP share applies to each of up to two ports. */
 const SHARES = { grpc: 0.7, internal: 0.1, http: 0.1 }
-const RESERVE_WANTED = 4096
+const RESERVED_DESCRIPTORS = 4096
 /** Share of the reserve for event files. The rest is for the journal, the state store, reads and outbound connections. */
 const CONTEXTS_SHARE = 0.5
 
-let limitOfProcess: number | undefined
+let cachedLimit: number | undefined
 
 /** Returns the file descriptor limit of this process (`ulimit -n`), or Infinity if there is none. */
-export function descriptorsMax(): number {
-  limitOfProcess ??= Number(readLimit()) || Number.POSITIVE_INFINITY
-  return limitOfProcess
+export function fileDescriptorLimit(): number {
+  cachedLimit ??= Number(readLimit()) || Number.POSITIVE_INFINITY
+  return cachedLimit
 }
 
 /**
  * Returns the maximum number of connections that a port may accept. Even with all ports full, descriptors remain for the journal, event
  * files, the state store and outbound connections: half of a small limit, otherwise 4,096 or an eighth, whichever is greater.
  */
-export function affordableConnections(port: keyof typeof SHARES, descriptors = descriptorsMax()): number {
-  return Math.floor(forPorts(descriptors) * SHARES[port])
+export function connectionBudget(port: keyof typeof SHARES, descriptors = fileDescriptorLimit()): number {
+  return Math.floor(portDescriptors(descriptors) * SHARES[port])
 }
 
 /** Returns the maximum number of contexts that can keep their active segment open while all ports are full. */
-export function affordableContexts(descriptors = descriptorsMax()): number {
+export function contextBudget(descriptors = fileDescriptorLimit()): number {
   if (descriptors === Number.POSITIVE_INFINITY) return descriptors
-  return Math.floor((descriptors - forPorts(descriptors)) * CONTEXTS_SHARE)
+  return Math.floor((descriptors - portDescriptors(descriptors)) * CONTEXTS_SHARE)
 }
 
-function forPorts(descriptors: number): number {
-  return Math.min(Math.max(descriptors / 2, descriptors - RESERVE_WANTED), (descriptors * 7) / 8)
+function portDescriptors(descriptors: number): number {
+  return Math.min(Math.max(descriptors / 2, descriptors - RESERVED_DESCRIPTORS), (descriptors * 7) / 8)
 }
 
 function readLimit(): unknown {

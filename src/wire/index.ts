@@ -1,7 +1,7 @@
 export {
   AccessGate,
+  activeAccessGate,
   type Credentials,
-  closedGate,
   type HeldCall,
   type Identity
 } from './access/access-gate.js'
@@ -16,20 +16,19 @@ export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
 export { type Codec, decodeMessage, encodeMessage } from './codec.js'
 export { ConnectionLimit } from './connection-limit.js'
-export { Connections } from './connections.js'
 export { ERROR_CODES, type ErrorCode, isErrorCode } from './error-codes.js'
 export { type EventContent, readEventContent, readTagText } from './event-content.js'
 export {
-  type AggregateName,
-  aggregateFields,
-  aggregateOf,
+  type AggregateKey,
+  encodeAggregateFields,
   encodePair,
   isAggregateType,
-  payloadTypeOf,
+  readAggregateKey,
+  readPayloadType,
   toClassicEvent,
   toDcbEvent
 } from './event-translation.js'
-export { affordableConnections, affordableContexts, descriptorsMax } from './file-descriptors.js'
+export { connectionBudget, contextBudget, fileDescriptorLimit } from './file-descriptors.js'
 export { GrpcStatus } from './grpc-status.js'
 export { BrowserPages } from './http/browser-pages.js'
 export { defineRoute, type RouteRequest } from './http/define-route.js'
@@ -50,11 +49,11 @@ export type {
   ParameterDescription,
   RouteDescription
 } from './http/route-description.js'
-export { type Intercept, type Interception, interceptionOf } from './intercept/interception.js'
+export { createInterception, type Intercept, type Interception } from './intercept/interception.js'
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { checkPort } from './port-check.js'
-export { embeddedMessage } from './scan/embedded-message.js'
+export { readEmbeddedMessage } from './scan/embedded-message.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
@@ -64,7 +63,7 @@ export {
   scanEventPayloadType,
   scanReadFromLeader
 } from './scan/event-scan.js'
-export { eventSignal } from './scan/event-signal.js'
+export { encodeEventSignal } from './scan/event-signal.js'
 export { FieldReader } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
@@ -79,10 +78,10 @@ export {
   scanResponse,
   scanSubscriptionQueryResponse
 } from './scan/response-scan.js'
-export { checkMessage, DCB_EVENT, DCB_SNAPSHOT } from './scan/shape.js'
+export { checkMessage, DCB_EVENT_SHAPE, DCB_SNAPSHOT_SHAPE } from './scan/shape.js'
 export {
+  encodeInt64Fields,
   eventWithToken,
-  int64Fields,
   markSnapshot,
   replaceFields,
   withEmbeddedMessage,
@@ -99,4 +98,5 @@ export {
   type TypedValue
 } from './scan/typed-values.js'
 export { ServerError } from './server-error.js'
-export { type PortTls, Tls, type TlsPort, tlsDemand, tlsOfPort } from './tls.js'
+export { TcpListener } from './tcp-listener.js'
+export { type PortTls, resolvePortTls, Tls, type TlsPort, tlsDemand } from './tls.js'

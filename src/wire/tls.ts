@@ -30,14 +30,14 @@ export interface Tls {
 export const Tls = token<Tls>('wire/Tls@1')
 
 /** Returns the TLS configuration of a port, or undefined for plaintext. Throws if the settings require TLS but no plugin provides it. */
-export function tlsOfPort(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
+export function resolvePortTls(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
   const tls = services.find(Tls)?.port(port)
   const property = tls === undefined ? tlsDemand(settings, port) : undefined
   if (property === undefined) return tls
-  throw new Error(missingTls(property))
+  throw new Error(missingTlsMessage(property))
 }
 
 /** Returns the error message for when `property` requires TLS but no plugin provides it. */
-export function missingTls(property: string): string {
+export function missingTlsMessage(property: string): string {
   return `${property} requires TLS, but no plugin provides it, so the port would be unencrypted. Add tls to myelin.plugins, or remove ${property}`
 }

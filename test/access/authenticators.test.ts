@@ -3,7 +3,7 @@ import t from 'tap'
 import type { AuthenticationRequest, Authenticator, Principal } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
 import { unaryMethod } from '../../src/wire/grpc/index.js'
-import { AwaitedBytes, MessageCutter } from '../../src/wire/http2/index.js'
+import { MessageDeframer, ReassemblyBudget } from '../../src/wire/http2/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import {
   activeCalls,
@@ -182,12 +182,12 @@ for (const transport of ['own', 'grpc-js'] as const) {
 }
 
 t.test('the bytes of callers that wait for an authenticator are bounded', async t => {
-  const awaited = new AwaitedBytes(100)
+  const awaited = new ReassemblyBudget(100)
   const faults: Error[] = []
-  const sink = { onMessage() {}, onWhole() {}, onFault: (fault: Error) => void faults.push(fault) }
-  const cutter = new MessageCutter(sink, { messageBytesMax: 1000, awaited }, 'identity')
+  const sink = { onMessage() {}, onComplete() {}, onError: (fault: Error) => void faults.push(fault) }
+  const cutter = new MessageDeframer(sink, { messageBytesMax: 1000, reassembly: awaited }, 'identity')
   cutter.pause(true)
-  cutter.take(Buffer.alloc(101), 0, 101)
+  cutter.push(Buffer.alloc(101), 0, 101)
   t.match(faults, [{ message: /has reached its limit/ }])
   t.equal(awaited.bytes, 0)
 })

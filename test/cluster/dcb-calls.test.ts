@@ -29,7 +29,7 @@ async function cluster(t: Test) {
   const leader = nodes.node(all[0]!.cluster.router.nodeFor('default', 'leader')!)
   const follower = all.find(node => node !== leader)!
   const forwarding = new Forwarding({
-    places: follower.cluster.router,
+    routes: follower.cluster.router,
     calls: nodes.links.callsOf(follower.name),
     clock: virtualTime,
     waitForLeaderMs: 20_000

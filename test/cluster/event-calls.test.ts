@@ -8,7 +8,7 @@ import {
   GetEventsRequest,
   TrackingToken
 } from '../../src/wire/generated/event.js'
-import { type GrpcMethod, SharedBytes } from '../../src/wire/grpc/index.js'
+import { type GrpcMethod, MemoryQuota } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Caller } from '../peers/caller.js'
@@ -32,12 +32,12 @@ class EventPort {
       readLimits: new ReadLimits(),
       clock: virtualTime,
       stallTimeoutMs: 30_000,
-      budget: new SharedBytes(1024 * 1024),
+      budget: new MemoryQuota(1024 * 1024),
       limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
       messageBytesMax: 1024 * 1024
     })
     const forwarding = new Forwarding({
-      places,
+      routes: places,
       calls: nodes.links.callsOf(node.name),
       clock: virtualTime,
       waitForLeaderMs: WAIT_MS

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { FoundingGuard } from '../../src/cluster/membership/founding-guard.js'
-import type { Greeting } from '../../src/peers/index.js'
+import type { PeerHandshake } from '../../src/peers/index.js'
 import { MemoryNode } from './memory/memory-node.js'
 import { nodesOf, until } from './memory/memory-nodes.js'
 
-const listeners = new WeakMap<MemoryNode, ((greeting: Greeting) => void)[]>()
-MemoryNode.prototype.onGreeting = function (listener) {
+const listeners = new WeakMap<MemoryNode, ((greeting: PeerHandshake) => void)[]>()
+MemoryNode.prototype.onHandshake = function (listener) {
   listeners.set(this, [...(listeners.get(this) ?? []), listener])
 }
 

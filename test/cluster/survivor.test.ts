@@ -82,11 +82,11 @@ t.test('a survivor that starts slowly never connects to its former cluster', asy
   const survivor = nodes.node('c')
   const described = { ...survivor.describe(), tags: { zone: 'another' } }
   survivor.describe = () => ({ ...described, disk: survivor.journal.identity ?? 0 })
-  const belongTo = survivor.belongTo.bind(survivor)
+  const setCluster = survivor.setCluster.bind(survivor)
   const clusters: (string | undefined)[] = []
-  survivor.belongTo = cluster => {
+  survivor.setCluster = cluster => {
     clusters.push(cluster)
-    belongTo(cluster)
+    setCluster(cluster)
   }
   const { admin } = survivor.cluster
   await until('it has recorded its new description', () =>

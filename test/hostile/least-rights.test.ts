@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
 import { warnOfReadableData } from '../../src/cli/index.js'
 import { silentLogger } from '../../src/kernel/index.js'
-import { literalFields } from '../../src/wire/http2/hpack/peer-table.js'
+import { encodeLiteralFields } from '../../src/wire/http2/hpack/encoder-table.js'
 import { wrapMessage } from '../../src/wire/index.js'
 import { connect, exchange, frame, request } from '../plugins/grpc/fixture.js'
 import { EventClient } from '../support/event-client.js'
@@ -88,7 +88,7 @@ t.test('strangers that fill the ports leave descriptors for files, and keep nobo
 })
 
 t.test('a flood of calls without a token is read slowly', async t => {
-  const head = literalFields([
+  const head = encodeLiteralFields([
     [':method', 'POST'],
     [':scheme', 'http'],
     [':path', `${EVENTS}/GetLastToken`],

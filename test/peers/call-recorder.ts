@@ -12,7 +12,7 @@ export class CallRecorder implements NodeCallListener {
   readonly messages: Buffer[] = []
   drains = 0
   ended = false
-  failure: { readonly error: ServerError; readonly isCertain: boolean } | undefined
+  failure: { readonly error: ServerError; readonly isUnprocessed: boolean } | undefined
 
   get isOver(): boolean {
     return this.ended || this.failure !== undefined
@@ -28,9 +28,9 @@ export class CallRecorder implements NodeCallListener {
     this.ended = true
   }
 
-  onFail(error: ServerError, isCertain: boolean): void {
+  onFail(error: ServerError, isUnprocessed: boolean): void {
     if (this.isOver) throw new Error('a second end came')
-    this.failure = { error, isCertain }
+    this.failure = { error, isUnprocessed }
   }
 
   onDrain(): void {

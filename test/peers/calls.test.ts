@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import t from 'tap'
 import { ManualClock } from '../../src/kernel/index.js'
 import { callNode, NodeCallError } from '../../src/peers/index.js'
-import { type GrpcMethod, listMethod, unaryMethod, unknownContext } from '../../src/wire/grpc/index.js'
+import { type GrpcMethod, listMethod, unaryMethod, unknownContextError } from '../../src/wire/grpc/index.js'
 import { GrpcStatus, ServerError } from '../../src/wire/index.js'
 import { linkNodes } from '../support/linked-nodes.js'
 import { CallRecorder, path, recorded, until, writeUntilBehind } from './call-recorder.js'
@@ -49,7 +49,7 @@ t.test('the code, message and status of a failure arrive; other errors become AX
   const nodes = linkNodes(['a', 'b'], { b: [method] })
   const failure = (at: number) =>
     callNode(nodes.callsOf('a'), 'b', { path }, Buffer.from([at]), { timeoutMs: 5000 }).catch(error => error)
-  t.match(await failure(0), { code: 'AXONIQ-2000', message: 'sequence 3 is taken', isCertain: false })
+  t.match(await failure(0), { code: 'AXONIQ-2000', message: 'sequence 3 is taken', isUnprocessed: false })
   t.match(await failure(1), { code: 'AXONIQ-1100', status: GrpcStatus.ABORTED })
   const other = await failure(2)
   t.match(other, { code: 'AXONIQ-0001', message: 'a bug' })
@@ -145,7 +145,7 @@ t.test('a caller that pauses at every message receives a long answer completely'
         else setImmediate(() => call.resume())
       },
       onEnd: () => heard.onEnd(),
-      onFail: (error, isCertain) => heard.onFail(error, isCertain)
+      onFail: (error, isUnprocessed) => heard.onFail(error, isUnprocessed)
     }
   )
   call.write(Buffer.from('all'))
@@ -231,9 +231,9 @@ t.test('a broken connection ends its calls; only unsent calls have certainly not
   const late = open()
   t.equal(late.heard.failure, undefined, 'the failure is reported in a later turn')
   await until('all have failed', () => late.heard.isOver)
-  t.match(begun.heard.failure, { error: { code: 'AXONIQ-1500' }, isCertain: false })
-  t.match(fresh.heard.failure, { error: { code: 'AXONIQ-1500' }, isCertain: true })
-  t.match(late.heard.failure, { error: { code: 'AXONIQ-1500' }, isCertain: true })
+  t.match(begun.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
+  t.match(fresh.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
+  t.match(late.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
   t.equal(begun.served.cancelled, true)
   complete.call.resume()
   t.match(
@@ -253,13 +253,13 @@ t.test(
       callNode(nodes.callsOf('a'), 'b', { path, context: 'x' }, Buffer.alloc(1), { timeoutMs: 5000 }).catch(
         e => e
       )
-    t.match(await failure(), { code: 'AXONIQ-1500', isCertain: true })
+    t.match(await failure(), { code: 'AXONIQ-1500', isUnprocessed: true })
     nodes.methodsOf('b').serve([echo({ anyContext: false })], {
-      refusal: context => (context === 'default' ? undefined : unknownContext(context))
+      refusal: context => (context === 'default' ? undefined : unknownContextError(context))
     })
-    t.match(await failure(), { code: 'AXONIQ-1302', isCertain: true })
+    t.match(await failure(), { code: 'AXONIQ-1302', isUnprocessed: true })
     nodes.methodsOf('b').serve([])
-    t.match(await failure(), { code: 'AXONIQ-0001', status: GrpcStatus.UNIMPLEMENTED, isCertain: true })
+    t.match(await failure(), { code: 'AXONIQ-0001', status: GrpcStatus.UNIMPLEMENTED, isUnprocessed: true })
     nodes.methodsOf('b').serve([echo()])
     t.same(await failure(), Buffer.alloc(1))
   }
@@ -282,7 +282,7 @@ t.test('a service or a listener that throws ends its own call', async t => {
   const heard = new CallRecorder()
   nodes.callsOf('a').open('b', { path }, heard)
   await until('failed', () => heard.isOver)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1302' }, isCertain: false })
+  t.match(heard.failure, { error: { code: 'AXONIQ-1302' }, isUnprocessed: false })
   const calls = nodes.callsOf('a')
   const bad = new CallRecorder()
   bad.onMessage = () => {
@@ -305,6 +305,6 @@ t.test('a call without an answer fails after the timeout of its caller', async t
   await until('the call arrives', () => service.calls.length === 1)
   clock.advance(699)
   clock.advance(1)
-  await t.rejects(answer, { code: 'AXONIQ-1500', isCertain: false, message: /within 700 ms/ })
+  await t.rejects(answer, { code: 'AXONIQ-1500', isUnprocessed: false, message: /within 700 ms/ })
   await until('the service receives the cancel', () => service.calls[0]!.cancelled)
 })

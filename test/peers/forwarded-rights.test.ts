@@ -42,7 +42,12 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
     const clock = new ManualClock()
     const places = new Places(node, clock)
     places.learn({ leader: 'leader' })
-    const forwarding = new Forwarding({ places, clock, calls: links.callsOf(node), waitForLeaderMs: 1000 })
+    const forwarding = new Forwarding({
+      routes: places,
+      clock,
+      calls: links.callsOf(node),
+      waitForLeaderMs: 1000
+    })
     const placed = forwarding.apply({ methods: [method] }).methods[0]!
     const caller = new Caller(PATH, placed.kind === 'unary' ? undefined : call => placed.open(call), rights)
     if (placed.kind === 'unary') placed.handle(Buffer.from('?'), caller)

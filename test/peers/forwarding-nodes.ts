@@ -1,9 +1,9 @@
 import { ManualClock } from '../../src/kernel/index.js'
 import { Forwarding, type ForwardingOptions } from '../../src/peers/index.js'
 import type {
-  CallPlace,
-  ContextPlaces,
+  CallRoute,
   GrpcMethod,
+  RouteResolver,
   StreamCall,
   StreamListener,
   StreamMethod
@@ -19,7 +19,7 @@ export const LIST = '/test.Store/List'
 export const TRACK = '/test.Store/Track'
 
 /** Where a node believes that a context is led and stored. Tests change it. */
-export class Places implements ContextPlaces {
+export class Places implements RouteResolver {
   leader: string | undefined
   store: string | undefined
   readonly #waiting = new Set<() => void>()
@@ -29,7 +29,7 @@ export class Places implements ContextPlaces {
     private readonly clock: ManualClock
   ) {}
 
-  nodeFor(_context: string, place: CallPlace): string | undefined {
+  nodeFor(_context: string, place: CallRoute): string | undefined {
     return place === 'leader' ? this.leader : this.store
   }
 
@@ -72,7 +72,7 @@ export class StoreNode {
     this.places = new Places(name, nodes.clock)
     this.served = this.#methods()
     this.forwarding = new Forwarding({
-      places: this.places,
+      routes: this.places,
       calls: nodes.links.callsOf(name),
       clock: nodes.clock,
       waitForLeaderMs: WAIT_MS,

@@ -173,7 +173,7 @@ t.test('an invalid append is refused at once, by the node of the client', async 
 })
 
 t.test('the bytes kept for other nodes are limited', async t => {
-  const nodes = new StoreNodes({ keptBytesMax: 2000 })
+  const nodes = new StoreNodes({ retryBufferBytesMax: 2000 })
   nodes.elect(undefined)
   const [first, second] = [nodes.b.append('x'.repeat(1500)), nodes.b.append('y'.repeat(1500))]
   t.equal(second.outcome, 'AXONIQ-1900')
@@ -184,7 +184,7 @@ t.test('the bytes kept for other nodes are limited', async t => {
 })
 
 t.test('an unfinished append of one client does not block the appends of others', async t => {
-  const nodes = new StoreNodes({ keptBytesMax: 20_000 })
+  const nodes = new StoreNodes({ retryBufferBytesMax: 20_000 })
   nodes.b.open(APPEND).send('x'.repeat(30_000))
   const other = nodes.b.open(APPEND)
   other.peer = 'another client'
@@ -195,7 +195,7 @@ t.test('an unfinished append of one client does not block the appends of others'
 })
 
 t.test('the bytes of reads that wait for a node are limited', async t => {
-  const nodes = new StoreNodes({ keptBytesMax: 200 })
+  const nodes = new StoreNodes({ retryBufferBytesMax: 200 })
   nodes.c.places.learn({ store: undefined })
   const [first, second] = [nodes.c.read(), nodes.c.read()]
   t.equal(second.outcome, 'AXONIQ-1900')

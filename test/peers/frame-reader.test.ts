@@ -1,8 +1,8 @@
 import t from 'tap'
-import { FrameReader, lengthOf } from '../../src/peers/frames/frame-reader.js'
+import { FrameReader, lengthPrefix } from '../../src/peers/frames/frame-reader.js'
 
 const frames = [Buffer.from('one'), Buffer.alloc(0), Buffer.alloc(70_000, 7), Buffer.from('last')]
-const bytes = Buffer.concat(frames.flatMap(frame => [lengthOf(frame), frame]))
+const bytes = Buffer.concat(frames.flatMap(frame => [lengthPrefix(frame), frame]))
 
 function readIn(pieces: readonly Buffer[]): Buffer[] {
   const read: Buffer[] = []

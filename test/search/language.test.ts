@@ -3,9 +3,9 @@ import { eventExpression, Search, type SearchOptions, textOf } from '../../src/s
 import { TaggedEvent } from '../../src/wire/generated/dcb.js'
 import { Event } from '../../src/wire/generated/event.js'
 import {
-  embeddedMessage,
   encodeMessage,
   encodeTypedMap,
+  readEmbeddedMessage,
   readTypedList,
   readTypedMap
 } from '../../src/wire/index.js'
@@ -53,7 +53,7 @@ function tableOf(query: string, step = 1): string {
   for (const [token, type] of [...'BABCAB'].entries()) {
     search.add(event(`{"n":${token}}`, type, 5 - token), token)
     for (const message of (token + 1) % step === 0 ? search.waiting.take(100, 1e6) : []) {
-      const row = embeddedMessage(message, 2)!
+      const row = readEmbeddedMessage(message, 2)!
       const [id, values] = [readTypedList(row, 1).join(), [...readTypedMap(row, 3).values()]]
       if (values.length > 0) rows.set(id, values.join())
       else if (!rows.delete(id)) throw new Error(`row ${id} was never sent`)

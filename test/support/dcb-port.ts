@@ -3,7 +3,7 @@ import type { EventServiceOptions } from '../../plugins/eventstore/event-service
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { systemClock } from '../../src/kernel/index.js'
-import { type GrpcService, SharedBytes } from '../../src/wire/grpc/index.js'
+import { type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
 import { Caller } from '../peers/caller.js'
 import { until } from './cluster-processes.js'
 
@@ -14,7 +14,7 @@ export function dcbServiceOf(
   return dcbService(eventStore, {
     clock: systemClock,
     stallTimeoutMs: 30_000,
-    budget: new SharedBytes(1024 * 1024),
+    budget: new MemoryQuota(1024 * 1024),
     readLimits: new ReadLimits(),
     limits: { eventsMax: 1000, transactionBytesMax: 1024 * 1024 },
     messageBytesMax: 1024 * 1024,

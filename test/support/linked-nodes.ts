@@ -11,7 +11,7 @@ import {
   type OutgoingCall,
   openFrame,
   type PeerTarget,
-  RefusedCall,
+  RejectedCall,
   ServedMethods
 } from '../../src/peers/index.js'
 import type { GrpcMethod } from '../../src/wire/grpc/index.js'
@@ -113,7 +113,7 @@ export class LinkedNodes {
     const to = typeof target === 'string' ? target : target.host
     const isLost = typeof target !== 'string' && target.inAnyCluster && !this.reachesOtherClusters
     if (isLost || !this.#nodes.has(to) || this.#cuts.has(pairOf(from, to)))
-      return new RefusedCall(
+      return new RejectedCall(
         listener,
         new ServerError('AXONIQ-1500', `Node ${to} is not connected`),
         this.clock

@@ -20,10 +20,10 @@ export interface LoneClusterOptions {
 /** A link without other nodes. */
 export const noLink: PeerLink = {
   problem: undefined,
-  know: () => {},
-  belongTo: () => {},
+  setMembers: () => {},
+  setCluster: () => {},
   peers: () => [],
-  onGreeting: () => {},
+  onHandshake: () => {},
   onConnection: () => {}
 }
 

@@ -8,9 +8,9 @@ import {
 } from '../../src/wire/generated/event.js'
 import {
   decodeMessage,
+  encodeInt64Fields,
   encodeMessage,
   eventWithToken,
-  int64Fields,
   wrapMessage
 } from '../../src/wire/index.js'
 
@@ -56,7 +56,7 @@ export class TransformationClient {
       for (const { sequence, token, event } of replacements)
         yield Buffer.concat([
           idField,
-          int64Fields([sequence], 2),
+          encodeInt64Fields([sequence], 2),
           wrapMessage(3, eventWithToken(token, event))
         ])
     }
@@ -89,7 +89,7 @@ export class TransformationClient {
   /** Gives `visit` the first `count` messages of ListEvents, each an encoded `EventWithToken`. */
   read(count: number, visit: (message: Buffer, token: number) => void): Promise<void> {
     const call = this.#open('EventStore/ListEvents')
-    call.write(int64Fields([0, count]))
+    call.write(encodeInt64Fields([0, count]))
     let token = 0
     return new Promise<void>((resolve, reject) => {
       call.on('error', reject).on('end', () => reject(new Error(`the stream ended at ${token}`)))

@@ -1,6 +1,6 @@
 import type { Command } from '../../src/wire/generated/command.js'
 import type { MetaDataValue, ProcessingInstruction } from '../../src/wire/generated/common.js'
-import { doubleText } from '../../src/wire/scan/double-text.js'
+import { formatJavaDouble } from '../../src/wire/scan/java-double.js'
 
 /** The values that the scanners should return, taken from decoded messages. */
 export function routingKeyOf(command: Command): string {
@@ -39,5 +39,5 @@ export function clamped(
 
 function valueText(data: MetaDataValue['data']): string | undefined {
   if (data === undefined || data.$case === 'bytesValue') return undefined
-  return data.$case === 'doubleValue' ? doubleText(data.value) : String(data.value)
+  return data.$case === 'doubleValue' ? formatJavaDouble(data.value) : String(data.value)
 }

@@ -1,7 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { Event, RescheduleEventRequest, ScheduleEventRequest } from '../../src/wire/generated/event.js'
-import { decodeMessage, embeddedMessage, encodeMessage, MalformedMessageError } from '../../src/wire/index.js'
+import {
+  decodeMessage,
+  encodeMessage,
+  MalformedMessageError,
+  readEmbeddedMessage
+} from '../../src/wire/index.js'
 import { events, unknownFields } from './messages.js'
 
 t.test('an embedded message is extracted unchanged, including its unknown fields', async t => {
@@ -9,7 +14,7 @@ t.test('an embedded message is extracted unchanged, including its unknown fields
     fc.property(events, unknownFields, fc.nat(), (event, unknown, instant) => {
       const sent = Buffer.concat([encodeMessage(Event, event), unknown])
       const head = encodeMessage(ScheduleEventRequest, { instant, event: undefined })
-      const found = embeddedMessage(Buffer.concat([head, field(2, sent), unknown]), 2)
+      const found = readEmbeddedMessage(Buffer.concat([head, field(2, sent), unknown]), 2)
       return found?.equals(sent) === true
     }),
     { numRuns: 200 }
@@ -19,8 +24,8 @@ t.test('an embedded message is extracted unchanged, including its unknown fields
 
 t.test('a missing message is undefined, and an empty one is an empty buffer', async t => {
   const request = { token: 'token', instant: 5, event: undefined }
-  t.equal(embeddedMessage(encodeMessage(RescheduleEventRequest, request), 3), undefined)
-  t.same(embeddedMessage(field(3, Buffer.alloc(0)), 3), Buffer.alloc(0))
+  t.equal(readEmbeddedMessage(encodeMessage(RescheduleEventRequest, request), 3), undefined)
+  t.same(readEmbeddedMessage(field(3, Buffer.alloc(0)), 3), Buffer.alloc(0))
 })
 
 t.test('a message that is split over several fields is merged as a decoder merges it', async t => {
@@ -31,7 +36,7 @@ t.test('a message that is split over several fields is merged as a decoder merge
         Buffer.from([8, 1]),
         field(2, encodeMessage(Event, two))
       ])
-      const merged = decodeMessage(Event, embeddedMessage(request, 2)!)
+      const merged = decodeMessage(Event, readEmbeddedMessage(request, 2)!)
       const whole = decodeMessage(
         Event,
         Buffer.concat([encodeMessage(Event, one), encodeMessage(Event, two)])
@@ -44,7 +49,7 @@ t.test('a message that is split over several fields is merged as a decoder merge
 })
 
 t.test('a length beyond the end is refused with an explanation', async t => {
-  t.throws(() => embeddedMessage(Buffer.from([18, 5, 1]), 2), MalformedMessageError)
+  t.throws(() => readEmbeddedMessage(Buffer.from([18, 5, 1]), 2), MalformedMessageError)
 })
 
 /** Field numbers below 16. */

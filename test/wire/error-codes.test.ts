@@ -1,5 +1,5 @@
 import t from 'tap'
-import { statusOf } from '../../src/wire/grpc/index.js'
+import { toCallStatus } from '../../src/wire/grpc/index.js'
 import {
   ERROR_CODES,
   GrpcStatus,
@@ -11,11 +11,11 @@ import {
 t.test('every error code says what happened and what to do', async t => {
   const entries = Object.entries(ERROR_CODES)
   t.equal(entries.length, 85)
-  for (const [code, { name, httpStatus, sentence, remedy }] of entries) {
+  for (const [code, { name, httpStatus, summary, remedy }] of entries) {
     t.match(code, /^AXONIQ-\d{4,5}$/)
     t.match(name, /^[A-Z_]+$/)
     t.ok(httpStatus >= 202 && httpStatus < 600, code)
-    t.match(sentence, /^[A-Z].*\.$/, code)
+    t.match(summary, /^[A-Z].*\.$/, code)
     t.match(remedy, /^[A-Z].*\.$/, code)
   }
   t.equal(new Set(entries.map(([, { name }]) => name)).size, entries.length, 'names are unique')
@@ -36,7 +36,7 @@ t.test('only known codes are recognized', async t => {
 })
 
 t.test('a call ends with the gRPC status of the error, and its description begins with the code', async t => {
-  t.strictSame(statusOf(new ServerError('AXONIQ-2000', 'Expected 4, got 7')), {
+  t.strictSame(toCallStatus(new ServerError('AXONIQ-2000', 'Expected 4, got 7')), {
     status: GrpcStatus.OUT_OF_RANGE,
     description: '[AXONIQ-2000] Expected 4, got 7',
     errorCode: 'AXONIQ-2000'
@@ -45,16 +45,16 @@ t.test('a call ends with the gRPC status of the error, and its description begin
 
 t.test('errors without a code are reported as AXONIQ-0001, including malformed messages', async t => {
   const cancelled = { status: GrpcStatus.CANCELLED, errorCode: 'AXONIQ-0001' }
-  t.strictSame(statusOf(new Error('disk')), { ...cancelled, description: 'disk' })
-  t.strictSame(statusOf('words'), { ...cancelled, description: 'words' })
-  t.match(statusOf(new MalformedMessageError('a varint is truncated', 3, 7)), {
+  t.strictSame(toCallStatus(new Error('disk')), { ...cancelled, description: 'disk' })
+  t.strictSame(toCallStatus('words'), { ...cancelled, description: 'words' })
+  t.match(toCallStatus(new MalformedMessageError('a varint is truncated', 3, 7)), {
     ...cancelled,
     description: 'The message is malformed: a varint is truncated (field 3, byte 7)'
   })
 })
 
 t.test('a long description is cut so that it fits into the trailers', async t => {
-  const { description } = statusOf(new Error('x'.repeat(100_000)))
+  const { description } = toCallStatus(new Error('x'.repeat(100_000)))
   t.equal(description.length, 700)
   t.ok(description.endsWith('…'))
 })

@@ -20,7 +20,7 @@ import {
   scanResponse,
   scanSubscriptionQueryResponse
 } from '../../src/wire/index.js'
-import { doubleText } from '../../src/wire/scan/double-text.js'
+import { formatJavaDouble } from '../../src/wire/scan/java-double.js'
 import { booleanOf, clamped, metaDataText, numberOf, routingKeyOf } from './decoded-heads.js'
 import {
   commandResponses,
@@ -329,7 +329,7 @@ t.test('doubles are written as Java writes them', async t => {
     [Number.NaN, 'NaN'],
     [Number.NEGATIVE_INFINITY, '-Infinity']
   ]
-  for (const [value, text] of expected) t.equal(doubleText(value), text)
+  for (const [value, text] of expected) t.equal(formatJavaDouble(value), text)
 })
 
 t.test('the last known member of an envelope is used, and unknown ones are skipped', async t => {

@@ -17,8 +17,8 @@ import {
 } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
+  encodeInt64Fields,
   eventWithToken,
-  int64Fields,
   type Operation,
   wrapMessage
 } from '../../../src/wire/index.js'
@@ -107,7 +107,7 @@ function positionMethod(
 ): GrpcMethod {
   return unaryMethod(
     `${SERVICE}/${name}`,
-    async (request, call) => int64Fields([await position(request, call)]),
+    async (request, call) => encodeInt64Fields([await position(request, call)]),
     { place: 'store', operation }
   )
 }
@@ -117,7 +117,7 @@ async function* source(store: ContextStore, request: Buffer, call: ServerCall): 
   const selection = reads.selectionOf(request)
   const head = await reads.head()
   for await (const events of reads.source(selection, head, call)) yield sequenced(events, SourceField.event)
-  yield [int64Fields([head], SourceField.marker)]
+  yield [encodeInt64Fields([head], SourceField.marker)]
 }
 
 async function* sourceFromSnapshot(
@@ -134,7 +134,7 @@ async function* sourceFromSnapshot(
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))
     yield sequenced(events, SnapshottedField.event)
-  yield [int64Fields([head], SnapshottedField.marker)]
+  yield [encodeInt64Fields([head], SnapshottedField.marker)]
 }
 
 /** The stream ends when its client goes away, or when the store aborts it. */

@@ -9,7 +9,7 @@ import {
   withoutTags
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
-import { int64Fields, type ServerError } from '../../../src/wire/index.js'
+import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
 import type { EventServiceOptions } from '../event-service.js'
 import { checkReadable } from '../event-size.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
@@ -78,6 +78,6 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   }
 
   answer({ firstToken, count }: AppendResult): Buffer {
-    return int64Fields([firstToken, count, firstToken + count])
+    return encodeInt64Fields([firstToken, count, firstToken + count])
   }
 }

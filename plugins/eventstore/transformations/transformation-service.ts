@@ -16,11 +16,11 @@ import {
 } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
-  embeddedMessage,
   encodeMessage,
   GrpcStatus,
   type Interception,
   type Operation,
+  readEmbeddedMessage,
   ServerError
 } from '../../../src/wire/index.js'
 import { checkReadable } from '../event-size.js'
@@ -126,7 +126,8 @@ function readRequest(message: Buffer, call: ServerCall, options: TransformationO
   const id = transformationId?.id ?? ''
   if (request?.$case === 'deleteEvent')
     return { id, sequence, token: request.value.token, replacement: undefined }
-  const received = request && embeddedMessage(embeddedMessage(message, Field.replaceEvent)!, Field.event)
+  const received =
+    request && readEmbeddedMessage(readEmbeddedMessage(message, Field.replaceEvent)!, Field.event)
   if (request === undefined || received === undefined)
     throw new ServerError(
       'AXONIQ-0001',

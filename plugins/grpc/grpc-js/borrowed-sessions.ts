@@ -3,7 +3,7 @@ import type { Http2Server } from 'node:http2'
 import type { Server } from '@grpc/grpc-js'
 
 /** Returns the HTTP/2 server inside grpc-js, which owns the sessions. This field is also private to grpc-js. */
-export function http2ServerOf(server: Server): Http2Server {
+export function getHttp2Server(server: Server): Http2Server {
   const { http2Servers } = server as unknown as { http2Servers?: ReadonlyMap<Http2Server, unknown> }
   const [http2Server] = http2Servers?.keys() ?? []
   assert(

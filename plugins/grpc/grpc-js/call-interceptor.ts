@@ -6,18 +6,18 @@ import {
   type ServerInterceptor
 } from '@grpc/grpc-js'
 import type { TransportOptions } from '../transport.js'
-import { borrow } from './borrowed-call.js'
-import { widenWindows } from './flow-window.js'
+import { enlargeWindows } from './flow-window.js'
 import { GrpcJsCall } from './grpc-js-call.js'
+import { takeOverStream } from './internals.js'
 
 type Listener = Parameters<ServerInterceptingCallInterface['start']>[0]
 
 /** Creates an interceptor that takes over every call before grpc-js invokes its handler. */
 export function callInterceptor(options: TransportOptions): ServerInterceptor {
-  return ({ path }, call) => new TakenCall(call, path, options)
+  return ({ path }, call) => new InterceptedCall(call, path, options)
 }
 
-class TakenCall extends ServerInterceptingCall {
+class InterceptedCall extends ServerInterceptingCall {
   readonly #call: ServerInterceptingCallInterface
   readonly #path: string
   readonly #options: TransportOptions
@@ -30,12 +30,12 @@ class TakenCall extends ServerInterceptingCall {
   }
 
   override start(_handler: Listener): void {
-    this.#call.start(new Taker(this.#call, this.#path, this.#options))
+    this.#call.start(new TakeoverListener(this.#call, this.#path, this.#options))
   }
 }
 
 /** Receives headers and cancellation from grpc-js. Messages and the half-close are read directly from the stream. */
-class Taker implements Listener {
+class TakeoverListener implements Listener {
   #taken: GrpcJsCall | undefined
 
   constructor(
@@ -45,8 +45,8 @@ class Taker implements Listener {
   ) {}
 
   onReceiveMetadata(metadata: Metadata): void {
-    const call = borrow(this.call)
-    widenWindows(call.stream.session as ServerHttp2Session | undefined)
+    const call = takeOverStream(this.call)
+    enlargeWindows(call.stream.session as ServerHttp2Session | undefined)
     this.#taken = new GrpcJsCall(call, metadata, this.options)
     this.options.serve(this.path, this.#taken)
   }
@@ -56,6 +56,6 @@ class Taker implements Listener {
   onReceiveHalfClose(): void {}
 
   onCancel(): void {
-    this.#taken?.onTransportGone()
+    this.#taken?.onTransportClosed()
   }
 }

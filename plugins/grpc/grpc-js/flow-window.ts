@@ -4,12 +4,12 @@ import type { ServerHttp2Session } from 'node:http2'
 const STREAM_WINDOW_BYTES = 512 * 1024
 const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
 
-const widened = new WeakSet<ServerHttp2Session>()
+const enlarged = new WeakSet<ServerHttp2Session>()
 
 /** Enlarges the flow-control windows of a connection on its first call. */
-export function widenWindows(session: ServerHttp2Session | undefined): void {
-  if (session === undefined || widened.has(session) || session.destroyed) return
-  widened.add(session)
+export function enlargeWindows(session: ServerHttp2Session | undefined): void {
+  if (session === undefined || enlarged.has(session) || session.destroyed) return
+  enlarged.add(session)
   session.settings({ initialWindowSize: STREAM_WINDOW_BYTES })
   session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
 }

@@ -2,23 +2,23 @@ import { constants } from 'node:http2'
 import { Metadata } from '@grpc/grpc-js'
 import { type CallMetadata, ERROR_CODE_TRAILER, type GrpcMethod } from '../../../src/wire/grpc/index.js'
 import {
-  type AwaitedBytes,
-  type CallFault,
   type CallListener,
-  MessageCutter,
+  type GrpcStatusError,
+  MessageDeframer,
   type MessageSink,
-  mayBeOnNode,
+  mayBeNodeJsClient,
+  type ReassemblyBudget,
   type TransportCall
 } from '../../../src/wire/http2/index.js'
 import type { GrpcStatus } from '../../../src/wire/index.js'
-import type { BorrowedCall } from './borrowed-call.js'
+import type { RawCall } from './internals.js'
 import { MessageWriter } from './message-writer.js'
 import { afterRoundTrip } from './round-trips.js'
 
 export interface GrpcJsCallOptions {
   readonly messageBytesMax: number
   readonly streamBufferBytes: number
-  readonly awaited: AwaitedBytes
+  readonly reassembly: ReassemblyBudget
 }
 
 /** A grpc-js call whose messages are read from and written to its HTTP/2 stream directly. */
@@ -26,8 +26,8 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   readonly metadata: CallMetadata
   /** Captured up front, because grpc-js knows the address only while the connection is open. */
   readonly peer: string
-  readonly awaited: AwaitedBytes
-  readonly #cutter: MessageCutter
+  readonly reassembly: ReassemblyBudget
+  readonly #deframer: MessageDeframer
   readonly #writer: MessageWriter
   #listener: CallListener | undefined
   #kind: GrpcMethod['kind'] = 'unary'
@@ -36,49 +36,49 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   #hasResponded = false
 
   constructor(
-    private readonly call: BorrowedCall,
+    private readonly call: RawCall,
     headers: Metadata,
     options: GrpcJsCallOptions
   ) {
     this.metadata = new HeaderView(headers)
     this.peer = call.getPeer()
-    this.awaited = options.awaited
-    this.#cutter = new MessageCutter(this, options, call.incomingEncoding)
+    this.reassembly = options.reassembly
+    this.#deframer = new MessageDeframer(this, options, call.incomingEncoding)
     this.#writer = new MessageWriter(call.stream, {
       bufferedBytesMax: options.streamBufferBytes,
       onDrain: () => this.#listener?.onDrain()
     })
   }
 
-  get isGone(): boolean {
+  get isAborted(): boolean {
     return this.call.stream.destroyed || this.call.stream.closed
   }
 
   limitMessages(bytesMax: number): void {
-    this.#cutter.limit(bytesMax)
+    this.#deframer.limit(bytesMax)
   }
 
   start(listener: CallListener, kind: GrpcMethod['kind']): void {
     const { stream } = this.call
     this.#listener = listener
     this.#kind = kind
-    stream.on('data', (chunk: Buffer) => this.#cutter.take(chunk, 0, chunk.length))
+    stream.on('data', (chunk: Buffer) => this.#deframer.push(chunk, 0, chunk.length))
     stream.on('end', () => {
       this.#hasEnded = true
-      this.#cutter.end()
+      this.#deframer.end()
     })
     if (!this.#isPaused) stream.resume()
   }
 
-  pause(isStranger?: boolean): void {
+  pause(isUnauthenticated?: boolean): void {
     this.#isPaused = true
-    this.#cutter.pause(isStranger)
+    this.#deframer.pause(isUnauthenticated)
     this.call.stream.pause()
   }
 
   resume(): void {
     this.#isPaused = false
-    this.#cutter.resume()
+    this.#deframer.resume()
     if (!this.#isPaused) this.call.stream.resume()
   }
 
@@ -98,11 +98,11 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   release(): void {}
 
   /** Called by grpc-js after a reset, a lost connection, an expired deadline, or once the status has been sent. */
-  onTransportGone(): void {
+  onTransportClosed(): void {
     const listener = this.#listener
-    this.#stopCaller()
+    this.#resetIfStillOpen()
     this.#close()
-    listener?.onGone()
+    listener?.onAbort()
   }
 
   onMessage(message: Buffer): void {
@@ -114,19 +114,19 @@ export class GrpcJsCall implements TransportCall, MessageSink {
    * next event loop iteration. A Node.js client also half-closes a cancelled call before resetting it, so a half-close that commits waits
    * one round trip for that reset.
    */
-  onWhole(): void {
+  onComplete(): void {
     const end = () => {
-      if (!this.isGone) this.#listener?.onEnd()
+      if (!this.isAborted) this.#listener?.onEnd()
     }
     if (this.#kind === 'unary') end()
-    else if (this.#kind === 'clientStream' && mayBeOnNode(this.metadata.get('user-agent')))
+    else if (this.#kind === 'clientStream' && mayBeNodeJsClient(this.metadata.get('user-agent')))
       afterRoundTrip(this.call.stream.session, end)
     else setImmediate(end)
   }
 
-  onFault(fault: CallFault): void {
-    // A lost connection can end a stream in the middle of a message. In that case `onTransportGone` follows.
-    if (!this.isGone) this.#listener?.onFault(fault)
+  onError(error: GrpcStatusError): void {
+    // A lost connection can end a stream in the middle of a message. In that case `onTransportClosed` follows.
+    if (!this.isAborted) this.#listener?.onError(error)
   }
 
   #respond(): void {
@@ -138,12 +138,12 @@ export class GrpcJsCall implements TransportCall, MessageSink {
   /** Discards the remaining input, so that it does not exhaust the connection's flow-control window. */
   #close(): void {
     this.#listener = undefined
-    this.#cutter.close()
+    this.#deframer.close()
     this.call.stream.resume()
   }
 
   /** Resets the stream after the status, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1). */
-  #stopCaller(): void {
+  #resetIfStillOpen(): void {
     const { stream } = this.call
     if (this.#hasEnded || stream.closed) return
     // Deferred, because a reset that overtook the trailers would hide the status from the client.

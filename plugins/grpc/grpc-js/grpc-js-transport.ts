@@ -3,9 +3,9 @@ import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-j
 import { counter, type Measurement } from '../../../src/kernel/index.js'
 import type { MethodTable } from '../method-table.js'
 import type { Transport, TransportOptions } from '../transport.js'
-import { http2ServerOf } from './borrowed-sessions.js'
+import { getHttp2Server } from './borrowed-sessions.js'
 import { callInterceptor } from './call-interceptor.js'
-import { SessionWatch } from './session-watch.js'
+import { SessionWatchdog } from './session-watchdog.js'
 
 /** Per-connection stream limit. It is high because every command, query and append uses its own stream. */
 const CONCURRENT_STREAMS_MAX = 100_000
@@ -14,7 +14,7 @@ const CONCURRENT_STREAMS_MAX = 100_000
 export class GrpcJsTransport implements Transport {
   readonly #server: Server
   readonly #injector: ConnectionInjector
-  readonly #sessions: SessionWatch
+  readonly #sessions: SessionWatchdog
 
   constructor(options: TransportOptions, methods: MethodTable) {
     this.#server = new Server({
@@ -32,7 +32,7 @@ export class GrpcJsTransport implements Transport {
       this.#server.register(path, neverCalled, identity, identity, type)
     }
     this.#injector = this.#server.createConnectionInjector(ServerCredentials.createInsecure())
-    this.#sessions = new SessionWatch(http2ServerOf(this.#server), options.sessionCheckMs)
+    this.#sessions = new SessionWatchdog(getHttp2Server(this.#server), options.sessionCheckMs)
   }
 
   get ended(): number {

@@ -16,8 +16,8 @@ export interface WriterOptions {
 export class MessageWriter {
   #batch: Buffer[] = []
   #batchBytes = 0
-  #flightBytes = 0
-  #behind = false
+  #inFlightBytes = 0
+  #isBackpressured = false
 
   constructor(
     private readonly stream: ServerHttp2Stream,
@@ -28,8 +28,8 @@ export class MessageWriter {
     if (this.#batch.length === 0) process.nextTick(flush, this)
     this.#batch.push(message)
     this.#batchBytes += message.length + PREFIX_BYTES
-    if (this.#batchBytes + this.#flightBytes < this.options.bufferedBytesMax) return true
-    this.#behind = true
+    if (this.#batchBytes + this.#inFlightBytes < this.options.bufferedBytesMax) return true
+    this.#isBackpressured = true
     return false
   }
 
@@ -40,16 +40,17 @@ export class MessageWriter {
     this.#batch = []
     this.#batchBytes = 0
     if (this.stream.destroyed || this.stream.writableEnded) return
-    this.#flightBytes += bytes.length
+    this.#inFlightBytes += bytes.length
     this.stream.write(bytes, error => {
-      if (!error) this.#landed(bytes.length)
+      if (!error) this.#onWritten(bytes.length)
     })
   }
 
-  #landed(bytes: number): void {
-    this.#flightBytes -= bytes
-    if (!this.#behind || this.#flightBytes + this.#batchBytes > this.options.bufferedBytesMax / 2) return
-    this.#behind = false
+  #onWritten(bytes: number): void {
+    this.#inFlightBytes -= bytes
+    if (!this.#isBackpressured || this.#inFlightBytes + this.#batchBytes > this.options.bufferedBytesMax / 2)
+      return
+    this.#isBackpressured = false
     this.options.onDrain()
   }
 }

@@ -1,6 +1,6 @@
 import type { Http2Session } from 'node:http2'
 
-const ofSession = new WeakMap<Http2Session, RoundTrips>()
+const bySession = new WeakMap<Http2Session, RoundTrips>()
 
 /** Sends a PING and runs `task` once it is acknowledged. By then, everything the client sent before receiving the PING has arrived. */
 export function afterRoundTrip(session: Http2Session | undefined, task: () => void): void {
@@ -8,33 +8,33 @@ export function afterRoundTrip(session: Http2Session | undefined, task: () => vo
     setImmediate(task)
     return
   }
-  const trips = ofSession.get(session) ?? new RoundTrips(session)
-  ofSession.set(session, trips)
+  const trips = bySession.get(session) ?? new RoundTrips(session)
+  bySession.set(session, trips)
   trips.after(task)
 }
 
 /** Keeps one PING in flight at a time. Tasks added in the meantime share the next one. */
 class RoundTrips {
   #waiting: (() => void)[] = []
-  #isUnderWay = false
+  #isInFlight = false
 
   constructor(private readonly session: Http2Session) {}
 
   after(task: () => void): void {
     this.#waiting.push(task)
-    this.#begin()
+    this.#sendPing()
   }
 
-  #begin(): void {
-    if (this.#isUnderWay || this.#waiting.length === 0) return
+  #sendPing(): void {
+    if (this.#isInFlight || this.#waiting.length === 0) return
     const tasks = this.#waiting
     this.#waiting = []
-    this.#isUnderWay = true
+    this.#isInFlight = true
     const end = () => {
-      this.#isUnderWay = false
+      this.#isInFlight = false
       // Node.js sends a PING acknowledgment ahead of the other frames in the same write, so a reset may be right behind it.
       for (const task of tasks) setImmediate(task)
-      this.#begin()
+      this.#sendPing()
     }
     if (this.session.destroyed) end()
     else this.session.ping(end)

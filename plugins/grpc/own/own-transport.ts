@@ -5,13 +5,13 @@ import {
   DEFAULT_LIMITS,
   type GrpcCall,
   Http2Counters,
-  Occupancy
+  MemoryBudget
 } from '../../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import type { Transport, TransportOptions } from '../transport.js'
+import { FlushScheduler } from './flush-scheduler.js'
 import { SocketConnection, type SocketOptions } from './socket-connection.js'
-import { StrangerTime } from './stranger-time.js'
-import { Turn } from './turn.js'
+import { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 /** Interval at which deadlines and keepalive are checked. */
 const TICK_MS = 100
@@ -20,7 +20,7 @@ const TICK_MS = 100
 export class OwnTransport implements Transport {
   readonly #connections = new Set<SocketConnection>()
   readonly #counters = new Http2Counters()
-  readonly #occupancy = new Occupancy()
+  readonly #memory = new MemoryBudget()
   readonly #options: SocketOptions
   #ticks: Timer | undefined
 
@@ -30,13 +30,13 @@ export class OwnTransport implements Transport {
       ...options,
       limits: { ...DEFAULT_LIMITS, streamBufferBytes },
       counters: this.#counters,
-      occupancy: this.#occupancy,
+      memory: this.#memory,
       buffers: new BufferPool(),
-      turn: new Turn(),
-      strangerTime: new StrangerTime(),
+      flushScheduler: new FlushScheduler(),
+      throttle: new UnauthenticatedThrottle(),
       nowMs: () => clock.monotonicMs(),
       // A client that never sends anything gets as much time as one that has gone silent.
-      greetingMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
+      prefaceTimeoutMs: keepAliveMs === 0 ? sessionCheckMs : keepAliveMs + keepAliveTimeoutMs,
       onCall: (call, path) => this.#serve(call, path)
     }
   }
@@ -74,9 +74,9 @@ export class OwnTransport implements Transport {
     yield gauge(
       'grpc.server.connections.slowed',
       'Unauthenticated connections that are currently throttled',
-      this.#options.strangerTime.waiting.size
+      this.#options.throttle.waiting.size
     )
-    yield gauge('grpc.server.calls.memory', 'Memory used by open calls', this.#occupancy.bytes, {}, 'bytes')
+    yield gauge('grpc.server.calls.memory', 'Memory used by open calls', this.#memory.bytes, {}, 'bytes')
   }
 
   #serve(call: GrpcCall, path: string): void {
@@ -86,8 +86,8 @@ export class OwnTransport implements Transport {
   #tick(): void {
     const nowMs = this.options.clock.monotonicMs()
     for (const connection of this.#connections) connection.tick(nowMs)
-    this.#occupancy.tick(nowMs)
-    this.#options.strangerTime.tick()
+    this.#memory.tick(nowMs)
+    this.#options.throttle.tick()
   }
 
   #stopTicks(): void {

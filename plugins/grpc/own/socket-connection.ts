@@ -2,14 +2,14 @@ import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
 import type { Logger } from '../../../src/kernel/index.js'
 import { type ByteSink, GrpcConnection, type GrpcOptions } from '../../../src/wire/http2/index.js'
-import type { StrangerTime } from './stranger-time.js'
-import type { Turn } from './turn.js'
+import type { FlushScheduler } from './flush-scheduler.js'
+import type { UnauthenticatedThrottle } from './unauthenticated-throttle.js'
 
 export interface SocketOptions extends GrpcOptions {
   readonly log: Logger
-  readonly turn: Turn
-  readonly strangerTime: StrangerTime
-  readonly isStranger: (peer: string) => boolean
+  readonly flushScheduler: FlushScheduler
+  readonly throttle: UnauthenticatedThrottle
+  readonly isUnauthenticated: (peer: string) => boolean
 }
 
 /** How long a client has to close its side after the server has ended the connection. */
@@ -24,9 +24,9 @@ export class SocketConnection implements ByteSink {
   readonly #grpc: GrpcConnection
   readonly #sent = () => this.#grpc.http2.sent()
   #endedMs: number | undefined
-  #strangerBytes = 0
+  #unauthenticatedBytes = 0
   /** Resumes processing the input that was held back by the throttle. */
-  #readOn = () => {}
+  #resumeReading = () => {}
 
   constructor(
     private readonly socket: Duplex,
@@ -37,13 +37,13 @@ export class SocketConnection implements ByteSink {
     socket.on('data', (chunk: Buffer) => this.#read(chunk))
     socket.on('error', () => {})
     socket.on('close', () => {
-      options.strangerTime.waiting.delete(this.#readOn)
+      options.throttle.waiting.delete(this.#resumeReading)
       this.#grpc.http2.lost()
     })
   }
 
   schedule(): void {
-    this.options.turn.add(this)
+    this.options.flushScheduler.add(this)
   }
 
   /** Sends the frames buffered during this event loop iteration. */
@@ -65,48 +65,48 @@ export class SocketConnection implements ByteSink {
 
   tick(nowMs: number): void {
     this.#grpc.tick(nowMs)
-    if (!this.#grpc.http2.isOver) return
+    if (!this.#grpc.http2.isClosed) return
     this.#endedMs ??= nowMs
     if (nowMs - this.#endedMs > CLOSING_MS) this.socket.destroy()
   }
 
   #read(chunk: Buffer): void {
-    if (this.options.isStranger(this.#grpc.peer)) this.#readStranger(chunk)
+    if (this.options.isUnauthenticated(this.#grpc.peer)) this.#readUnauthenticated(chunk)
     else if (this.#receive(chunk) > READ_MS_MAX) {
       this.socket.pause()
       setImmediate(() => this.socket.resume())
     }
   }
 
-  #readStranger(chunk: Buffer): void {
-    const { strangerTime, isStranger } = this.options
+  #readUnauthenticated(chunk: Buffer): void {
+    const { throttle, isUnauthenticated } = this.options
     let rest = chunk
-    while (rest.length > 0 && isStranger(this.#grpc.peer)) {
-      if (strangerTime.isUsedUp && this.#strangerBytes >= SLICE_BYTES) {
-        this.#awaitTurn(rest)
+    while (rest.length > 0 && isUnauthenticated(this.#grpc.peer)) {
+      if (throttle.isExhausted && this.#unauthenticatedBytes >= SLICE_BYTES) {
+        this.#waitForThrottle(rest)
         return
       }
       const slice = rest.subarray(0, SLICE_BYTES)
       rest = rest.subarray(slice.length)
-      this.#strangerBytes += slice.length
-      strangerTime.spend(this.#receive(slice))
+      this.#unauthenticatedBytes += slice.length
+      throttle.spend(this.#receive(slice))
     }
     if (rest.length > 0) this.#receive(rest)
   }
 
-  #awaitTurn(rest: Buffer): void {
+  #waitForThrottle(rest: Buffer): void {
     this.socket.pause()
-    this.#readOn = () => {
+    this.#resumeReading = () => {
       // The socket emits no data until this function returns, by which time it may have been paused again.
       this.socket.resume()
-      this.#readStranger(rest)
+      this.#readUnauthenticated(rest)
     }
-    this.options.strangerTime.waiting.add(this.#readOn)
+    this.options.throttle.waiting.add(this.#resumeReading)
   }
 
   /** Processes a chunk and returns the elapsed time in milliseconds. */
   #receive(chunk: Buffer): number {
-    const beganMs = this.options.nowMs()
+    const startMs = this.options.nowMs()
     try {
       this.#grpc.http2.receive(chunk)
     } catch (error) {
@@ -117,6 +117,6 @@ export class SocketConnection implements ByteSink {
       )
       this.socket.destroy()
     }
-    return this.options.nowMs() - beganMs
+    return this.options.nowMs() - startMs
   }
 }

@@ -5,12 +5,12 @@ import {
   type NodeCallRequest,
   OutboundCalls,
   type OutgoingCall,
-  RefusedCall
+  RejectedCall
 } from '../../../src/peers/index.js'
 import { ServerError } from '../../../src/wire/index.js'
-import { KeptConnection, type KeptConnectionOptions } from '../sockets/kept-connection.js'
+import { ReconnectingConnection, type ReconnectOptions } from '../sockets/reconnecting-connection.js'
 
-export interface CallLaneOptions extends KeptConnectionOptions {
+export interface CallLaneOptions extends ReconnectOptions {
   readonly calls: CallChannelOptions
   /** Called when `isConnected` may have changed. */
   readonly onChange: () => void
@@ -18,15 +18,15 @@ export interface CallLaneOptions extends KeptConnectionOptions {
 
 /** The calls to one node on one lane. Calls are queued while the lane is connecting, and fail fast after a failed attempt. */
 export class CallLane {
-  readonly #connection: KeptConnection
+  readonly #connection: ReconnectingConnection
   #calls: OutboundCalls | undefined
   /** Why the last connection attempt failed. */
   #failure: string | undefined
   #isOpen = false
 
   constructor(private readonly options: CallLaneOptions) {
-    this.#connection = new KeptConnection(options, {
-      onAttempt: () => this.#begin(),
+    this.#connection = new ReconnectingConnection(options, {
+      onAttempt: () => this.#onAttempt(),
       onOpen: () => {
         this.#failure = undefined
         this.#isOpen = true
@@ -39,7 +39,7 @@ export class CallLane {
         else this.#calls?.onFrame(frame)
       },
       onDrain: () => this.#calls?.onDrain(),
-      onLost: (kind, reason) => this.#end(reason ?? this.#failure ?? `connection failure (${kind})`)
+      onLost: (kind, reason) => this.#onLost(reason ?? this.#failure ?? `connection failure (${kind})`)
     })
   }
 
@@ -77,8 +77,8 @@ export class CallLane {
     const { calls, retryMsMax } = this.options
     const isTrying = this.#failure === undefined || retryMsMax === undefined
     if (this.#calls !== undefined && isTrying) return this.#calls.open(request, listener)
-    const words = `Node ${calls.node} is not connected: ${this.#failure ?? 'the connection was closed'}`
-    return new RefusedCall(listener, new ServerError('AXONIQ-1500', words))
+    const message = `Node ${calls.node} is not connected: ${this.#failure ?? 'the connection was closed'}`
+    return new RejectedCall(listener, new ServerError('AXONIQ-1500', message))
   }
 
   close(): void {
@@ -88,12 +88,12 @@ export class CallLane {
     this.#calls = undefined
   }
 
-  #begin(): void {
-    const link = { write: (parts: readonly Buffer[]) => this.#connection.writeAll(parts) }
+  #onAttempt(): void {
+    const link = { write: (buffers: readonly Buffer[]) => this.#connection.writeAll(buffers) }
     this.#calls = new OutboundCalls(link, this.options.calls, false)
   }
 
-  #end(reason: string): void {
+  #onLost(reason: string): void {
     const calls = this.#calls
     this.#calls = undefined
     // The first reconnection attempt is immediate, so calls are queued for it instead of failing.

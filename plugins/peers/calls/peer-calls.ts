@@ -8,15 +8,15 @@ import {
   type NodeCalls,
   type OutgoingCall,
   type PeerTarget,
-  RefusedCall
+  RejectedCall
 } from '../../../src/peers/index.js'
 import { ServerError } from '../../../src/wire/index.js'
-import type { Identity } from '../sockets/identity.js'
+import type { LocalIdentity } from '../sockets/identity.js'
 import type { ConnectionOptions, TargetAddress } from '../sockets/peer-connection.js'
 import { CallLane } from './call-lane.js'
 
 export interface PeerCallsOptions extends ConnectionOptions {
-  readonly identity: Identity
+  readonly identity: LocalIdentity
   readonly addressOf: (node: string) => TargetAddress | undefined
   readonly log: Logger
   readonly retryMsMax: number
@@ -32,7 +32,7 @@ export interface PeerCallStats extends CallCounters {
   readonly heldBytes: number
 }
 
-interface CalledNode {
+interface PeerLanes {
   readonly messages: CallLane
   readonly data: CallLane
   readonly counters: CallCounters
@@ -46,9 +46,9 @@ const IDLE_MS = 10_000
 
 /** Makes calls to all peers. Each peer gets two connections, so that a command never queues behind a megabyte of events. */
 export class PeerCalls implements NodeCalls {
-  readonly #nodes = new Map<string, CalledNode>()
+  readonly #nodes = new Map<string, PeerLanes>()
   /** Nodes called by address, as a joining node does before it knows any names. Idle connections to them are closed. */
-  readonly #addresses = new Map<string, CalledNode>()
+  readonly #addresses = new Map<string, PeerLanes>()
   #isClosed = false
 
   constructor(private readonly options: PeerCallsOptions) {}
@@ -60,8 +60,8 @@ export class PeerCalls implements NodeCalls {
 
   get stats(): readonly PeerCallStats[] {
     const addresses = [...this.#addresses].filter(([name]) => !name.endsWith(ANY_CLUSTER))
-    return [...this.#nodes, ...addresses].map(([node, called]) => {
-      const { messages, data, counters } = called
+    return [...this.#nodes, ...addresses].map(([node, lanes]) => {
+      const { messages, data, counters } = lanes
       const sum = (field: 'openCalls' | 'waitingBytes' | 'heldBytes') => messages[field] + data[field]
       const open = sum('openCalls')
       return { ...counters, node, open, waitingBytes: sum('waitingBytes'), heldBytes: sum('heldBytes') }
@@ -69,9 +69,9 @@ export class PeerCalls implements NodeCalls {
   }
 
   open(target: PeerTarget, request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
-    const called = this.#find(target)
-    if (called instanceof ServerError) return new RefusedCall(listener, called)
-    return called[request.lane ?? 'messages'].open(request, listener)
+    const lanes = this.#find(target)
+    if (lanes instanceof ServerError) return new RejectedCall(listener, lanes)
+    return lanes[request.lane ?? 'messages'].open(request, listener)
   }
 
   /** Returns whether the node is connected, or undefined if it has never been called. */
@@ -82,105 +82,105 @@ export class PeerCalls implements NodeCalls {
   /** Connects to a node ahead of the first call. */
   connect(node: string): void {
     if (this.#isClosed) return
-    const { messages, data } = this.#nodeOf(node)
+    const { messages, data } = this.#byName(node)
     messages.connect()
     data.connect()
   }
 
   /** Skips any reconnection backoff, because the node has contacted this one and is therefore alive. */
   wake(node: string): void {
-    const called = this.#nodes.get(node)
-    called?.messages.wake()
-    called?.data.wake()
+    const lanes = this.#nodes.get(node)
+    lanes?.messages.wake()
+    lanes?.data.wake()
   }
 
   forget(node: string): void {
-    const called = this.#nodes.get(node)
+    const lanes = this.#nodes.get(node)
     this.#nodes.delete(node)
-    if (called !== undefined) close(called)
+    if (lanes !== undefined) close(lanes)
   }
 
   close(): void {
     this.#isClosed = true
-    for (const called of [...this.#nodes.values(), ...this.#addresses.values()]) close(called)
+    for (const lanes of [...this.#nodes.values(), ...this.#addresses.values()]) close(lanes)
     this.#nodes.clear()
     this.#addresses.clear()
   }
 
-  #find(target: PeerTarget): CalledNode | ServerError {
+  #find(target: PeerTarget): PeerLanes | ServerError {
     if (this.#isClosed) return new ServerError('AXONIQ-1500', 'This node is shutting down')
-    if (typeof target !== 'string') return this.#addressed(target)
+    if (typeof target !== 'string') return this.#byAddress(target)
     if (target === this.options.identity.node)
       return new ServerError('AXONIQ-1500', `Node ${target} cannot call itself`)
-    return this.#nodeOf(target)
+    return this.#byName(target)
   }
 
-  #nodeOf(node: string): CalledNode {
-    let called = this.#nodes.get(node)
-    if (called === undefined) {
+  #byName(node: string): PeerLanes {
+    let lanes = this.#nodes.get(node)
+    if (lanes === undefined) {
       const { addressOf, retryMsMax, onChange } = this.options
-      const reach = {
+      const destination = {
         target: node,
         address: () => addressOf(node),
         retryMsMax,
         onChange: () => onChange(node)
       }
-      called = this.#made(node, reach)
-      this.#nodes.set(node, called)
+      lanes = this.#createLanes(node, destination)
+      this.#nodes.set(node, lanes)
     }
-    return called
+    return lanes
   }
 
-  #addressed(address: Exclude<PeerTarget, string>): CalledNode | ServerError {
+  #byAddress(address: Exclude<PeerTarget, string>): PeerLanes | ServerError {
     const name = formatAddress(address.host, address.port) + (address.inAnyCluster ? ANY_CLUSTER : '')
-    let called = this.#addresses.get(name)
-    if (called !== undefined) return called
+    let lanes = this.#addresses.get(name)
+    if (lanes !== undefined) return lanes
     if (this.#addresses.size >= ADDRESSES_MAX)
       return new ServerError(
         'AXONIQ-1900',
         `The limit of ${ADDRESSES_MAX} nodes called by address has been reached`
       )
-    called = this.#made(name, {
+    lanes = this.#createLanes(name, {
       ...(address.inAnyCluster && { identity: { ...this.options.identity, cluster: undefined } }),
       target: '',
       address: () => address,
       retryMsMax: undefined,
       onChange: () => {}
     })
-    this.#addresses.set(name, called)
+    this.#addresses.set(name, lanes)
     if (this.#addresses.size === 1) this.#closeIdle()
-    return called
+    return lanes
   }
 
-  #made(
+  #createLanes(
     node: string,
-    reach: Pick<
+    destination: Pick<
       ConstructorParameters<typeof CallLane>[0],
       'target' | 'address' | 'retryMsMax' | 'onChange'
-    > & { identity?: Identity }
-  ): CalledNode {
+    > & { identity?: LocalIdentity }
+  ): PeerLanes {
     const { limits, log } = this.options
     const counters = { calls: 0, failed: 0 }
     const calls = { ...limits, node, log, counters }
-    const laneOf = (lane: Lane) => new CallLane({ ...this.options, ...reach, lane, calls })
-    return { messages: laneOf(Lane.messages), data: laneOf(Lane.data), counters }
+    const createLane = (lane: Lane) => new CallLane({ ...this.options, ...destination, lane, calls })
+    return { messages: createLane(Lane.messages), data: createLane(Lane.data), counters }
   }
 
   #closeIdle(): void {
     const before = new Map([...this.#addresses].map(([name, { counters }]) => [name, counters.calls]))
     this.options.clock.after(IDLE_MS, () => {
-      for (const [name, called] of this.#addresses) {
-        const { messages, data, counters } = called
+      for (const [name, lanes] of this.#addresses) {
+        const { messages, data, counters } = lanes
         if (messages.openCalls + data.openCalls > 0 || counters.calls !== before.get(name)) continue
         this.#addresses.delete(name)
-        close(called)
+        close(lanes)
       }
       if (this.#addresses.size > 0) this.#closeIdle()
     })
   }
 }
 
-function close({ messages, data }: CalledNode): void {
+function close({ messages, data }: PeerLanes): void {
   messages.close()
   data.close()
 }

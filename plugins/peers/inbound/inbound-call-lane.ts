@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../../src/kernel/index.js'
 import { InboundCalls, type InboundCallsOptions, type OpenedFrame } from '../../../src/peers/index.js'
-import type { GreetedSocket } from './greeted-socket.js'
-import type { InboundStream } from './inbound-stream.js'
+import type { InboundConnection } from './inbound-connection.js'
+import type { LaneHandler } from './inbound-stream.js'
 
 export interface InboundCallLaneOptions extends InboundCallsOptions {
   readonly clock: Clock
@@ -12,19 +12,19 @@ export interface InboundCallLaneOptions extends InboundCallsOptions {
 const CHECKS = 3
 
 /** Serves the calls that a peer makes on one inbound connection. */
-export class InboundCallLane implements InboundStream {
+export class InboundCallLane implements LaneHandler {
   readonly calls: InboundCalls
-  readonly #checking: Timer
+  readonly #idleTimer: Timer
   #bytesRead = 0
   #silentChecks = 0
 
   constructor(
-    private readonly socket: GreetedSocket,
+    private readonly socket: InboundConnection,
     options: InboundCallLaneOptions,
     private readonly onClosed: (lane: InboundCallLane) => void
   ) {
-    this.calls = new InboundCalls({ write: parts => socket.writeAll(parts) }, options)
-    this.#checking = options.clock.every(options.silentMsMax / CHECKS, () => this.#check())
+    this.calls = new InboundCalls({ write: buffers => socket.writeAll(buffers) }, options)
+    this.#idleTimer = options.clock.every(options.silentMsMax / CHECKS, () => this.#check())
   }
 
   onFrame(frame: OpenedFrame): void {
@@ -35,12 +35,12 @@ export class InboundCallLane implements InboundStream {
     this.calls.onDrain()
   }
 
-  farewell(): Buffer {
-    return this.calls.farewell()
+  goodbye(): Buffer {
+    return this.calls.goodbye()
   }
 
   onEnd(): void {
-    this.#checking.cancel()
+    this.#idleTimer.cancel()
     this.calls.onBroken('the connection was closed')
     this.onClosed(this)
   }

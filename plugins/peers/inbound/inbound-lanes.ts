@@ -8,15 +8,15 @@ import {
   Lane,
   type ServedMethods
 } from '../../../src/peers/index.js'
-import type { Identity } from '../sockets/identity.js'
-import type { GreetedSocket } from './greeted-socket.js'
+import type { LocalIdentity } from '../sockets/identity.js'
 import { InboundCallLane } from './inbound-call-lane.js'
-import { InboundExchange } from './inbound-exchange.js'
-import type { InboundStats, InboundStream } from './inbound-stream.js'
+import type { InboundConnection } from './inbound-connection.js'
+import { InboundRaftLane } from './inbound-raft-lane.js'
+import type { InboundStats, LaneHandler } from './inbound-stream.js'
 import { InboundTransfer } from './inbound-transfer.js'
 
 export interface InboundLanesOptions {
-  readonly identity: Identity
+  readonly identity: LocalIdentity
   readonly clock: Clock
   readonly log: Logger
   /** Returns the receiver of Raft messages, if there currently is one. */
@@ -49,18 +49,18 @@ export class InboundLanes {
     return { ...this.#counters, open, waitingBytes: sum('waitingBytes'), heldBytes: sum('heldBytes') }
   }
 
-  serve(hello: Hello, socket: GreetedSocket, stats: InboundStats): InboundStream {
+  serve(hello: Hello, socket: InboundConnection, stats: InboundStats): LaneHandler {
     const { lane } = hello
     if (lane === Lane.snapshot) return new InboundTransfer(socket, hello, this.options.receiver())
     if (lane === Lane.messages || lane === Lane.data) return this.#serveCalls(hello.node, socket)
     const { node, incarnation } = this.options.identity
-    return new InboundExchange(hello.node, this.options, {
+    return new InboundRaftLane(hello.node, this.options, {
       stats,
       refuse: members => void socket.write(encodeGone({ node, incarnation, members }))
     })
   }
 
-  #serveCalls(node: string, socket: GreetedSocket): InboundStream {
+  #serveCalls(node: string, socket: InboundConnection): LaneHandler {
     const options = { ...this.options, ...this.options.limits, node, counters: this.#counters }
     const lane = new InboundCallLane(socket, options, closed => this.#calls.delete(closed))
     this.#calls.add(lane)

@@ -1,11 +1,11 @@
 import type { OpenedFrame } from '../../../src/peers/index.js'
 
 /** Handles the frames of an inbound connection after the handshake. */
-export interface InboundStream {
+export interface LaneHandler {
   onFrame(frame: OpenedFrame): void
   onDrain?(): void
   /** Returns the last frame to send when this node shuts down. */
-  farewell?(): Buffer
+  goodbye?(): Buffer
   /** Called when the connection has closed. */
   onEnd(): void
 }

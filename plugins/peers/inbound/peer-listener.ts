@@ -1,10 +1,10 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
-import { affordableConnections, Connections, type PortTls } from '../../../src/wire/index.js'
-import type { Identity } from '../sockets/identity.js'
-import { GreetedSocket } from './greeted-socket.js'
-import type { InboundStats, InboundStream } from './inbound-stream.js'
+import { connectionBudget, type PortTls, TcpListener } from '../../../src/wire/index.js'
+import type { LocalIdentity } from '../sockets/identity.js'
+import { InboundConnection } from './inbound-connection.js'
+import type { InboundStats, LaneHandler } from './inbound-stream.js'
 
 export interface PeerListenerOptions {
   readonly port: number
@@ -12,7 +12,7 @@ export interface PeerListenerOptions {
   readonly host?: string | undefined
   /** TLS configuration, or undefined for plaintext. */
   readonly tls?: PortTls | undefined
-  readonly identity: Identity
+  readonly identity: LocalIdentity
   readonly clock: Clock
   readonly log: Logger
   /** Returns a node's host according to the cluster metadata, or undefined if the node is unknown. */
@@ -20,43 +20,43 @@ export interface PeerListenerOptions {
   /** Returns whether a node is a cluster member. All other nodes share a limited number of connections. */
   readonly isKnown: (node: string) => boolean
   /** Called for each handshake. Returns the reason for rejecting the node, or undefined to accept it. */
-  readonly onGreeting: (hello: Hello) => string | undefined
+  readonly onHandshake: (hello: Hello) => string | undefined
   /** Returns the handler for the frames that follow the handshake. */
-  readonly serve: (hello: Hello, socket: GreetedSocket) => InboundStream
+  readonly serve: (hello: Hello, socket: InboundConnection) => LaneHandler
 }
 
 /** Maximum number of connections in the TLS handshake. Beyond that, the oldest is evicted. */
-const HANDSHAKES_MAX = 256
+const TLS_HANDSHAKES_MAX = 256
 /** Maximum number of connections in the peer handshake. Beyond that, the oldest from the address with the most is evicted. */
-const SILENT_MAX = 64
+const PENDING_MAX = 64
 /** Maximum number of connections from non-members. Beyond that, the oldest is evicted. */
-const STRANGERS_MAX = 256
+const NON_MEMBERS_MAX = 256
 /** Connections allowed per member: one for each lane, plus state transfers. */
 const CONNECTIONS_PER_NODE = 24
-const LEAVING_MAX = 256
+const CLOSING_MAX = 256
 const DRAIN_MS = 200
 
 /** Listens on the internal port. Non-members have separate connection limits, so that they can never lock a member out. */
 export class PeerListener {
   readonly stats: InboundStats = { frames: 0, messages: 0, bytes: 0, refused: 0 }
-  readonly #connections: Connections
+  readonly #connections: TcpListener
   readonly #refusals: RefusalLog
-  readonly #open = new Set<GreetedSocket>()
-  readonly #silent = new Set<GreetedSocket>()
-  readonly #strangers = new Set<GreetedSocket>()
+  readonly #open = new Set<InboundConnection>()
+  readonly #pending = new Set<InboundConnection>()
+  readonly #nonMembers = new Set<InboundConnection>()
   /** Connections by lane and node. A second connection implies that the first is dead, even if it has not been closed. */
-  readonly #lanes = new Map<string, GreetedSocket>()
+  readonly #lanes = new Map<string, InboundConnection>()
   #knownNodes = 0
   #isListening = false
 
   constructor(readonly options: PeerListenerOptions) {
     const { port, host, tls, clock, log } = options
     this.#refusals = new RefusalLog(log, clock, 'rejected a connection to the internal port')
-    this.#connections = new Connections({
+    this.#connections = new TcpListener({
       port,
       host,
       tls,
-      handshakesMax: HANDSHAKES_MAX,
+      handshakesMax: TLS_HANDSHAKES_MAX,
       purpose: 'the other nodes',
       property: 'axoniq.axonserver.internal-port',
       connectionsMax: this.#acceptedMax,
@@ -74,8 +74,8 @@ export class PeerListener {
   }
 
   /** Whether the port is so close to its limit that rejected callers are disconnected immediately, without being sent a reason. */
-  get isCrowded(): boolean {
-    return this.#connections.open > this.#connectionsMax - LEAVING_MAX
+  get isNearLimit(): boolean {
+    return this.#connections.open > this.#connectionsMax - CLOSING_MAX
   }
 
   /** Sets the number of other nodes in the cluster, which determines the connection limit. */
@@ -101,15 +101,15 @@ export class PeerListener {
   }
 
   /** Completes the handshake and returns the lane's handler, or undefined if the caller was rejected and sent the reason. */
-  greet(socket: GreetedSocket, hello: Hello, proof?: string): InboundStream | undefined {
-    const { identity, onGreeting, serve, isKnown } = this.options
+  completeHandshake(socket: InboundConnection, hello: Hello, proof?: string): LaneHandler | undefined {
+    const { identity, onHandshake, serve, isKnown } = this.options
     const { node, incarnation } = identity
-    this.#silent.delete(socket)
-    const refusal = onGreeting(hello)
-    const isMeant =
+    this.#pending.delete(socket)
+    const refusal = onHandshake(hello)
+    const isTarget =
       (hello.target === '' || hello.target === node) &&
       (hello.targetIncarnation === 0 || hello.targetIncarnation === incarnation)
-    if (!isMeant) {
+    if (!isTarget) {
       this.stats.refused++
       socket.endWith(encodeGone({ node, incarnation, members: [] }))
       return undefined
@@ -119,7 +119,7 @@ export class PeerListener {
       return undefined
     }
     if (isKnown(hello.node)) this.#connections.trust(socket.peer)
-    else this.#takeStranger(socket)
+    else this.#addNonMember(socket)
     socket.write(encodeWelcome({ node, incarnation, proof }))
     // A node that calls by address may hold one connection to each of this node's addresses.
     const isOnlyOne = hello.lane !== Lane.snapshot && hello.target !== ''
@@ -128,7 +128,7 @@ export class PeerListener {
   }
 
   /** Closes existing connections whose callers `refusalOf` now rejects. */
-  review(refusalOf: (node: string, cluster: string | undefined) => string | undefined): void {
+  revalidate(refusalOf: (node: string, cluster: string | undefined) => string | undefined): void {
     for (const socket of [...this.#open]) {
       const { caller } = socket
       const refusal = caller && refusalOf(caller.node, caller.cluster)
@@ -144,58 +144,62 @@ export class PeerListener {
     this.#refusals.refused(caller, { node, peer, reason: error.message })
   }
 
-  ended(socket: GreetedSocket): void {
+  ended(socket: InboundConnection): void {
     this.#open.delete(socket)
-    this.#silent.delete(socket)
-    this.#strangers.delete(socket)
+    this.#pending.delete(socket)
+    this.#nonMembers.delete(socket)
     for (const [key, open] of this.#lanes) if (open === socket) this.#lanes.delete(key)
   }
 
   get #acceptedMax(): number {
-    return Math.min(this.#connectionsMax, affordableConnections('internal'))
+    return Math.min(this.#connectionsMax, connectionBudget('internal'))
   }
 
   get #connectionsMax(): number {
     return (
-      HANDSHAKES_MAX + SILENT_MAX + STRANGERS_MAX + 2 * LEAVING_MAX + CONNECTIONS_PER_NODE * this.#knownNodes
+      TLS_HANDSHAKES_MAX +
+      PENDING_MAX +
+      NON_MEMBERS_MAX +
+      2 * CLOSING_MAX +
+      CONNECTIONS_PER_NODE * this.#knownNodes
     )
   }
 
   #accept(socket: Socket): void {
-    const greeted = new GreetedSocket(socket, this)
-    this.#open.add(greeted)
-    this.#silent.add(greeted)
-    if (this.#silent.size > SILENT_MAX) this.#dropFirst(this.#silent, this.#crowd())
+    const connection = new InboundConnection(socket, this)
+    this.#open.add(connection)
+    this.#pending.add(connection)
+    if (this.#pending.size > PENDING_MAX) this.#evictOldest(this.#pending, this.#busiestAddress())
   }
 
   /** Returns the pending connections of the address with the most, so that a flood from one address evicts only its own connections. */
-  #crowd(): Set<GreetedSocket> {
-    const byHost = new Map<string | undefined, Set<GreetedSocket>>()
-    let crowd = new Set<GreetedSocket>()
-    for (const socket of this.#silent) {
+  #busiestAddress(): Set<InboundConnection> {
+    const byHost = new Map<string | undefined, Set<InboundConnection>>()
+    let busiest = new Set<InboundConnection>()
+    for (const socket of this.#pending) {
       const others = byHost.get(socket.host) ?? new Set()
       byHost.set(socket.host, others.add(socket))
-      if (others.size > crowd.size) crowd = others
+      if (others.size > busiest.size) busiest = others
     }
-    return crowd
+    return busiest
   }
 
-  #takeStranger(socket: GreetedSocket): void {
+  #addNonMember(socket: InboundConnection): void {
     const { isKnown } = this.options
-    for (const stranger of this.#strangers)
-      if (isKnown(stranger.caller?.node ?? '')) this.#strangers.delete(stranger)
-    this.#strangers.add(socket)
-    if (this.#strangers.size > STRANGERS_MAX) this.#dropFirst(this.#strangers, this.#strangers)
+    for (const other of this.#nonMembers)
+      if (isKnown(other.caller?.node ?? '')) this.#nonMembers.delete(other)
+    this.#nonMembers.add(socket)
+    if (this.#nonMembers.size > NON_MEMBERS_MAX) this.#evictOldest(this.#nonMembers, this.#nonMembers)
   }
 
-  #dropFirst(sockets: Set<GreetedSocket>, among: ReadonlySet<GreetedSocket>): void {
+  #evictOldest(sockets: Set<InboundConnection>, among: ReadonlySet<InboundConnection>): void {
     const [first] = among
     this.stats.refused++
     first?.destroy()
     if (first !== undefined) sockets.delete(first)
   }
 
-  #replace(key: string, socket: GreetedSocket): void {
+  #replace(key: string, socket: InboundConnection): void {
     const earlier = this.#lanes.get(key)
     this.#lanes.set(key, socket)
     earlier?.abort(new Error('This connection was replaced by a newer one from the same node'))

@@ -1,17 +1,23 @@
 import { type GroupMessage, packFrames } from '../../../src/consensus/index.js'
-import { decodeGone, FrameKind, type Gone, type OpenedFrame, type Welcome } from '../../../src/peers/index.js'
+import {
+  decodeGone,
+  FrameKind,
+  type GoneNotice,
+  type OpenedFrame,
+  type Welcome
+} from '../../../src/peers/index.js'
+import type { LossKind } from '../sockets/peer-connection.js'
 import {
   type ConnectionState,
-  KeptConnection,
-  type KeptConnectionOptions
-} from '../sockets/kept-connection.js'
-import type { LossKind } from '../sockets/peer-connection.js'
+  ReconnectingConnection,
+  type ReconnectOptions
+} from '../sockets/reconnecting-connection.js'
 import { LaneQueue } from './lane-queue.js'
 
-export interface LaneOptions extends KeptConnectionOptions {
+export interface LaneOptions extends ReconnectOptions {
   readonly queueBytesMax: number
   /** Whether messages are queued while disconnected. They are dropped if the next connection attempt fails. */
-  readonly takesWhileDown: boolean
+  readonly queuesWhileDown: boolean
 }
 
 export interface LaneEvents {
@@ -21,30 +27,30 @@ export interface LaneEvents {
   /** Called when the queue has drained. */
   onDrained(): void
   /** Called when the peer does not host the members in `gone` or, if none are listed, is not the node that was called. */
-  onGone(gone: Gone): void
+  onGone(gone: GoneNotice): void
 }
 
 /** Sends Raft messages to one peer over a dedicated connection. Messages can be lost while it is down; Raft retransmits them. */
 export class PeerLane {
   readonly queue: LaneQueue
   readonly stats = { frames: 0, messages: 0, bytes: 0, dropped: 0 }
-  readonly connection: KeptConnection
+  readonly connection: ReconnectingConnection
   #frames: Generator<Buffer> | undefined
-  #isBehind = false
+  #isBackpressured = false
 
   constructor(
     private readonly options: LaneOptions,
     private readonly events: LaneEvents
   ) {
     this.queue = new LaneQueue(options.queueBytesMax)
-    this.connection = new KeptConnection(options, {
+    this.connection = new ReconnectingConnection(options, {
       onOpen: welcome => {
         this.events.onOpen(welcome)
         this.flush()
       },
       onFrame: frame => this.#onFrame(frame),
       onDrain: () => {
-        this.#isBehind = false
+        this.#isBackpressured = false
         this.flush()
       },
       onLost: (kind, reason) => {
@@ -60,27 +66,27 @@ export class PeerLane {
 
   /** Bytes in the queue plus bytes in the socket's write buffer. */
   get queuedBytes(): number {
-    return this.queue.bytes + this.connection.flightBytes
+    return this.queue.bytes + this.connection.unsentBytes
   }
 
   /** Whether the lane is connected and has nothing queued. */
-  get isClear(): boolean {
-    return this.state === 'open' && !this.#isBehind && this.queue.isEmpty
+  get isIdle(): boolean {
+    return this.state === 'open' && !this.#isBackpressured && this.queue.isEmpty
   }
 
   /** Queues a message. Returns false if it was dropped because the queue is full or there is no connection. */
   add(message: GroupMessage): boolean {
     if (this.state === 'closed') return false
-    if (this.state === 'waiting' && !this.options.takesWhileDown) return false
+    if (this.state === 'waiting' && !this.options.queuesWhileDown) return false
     return this.queue.add(message)
   }
 
   /** Sends queued messages until the connection applies backpressure, connecting first if necessary. */
   flush(): void {
     this.connection.connect()
-    if (this.state !== 'open' || this.#isBehind) return
-    while (!this.#isBehind && this.#sendFrame());
-    if (this.isClear) this.events.onDrained()
+    if (this.state !== 'open' || this.#isBackpressured) return
+    while (!this.#isBackpressured && this.#sendFrame());
+    if (this.isIdle) this.events.onDrained()
   }
 
   close(): void {
@@ -102,7 +108,7 @@ export class PeerLane {
     }
     this.stats.frames++
     this.stats.bytes += frame.length
-    this.#isBehind = !this.connection.write(frame)
+    this.#isBackpressured = !this.connection.write(frame)
     return true
   }
 
@@ -116,6 +122,6 @@ export class PeerLane {
   #drop(): void {
     this.stats.dropped += this.queue.clear()
     this.#frames = undefined
-    this.#isBehind = false
+    this.#isBackpressured = false
   }
 }

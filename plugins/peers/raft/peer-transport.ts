@@ -1,12 +1,12 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
-import type { Identity } from '../sockets/identity.js'
+import type { LocalIdentity } from '../sockets/identity.js'
 import type { ConnectionOptions, TargetAddress } from '../sockets/peer-connection.js'
 import { Peer } from './peer.js'
-import { StreamOpener } from './stream-opener.js'
+import { TransferOpener } from './transfer-opener.js'
 
 export interface PeerTransportOptions extends ConnectionOptions {
-  readonly identity: Identity
+  readonly identity: LocalIdentity
   /** Resolves a node's address. Called for every connection attempt. */
   readonly addressOf: (node: string) => TargetAddress | undefined
   readonly log: Logger
@@ -33,7 +33,7 @@ export interface PeerStats {
 /** The Raft transport. It keeps two connections to each peer, and opens one more for each state transfer. */
 export class PeerTransport implements Transport {
   readonly #peers = new Map<string, Peer>()
-  readonly #openers = new Map<string, StreamOpener>()
+  readonly #openers = new Map<string, TransferOpener>()
   #receiver: TransportReceiver | undefined
   #isClosed = false
 
@@ -80,7 +80,7 @@ export class PeerTransport implements Transport {
   openStream(node: string, header: Buffer): PeerStream {
     let opener = this.#openers.get(node)
     if (opener === undefined) {
-      opener = new StreamOpener(this.#outbound(node))
+      opener = new TransferOpener(this.#outbound(node))
       this.#openers.set(node, opener)
     }
     return opener.open(header)

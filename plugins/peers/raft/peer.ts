@@ -1,10 +1,10 @@
 import { type GroupMessage, MessageType, type TransportReceiver } from '../../../src/consensus/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
-import { type Gone, Lane, type Welcome } from '../../../src/peers/index.js'
+import { type GoneNotice, Lane, type Welcome } from '../../../src/peers/index.js'
 import type { LossKind } from '../sockets/peer-connection.js'
 import { type LaneOptions, PeerLane } from './peer-lane.js'
 
-export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'takesWhileDown'> {
+export interface PeerOptions extends Omit<LaneOptions, 'lane' | 'queuesWhileDown'> {
   readonly log: Logger
   readonly receiver: () => TransportReceiver | undefined
   /** Called when `isConnected` may have changed. */
@@ -30,10 +30,10 @@ export class Peer {
     this.control = this.#lane({
       ...options,
       lane: Lane.control,
-      takesWhileDown: true,
+      queuesWhileDown: true,
       queueBytesMax: controlBytesMax
     })
-    this.bulk = this.#lane({ ...options, lane: Lane.bulk, takesWhileDown: false })
+    this.bulk = this.#lane({ ...options, lane: Lane.bulk, queuesWhileDown: false })
   }
 
   /** Number of messages dropped because a queue was full or there was no connection. */
@@ -73,7 +73,7 @@ export class Peer {
       onOpen: welcome => this.#onOpen(welcome),
       onLost: (kind, reason) => this.#onLost(kind, reason),
       onDrained: () => {
-        if (this.#reported.size > 0 && this.control.isClear && this.bulk.isClear) this.#reported.clear()
+        if (this.#reported.size > 0 && this.control.isIdle && this.bulk.isIdle) this.#reported.clear()
       },
       onGone: gone => this.#onGone(gone)
     })
@@ -89,14 +89,14 @@ export class Peer {
     this.#refused++
     if (this.#reported.has(group)) return
     this.#reported.add(group)
-    this.#tell(receiver => receiver.unreachable(this.options.target, group))
+    this.#notify(receiver => receiver.unreachable(this.options.target, group))
   }
 
   #onOpen({ incarnation }: Welcome): void {
     const { target, log } = this.options
     // The peer has restarted without this node noticing that its old process exited.
     if (this.#incarnation !== 0 && this.#incarnation !== incarnation && !this.#isEndReported)
-      this.#tell(receiver => receiver.ended(target))
+      this.#notify(receiver => receiver.ended(target))
     this.#incarnation = incarnation
     if (!this.isConnected) return
     this.options.onChange()
@@ -111,14 +111,14 @@ export class Peer {
     if (!this.#isDown) {
       this.#isDown = true
       log.warn({ node: target, kind, reason }, 'no connection to peer')
-      this.#tell(receiver => receiver.unreachable(target, undefined))
+      this.#notify(receiver => receiver.unreachable(target, undefined))
     }
     if (kind !== 'refused' || this.#isEndReported) return
     this.#isEndReported = true
-    this.#tell(receiver => receiver.ended(target))
+    this.#notify(receiver => receiver.ended(target))
   }
 
-  #onGone({ node, incarnation, members }: Gone): void {
+  #onGone({ node, incarnation, members }: GoneNotice): void {
     const { target, log } = this.options
     if (members.length === 0) {
       const fields = { node: target, found: node, incarnation }
@@ -129,15 +129,15 @@ export class Peer {
     }
     for (const { group, id } of members) {
       log.warn({ node: target, group, id }, 'peer reports that it does not host this member of the group')
-      this.#tell(receiver => receiver.unreachable(target, group))
+      this.#notify(receiver => receiver.unreachable(target, group))
     }
   }
 
   /** Notifies the receiver asynchronously, because the caller may be in the middle of a Raft round. */
-  #tell(say: (receiver: TransportReceiver) => void): void {
+  #notify(callback: (receiver: TransportReceiver) => void): void {
     queueMicrotask(() => {
       const receiver = this.options.receiver()
-      if (receiver !== undefined) say(receiver)
+      if (receiver !== undefined) callback(receiver)
     })
   }
 }

@@ -6,7 +6,7 @@ import {
   encodeRefusal,
   FrameKind,
   FrameReader,
-  lengthOf,
+  lengthPrefix,
   MalformedFrameError,
   type OpenedFrame,
   openFrame
@@ -26,13 +26,13 @@ export interface FrameSocketEvents {
 }
 
 /** High-water mark of the socket's write buffer: large enough to saturate a fast link, small enough to detect a slow one. */
-const FLIGHT_BYTES_MAX = 1024 * 1024
+const UNSENT_BYTES_MAX = 1024 * 1024
 /** Up to this size, copying a frame behind its length prefix is cheaper than writing two buffers. */
 const COPY_BYTES_MAX = 16 * 1024
 /** How long the peer has to read the last frame and close its side of the connection. */
 const LAST_FRAME_MS_MAX = 1000
 /** Interval of the unsolicited pongs that a paused connection sends. */
-const SIGN_MS = 250
+const PAUSED_PONG_MS = 250
 
 /**
  * Sends and receives frames on one socket. Frames are written immediately, so that a leader can fsync in parallel with its followers (Raft
@@ -40,11 +40,11 @@ const SIGN_MS = 250
  */
 export class FrameSocket {
   readonly #reader = new FrameReader((bytes, start, end) => this.#onFrame(bytes, start, end))
-  #isBehind = false
-  #isOver = false
+  #isBackpressured = false
+  #isClosed = false
   #error: SocketError | undefined
-  #signing: NodeJS.Timeout | undefined
-  #isPongLeaving = false
+  #pongTimer: NodeJS.Timeout | undefined
+  #isPongPending = false
 
   constructor(
     private readonly socket: Socket,
@@ -75,33 +75,33 @@ export class FrameSocket {
   }
 
   /** Bytes written but not yet accepted by the operating system. */
-  get flightBytes(): number {
+  get unsentBytes(): number {
     return this.socket.writableLength
   }
 
   /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
   write(frame: Buffer): boolean {
     const { socket } = this
-    if (this.#isOver || !socket.writable) return true
-    if (frame.length <= COPY_BYTES_MAX) socket.write(Buffer.concat([lengthOf(frame), frame]))
+    if (this.#isClosed || !socket.writable) return true
+    if (frame.length <= COPY_BYTES_MAX) socket.write(Buffer.concat([lengthPrefix(frame), frame]))
     else {
       socket.cork()
-      socket.write(lengthOf(frame))
+      socket.write(lengthPrefix(frame))
       socket.write(frame)
       socket.uncork()
     }
-    return this.#checkRoom()
+    return this.#checkWritable()
   }
 
   /** Sends frames that already have their length prefixes, in one system call. */
-  writeAll(parts: readonly Buffer[]): boolean {
+  writeAll(buffers: readonly Buffer[]): boolean {
     const { socket } = this
-    if (this.#isOver || !socket.writable) return true
-    const isOne = parts.length === 1
+    if (this.#isClosed || !socket.writable) return true
+    const isOne = buffers.length === 1
     if (!isOne) socket.cork()
-    for (const part of parts) socket.write(part)
+    for (const buffer of buffers) socket.write(buffer)
     if (!isOne) socket.uncork()
-    return this.#checkRoom()
+    return this.#checkWritable()
   }
 
   /**
@@ -110,13 +110,13 @@ export class FrameSocket {
    */
   pause(): void {
     this.socket.pause()
-    if (this.#isOver || this.#signing !== undefined) return
+    if (this.#isClosed || this.#pongTimer !== undefined) return
     this.#sendPong()
-    this.#signing = setInterval(() => this.#sendPong(), SIGN_MS).unref()
+    this.#pongTimer = setInterval(() => this.#sendPong(), PAUSED_PONG_MS).unref()
   }
 
   resume(): void {
-    this.#endSigns()
+    this.#stopPongs()
     this.socket.resume()
   }
 
@@ -132,7 +132,7 @@ export class FrameSocket {
 
   /** Sends a last frame and closes the connection. The socket is destroyed after `LAST_FRAME_MS_MAX` even if the peer keeps it open. */
   endWith(frame: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.write(frame)
     this.socket.end()
     this.#end()
@@ -146,13 +146,13 @@ export class FrameSocket {
   }
 
   /** Returns whether writing may continue. Once false, it stays false until `onDrain`, because the writer is waiting for that event. */
-  #checkRoom(): boolean {
-    if (this.socket.writableLength >= FLIGHT_BYTES_MAX) this.#isBehind = true
-    return !this.#isBehind
+  #checkWritable(): boolean {
+    if (this.socket.writableLength >= UNSENT_BYTES_MAX) this.#isBackpressured = true
+    return !this.#isBackpressured
   }
 
   #onBytes(bytes: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     try {
       this.#reader.read(bytes)
     } catch (error) {
@@ -163,7 +163,7 @@ export class FrameSocket {
 
   #onFrame(bytes: Buffer, start: number, end: number): void {
     // The previous frame may have closed the connection.
-    if (this.#isOver || this.socket.destroyed) return
+    if (this.#isClosed || this.socket.destroyed) return
     const frame = openFrame(bytes, start, end)
     if (frame.kind === FrameKind.ping) this.#sendPong()
     else this.events.onFrame(frame)
@@ -171,29 +171,29 @@ export class FrameSocket {
 
   /** At most one pong is pending at a time, so that a peer that pings without reading cannot exhaust memory. */
   #sendPong(): void {
-    if (this.#isPongLeaving || !this.socket.writable) return
-    this.#isPongLeaving = true
+    if (this.#isPongPending || !this.socket.writable) return
+    this.#isPongPending = true
     const pong = encodePong()
-    this.socket.write(Buffer.concat([lengthOf(pong), pong]), () => {
-      this.#isPongLeaving = false
+    this.socket.write(Buffer.concat([lengthPrefix(pong), pong]), () => {
+      this.#isPongPending = false
     })
   }
 
   #onDrain(): void {
-    if (!this.#isBehind) return
-    this.#isBehind = false
-    if (!this.#isOver) this.events.onDrain()
+    if (!this.#isBackpressured) return
+    this.#isBackpressured = false
+    if (!this.#isClosed) this.events.onDrain()
   }
 
   #end(): void {
-    if (this.#isOver) return
-    this.#isOver = true
-    this.#endSigns()
+    if (this.#isClosed) return
+    this.#isClosed = true
+    this.#stopPongs()
     this.events.onEnd(this.#error)
   }
 
-  #endSigns(): void {
-    clearInterval(this.#signing)
-    this.#signing = undefined
+  #stopPongs(): void {
+    clearInterval(this.#pongTimer)
+    this.#pongTimer = undefined
   }
 }

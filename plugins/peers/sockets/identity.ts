@@ -1,7 +1,7 @@
 import { type Hello, type Lane, newNonce, type PeerAddress } from '../../../src/peers/index.js'
 
 /** How this node identifies itself to its peers. */
-export interface Identity {
+export interface LocalIdentity {
   readonly node: string
   /** A positive safe integer that changes on every start, so that peers can detect a restart. */
   readonly incarnation: number
@@ -13,7 +13,7 @@ export interface Identity {
   readonly cluster: string | undefined
 }
 
-export interface Addressed {
+export interface HelloTarget {
   readonly lane: Lane
   /** Name of the node being called, or empty for whichever node listens at the address. */
   readonly target: string
@@ -24,9 +24,9 @@ export interface Addressed {
 const EMPTY = Buffer.alloc(0)
 
 /** Builds the first frame of a handshake, with a fresh nonce if this node has a token. */
-export function greetingOf(identity: Identity, addressed: Addressed): Hello {
+export function createHello(identity: LocalIdentity, destination: HelloTarget): Hello {
   const { node, incarnation, tokens, address, cluster } = identity
-  const { lane, target, targetIncarnation = 0, header = EMPTY } = addressed
+  const { lane, target, targetIncarnation = 0, header = EMPTY } = destination
   const nonce = tokens.length === 0 ? undefined : newNonce()
   return { lane, node, incarnation, target, targetIncarnation, header, nonce, address, cluster }
 }

@@ -9,8 +9,8 @@ import {
   type OpenedFrame,
   type PeerAddress
 } from '../../../src/peers/index.js'
-import { CallerGreeting } from './caller-greeting.js'
 import { FrameSocket, type SocketError } from './frame-socket.js'
+import { OutboundHandshake } from './outbound-handshake.js'
 
 export interface TargetAddress extends PeerAddress {
   /** If set, only this incarnation of the node is accepted. */
@@ -47,13 +47,13 @@ export interface ConnectionEvents {
 /** An outbound connection to a peer. It performs the handshake, sends keepalive pings, and classifies failures. */
 export class PeerConnection {
   readonly #frames: FrameSocket
-  readonly #connecting: Timer
-  readonly #pinging: Timer | undefined
-  #answering: Timer | undefined
+  readonly #connectTimer: Timer
+  readonly #pingTimer: Timer | undefined
+  #pongTimer: Timer | undefined
   #loss: LossKind | undefined
   #reason: string | undefined
   #isConnected = false
-  #greeting: CallerGreeting | undefined
+  #handshake: OutboundHandshake | undefined
 
   constructor(
     address: TargetAddress,
@@ -69,18 +69,18 @@ export class PeerConnection {
       onMalformed: error => this.#giveUp('reset', error.message),
       onEnd: error => this.#onEnd(error)
     })
-    this.#connecting = clock.after(connectTimeoutMs, () => this.#giveUp('unreachable'))
-    this.#pinging = keepAliveMs > 0 ? clock.every(keepAliveMs, () => this.#ping()) : undefined
+    this.#connectTimer = clock.after(connectTimeoutMs, () => this.#giveUp('unreachable'))
+    this.#pingTimer = keepAliveMs > 0 ? clock.every(keepAliveMs, () => this.#ping()) : undefined
   }
 
-  get flightBytes(): number {
-    return this.#frames.flightBytes
+  get unsentBytes(): number {
+    return this.#frames.unsentBytes
   }
 
   /** Starts the handshake. Must be called before any other frame is written. */
-  greet(hello: Hello, tokens: readonly string[]): void {
-    this.#greeting = new CallerGreeting(hello, tokens)
-    this.write(this.#greeting.frame)
+  startHandshake(hello: Hello, tokens: readonly string[]): void {
+    this.#handshake = new OutboundHandshake(hello, tokens)
+    this.write(this.#handshake.frame)
   }
 
   /** Sends a frame, even while still connecting. Returns false on backpressure: the frame is still sent, but wait for `onDrain`. */
@@ -89,8 +89,8 @@ export class PeerConnection {
   }
 
   /** Sends frames that already have their length prefixes, in one system call. */
-  writeAll(parts: readonly Buffer[]): boolean {
-    return this.#frames.writeAll(parts)
+  writeAll(buffers: readonly Buffer[]): boolean {
+    return this.#frames.writeAll(buffers)
   }
 
   pause(): void {
@@ -118,28 +118,28 @@ export class PeerConnection {
 
   #onConnect(): void {
     this.#isConnected = true
-    this.#connecting.cancel()
+    this.#connectTimer.cancel()
   }
 
   #onFrame(frame: OpenedFrame): void {
     if (frame.kind === FrameKind.pong) {
-      this.#answering?.cancel()
-      this.#answering = undefined
+      this.#pongTimer?.cancel()
+      this.#pongTimer = undefined
     } else if (frame.kind === FrameKind.refusal) this.#giveUp('reset', decodeRefusal(frame.body))
-    else if (this.#isProven(frame)) this.events.onFrame(frame)
+    else if (this.#advanceHandshake(frame)) this.events.onFrame(frame)
   }
 
   /** Advances the handshake. Returns false if the frame must not be passed on: it was a challenge, or authentication failed. */
-  #isProven(frame: OpenedFrame): boolean {
-    if (this.#greeting === undefined) return true
+  #advanceHandshake(frame: OpenedFrame): boolean {
+    if (this.#handshake === undefined) return true
     try {
       if (frame.kind === FrameKind.challenge) {
-        this.write(this.#greeting.answer(frame, this.#frames.binding))
+        this.write(this.#handshake.respond(frame, this.#frames.binding))
         return false
       }
       if (frame.kind === FrameKind.welcome) {
-        this.#greeting.check({ ...frame, body: frame.body.again() })
-        this.#greeting = undefined
+        this.#handshake.check({ ...frame, body: frame.body.clone() })
+        this.#handshake = undefined
       } else if (frame.kind !== FrameKind.gone)
         frame.body.fail('the peer sent a frame before completing the handshake')
       return true
@@ -156,18 +156,18 @@ export class PeerConnection {
   /** Pings even while a pong is outstanding, because the peer closes connections that go silent. */
   #ping(): void {
     if (!this.#isConnected) return
-    if (this.#answering === undefined) this.#awaitAnswer()
+    if (this.#pongTimer === undefined) this.#awaitPong()
     this.#frames.write(encodePing())
   }
 
-  #awaitAnswer(): void {
+  #awaitPong(): void {
     const before = this.#frames.bytesRead
-    this.#answering = this.options.clock.after(this.options.keepAliveTimeoutMs, () => {
+    this.#pongTimer = this.options.clock.after(this.options.keepAliveTimeoutMs, () => {
       // This process may have been paused. Data that arrived in the meantime is read before `setImmediate` runs.
       setImmediate(() => {
-        if (this.#answering === undefined) return
+        if (this.#pongTimer === undefined) return
         // Data is still arriving, so the pong may be queued behind it.
-        if (this.#frames.bytesRead > before) this.#awaitAnswer()
+        if (this.#frames.bytesRead > before) this.#awaitPong()
         else this.#giveUp('silent')
       })
     })
@@ -180,16 +180,16 @@ export class PeerConnection {
   }
 
   #onEnd(error: SocketError | undefined): void {
-    this.#connecting.cancel()
-    this.#pinging?.cancel()
-    this.#answering?.cancel()
-    this.#answering = undefined
-    const kind = this.#loss ?? lossOf(error)
-    this.events.onLost(kind, this.#reason ?? error?.reason ?? this.#suspicion(kind))
+    this.#connectTimer.cancel()
+    this.#pingTimer?.cancel()
+    this.#pongTimer?.cancel()
+    this.#pongTimer = undefined
+    const kind = this.#loss ?? classifyLoss(error)
+    this.events.onLost(kind, this.#reason ?? error?.reason ?? this.#tlsHint(kind))
   }
 
   /** Returns a hint if the failure looks like a TLS mismatch, because a TLS port closes a plaintext connection without a reply. */
-  #suspicion(kind: LossKind): string | undefined {
+  #tlsHint(kind: LossKind): string | undefined {
     const isSilentEnd = kind === 'reset' && this.#isConnected && this.#frames.bytesRead === 0
     if (!isSilentEnd || this.options.openSocket !== undefined) return undefined
     return 'the peer closed the connection without responding. If it uses TLS, set axoniq.axonserver.ssl.enabled on this node too'
@@ -200,7 +200,7 @@ function plainSocket({ host, port }: TargetAddress): Socket {
   return connect({ host, port, lookup: lookupHost, noDelay: true })
 }
 
-function lossOf(error: NodeJS.ErrnoException | undefined): LossKind {
+function classifyLoss(error: NodeJS.ErrnoException | undefined): LossKind {
   switch (error?.code) {
     case 'ECONNREFUSED':
       return 'refused'

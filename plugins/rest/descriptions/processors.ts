@@ -135,10 +135,10 @@ export const PROCESSORS = group('Event processors', {
 function instruction(summary: string, done: string): RouteDescription {
   const success = { success: true, message: `processor orders ${done}` }
   const failures = INSTRUCTION_ERRORS.map(code => {
-    const { httpStatus, sentence } = ERROR_CODES[code]
+    const { httpStatus, summary } = ERROR_CODES[code]
     return [
       httpStatus,
-      json('The operation has failed.', { success: false, message: `[${code}] ${sentence}` })
+      json('The operation has failed.', { success: false, message: `[${code}] ${summary}` })
     ]
   })
   return {

@@ -3,7 +3,7 @@ import { availableParallelism, cpus, loadavg } from 'node:os'
 import { memoryUsage } from 'node:process'
 import { getHeapStatistics } from 'node:v8'
 import { gauge, type KernelInfo, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
-import { descriptorsMax } from '../../../src/wire/index.js'
+import { fileDescriptorLimit } from '../../../src/wire/index.js'
 
 /** Metrics of this process and its machine, under the names that dashboards for Axon Server use. */
 export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
@@ -47,7 +47,7 @@ function* memory(): Iterable<Measurement> {
 function* openFiles(): Iterable<Measurement> {
   try {
     const open = readdirSync('/proc/self/fd').length
-    const most = descriptorsMax()
+    const most = fileDescriptorLimit()
     yield gauge('process.files.open', 'Open files and connections', open, {}, 'files')
     if (Number.isFinite(most)) yield gauge('process.files.max', 'Most that may be open', most, {}, 'files')
   } catch (error) {

@@ -20,14 +20,14 @@ export function responsesOf(
     byStatus.set(status, [...(byStatus.get(status) ?? []), answer])
   const codes: ErrorCode[] = route.operation === 'OPEN' ? [] : ['AXONIQ-1000', 'AXONIQ-1001']
   for (const code of new Set([...errors, ...codes])) {
-    const { sentence, remedy } = ERROR_CODES[code]
+    const { summary, remedy } = ERROR_CODES[code]
     // The guard asks for missing credentials with 401.
     const httpStatus = code === 'AXONIQ-1000' ? 401 : ERROR_CODES[code].httpStatus
-    const meaning = `\`${code}\`: ${sentence} ${remedy}`
+    const meaning = `\`${code}\`: ${summary} ${remedy}`
     // A route that describes this status itself has its own form for the error.
     add(
       httpStatus,
-      answers[httpStatus]?.schema ? { description: meaning } : text(meaning, `[${code}] ${sentence}`)
+      answers[httpStatus]?.schema ? { description: meaning } : text(meaning, `[${code}] ${summary}`)
     )
   }
   for (const [status, message] of problemsOf(description, route.method)) add(status, problem(status, message))

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
 import { type Clock, formatAddress, type Logger, reasonOf } from '../../kernel/index.js'
-import type { Greeting, PeerAddress, PeerLink, RpcClient } from '../../peers/index.js'
+import type { PeerAddress, PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { Markers } from '../metadata/markers.js'
@@ -15,7 +15,7 @@ export interface FoundingGuardOptions {
   readonly admin: AdminGroup
   readonly eventStore: EventStore
   readonly consensus: Pick<Consensus, 'status' | 'halt'>
-  readonly link: Pick<PeerLink, 'onGreeting'>
+  readonly link: Pick<PeerLink, 'onHandshake'>
   readonly rpc: RpcClient
   readonly markers: Markers
   /** Rejects if the host name cannot be resolved. */
@@ -44,14 +44,14 @@ const CALLER_VALID_MS = 10_000
 export class FoundingGuard {
   /** Called after a provisional cluster has been given up, so that the node joins the one that has called. */
   onDiscarded: () => void = () => {}
-  #caller: (Greeting & { readonly atMs: number }) | undefined
+  #caller: (PeerHandshake & { readonly atMs: number }) | undefined
   #isChecking = false
   /** The id of the cluster whose appends are refused. */
   #suspended: string | undefined
 
   constructor(private readonly options: FoundingGuardOptions) {
     // From the moment the port opens, because a start may take longer than the callers' patience.
-    options.link.onGreeting(greeting => {
+    options.link.onHandshake(greeting => {
       if (greeting.target !== options.node || !this.#isForeign(greeting)) return
       this.#caller = { ...greeting, atMs: options.clock.monotonicMs() }
       void this.check()
@@ -185,7 +185,7 @@ export class FoundingGuard {
   }
 
   /** The nodes that quorum-loss recovery has given up may call for ever. They are fenced, and no rivals. */
-  #isForeign({ cluster }: Greeting): boolean {
+  #isForeign({ cluster }: PeerHandshake): boolean {
     const { metadata, membershipState } = this.options.admin
     const own =
       metadata.cluster ?? (membershipState?.kind === 'joining' ? membershipState.cluster : undefined)

@@ -1,7 +1,7 @@
 import type { EventStore } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
 import { reasonOf } from '../../kernel/index.js'
-import type { Greeting, PeerLink, RpcClient } from '../../peers/index.js'
+import type { PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
@@ -14,7 +14,7 @@ export interface RelocationOptions {
   readonly recoveryFile?: RecoveryFile | undefined
   readonly describe: () => NodeDescription
   readonly eventStore: EventStore
-  readonly link: Pick<PeerLink, 'onGreeting'>
+  readonly link: Pick<PeerLink, 'onHandshake'>
   readonly log: Logger
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
@@ -58,7 +58,7 @@ export class Relocation {
     const own = this.#addresses.get(admin.ownId!)
     if (own !== undefined && isSameNodeAddress(own, describe())) file.checkClientAddress(describe())
     else this.#atOldAddress.add(admin.ownId!)
-    link.onGreeting(greeting => this.#greeted(greeting))
+    link.onHandshake(greeting => this.#greeted(greeting))
     const nodes = this.#pending().map(({ name }) => name)
     if (nodes.length > 0)
       log.info(
@@ -103,7 +103,7 @@ export class Relocation {
     )
   }
 
-  #greeted({ node: name, address, cluster }: Greeting): void {
+  #greeted({ node: name, address, cluster }: PeerHandshake): void {
     if (cluster !== this.options.admin.metadata.cluster) return
     const caller = { name, internalHost: address.host, internalPort: address.port }
     for (const [member, address] of this.#addresses)

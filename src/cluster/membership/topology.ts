@@ -38,8 +38,8 @@ export class Topology {
 
   set(cluster: string | undefined, nodes: ReadonlyMap<string, PeerAddress>): void {
     if (cluster !== undefined && cluster === this.#abandoned) return
-    this.options.link.belongTo(cluster)
-    this.options.link.know(nodes)
+    this.options.link.setCluster(cluster)
+    this.options.link.setMembers(nodes)
   }
 
   /** Disconnects from a cluster that this node is going to continue alone, and never connects under that id again. */

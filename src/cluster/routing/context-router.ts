@@ -1,10 +1,10 @@
 import type { Consensus } from '../../consensus/index.js'
 import {
-  type CallPlace,
+  type CallRoute,
   type ContextGate,
-  type ContextPlaces,
   type ContextUse,
-  unknownContext
+  type RouteResolver,
+  unknownContextError
 } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
@@ -28,7 +28,7 @@ export interface ContextRouterOptions {
 }
 
 /** Which calls this node serves for each context, and which nodes serve the others. */
-export class ContextRouter implements ContextPlaces, ContextGate {
+export class ContextRouter implements RouteResolver, ContextGate {
   readonly node: string
   #roundRobin = 0
 
@@ -36,7 +36,7 @@ export class ContextRouter implements ContextPlaces, ContextGate {
     this.node = options.node
   }
 
-  nodeFor(context: string, place: CallPlace): string | undefined {
+  nodeFor(context: string, place: CallRoute): string | undefined {
     const record = this.options.metadata().find(context)
     if (record === undefined) return undefined
     if (this.#isCorruptAndAlone(record)) return this.node
@@ -56,7 +56,7 @@ export class ContextRouter implements ContextPlaces, ContextGate {
     const metadata = this.options.metadata()
     if (context === ADMIN_CONTEXT && metadata.initialised) return undefined
     const record = metadata.find(context)
-    if (record === undefined) return unknownContext(context)
+    if (record === undefined) return unknownContextError(context)
     // A node of an earlier version that was alone has no record of itself yet.
     if (metadata.nodes.length === 0) return undefined
     if (use === 'messages' ? this.takesMessages(record) : this.#takesEvents(record)) return undefined

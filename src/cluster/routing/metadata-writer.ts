@@ -198,6 +198,6 @@ function isUnknown(error: ServerError): boolean {
 
 /** The change was certainly not stored: the node does not lead any more, or the call has not reached it. */
 function isUndone(error: ServerError): boolean {
-  const isUnheard = error instanceof NodeCallError && error.isCertain && error.code === 'AXONIQ-1500'
+  const isUnheard = error instanceof NodeCallError && error.isUnprocessed && error.code === 'AXONIQ-1500'
   return isUnheard || error.code === 'AXONIQ-1100' || error.code === 'AXONIQ-2100'
 }

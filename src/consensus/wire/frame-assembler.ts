@@ -36,7 +36,7 @@ export class FrameAssembler {
     const messages: GroupMessage[] = []
     while (body.remaining > 0) {
       const tag = body.u8()
-      const section = body.part(body.u32())
+      const section = body.slice(body.u32())
       const countMax = FRAME_MESSAGES_MAX - messages.length
       switch (tag) {
         case Section.heartbeats:
@@ -81,7 +81,7 @@ export class FrameAssembler {
   #records(section: ByteReader, messages: GroupMessage[]): void {
     while (section.remaining > 0) {
       if (messages.length >= FRAME_MESSAGES_MAX) section.fail(`more than ${FRAME_MESSAGES_MAX} messages`)
-      const message = this.#known(readRecord(section.part(section.u32())))
+      const message = this.#known(readRecord(section.slice(section.u32())))
       if (message !== undefined) messages.push(message)
     }
   }

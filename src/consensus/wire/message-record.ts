@@ -142,7 +142,7 @@ function writeSnapshot(writer: ByteWriter, { index, term, conf }: SnapshotMeta):
 }
 
 function readSnapshot(reader: ByteReader): SnapshotMeta {
-  const section = reader.part(reader.u32())
+  const section = reader.slice(reader.u32())
   const index = section.varint()
   const term = section.varint()
   const voters = readIds(section)

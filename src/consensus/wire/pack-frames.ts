@@ -88,7 +88,7 @@ function section(writer: ByteWriter, tag: number, write: () => void): void {
 function* packChunks(message: GroupMessage): Generator<Buffer> {
   const writer = new ByteWriter(RECORD_HEAD_BYTES, { gathers: true })
   writeRecord(writer, message)
-  const buffers = writer.finishParts()
+  const buffers = writer.finishBuffers()
   const total = buffers.reduce((sum, buffer) => sum + buffer.length, 0)
   const source = new BufferListReader(buffers)
   const bytesMax = FRAME_BYTES_MAX - CHUNK_HEAD_BYTES

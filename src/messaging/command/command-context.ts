@@ -1,4 +1,4 @@
-import { keepable } from '../../wire/http2/index.js'
+import { retainableSlice } from '../../wire/http2/index.js'
 import { scanCommand, scanRequestMetaData, scanResponse } from '../../wire/index.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { PermitQueue } from '../flow/permit-queue.js'
@@ -174,14 +174,14 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     ) {
       return this.#offer(pending, retired)
     }
-    pending.command = keepable(command)
+    pending.command = retainableSlice(command)
     return this.awaited.hold(head.name, pending) || this.#failUnhandled(pending)
   }
 
   #offer(pending: PendingCommand, handler: CommandHandler): boolean {
     pending.handler = handler
     const outcome = handler.queue.offer(pending, pending.head.priority)
-    if (outcome === 'queued') pending.command = keepable(pending.command)
+    if (outcome === 'queued') pending.command = retainableSlice(pending.command)
     return outcome !== 'refused' || this.#fail(pending, queueFull(pending.head.name, handler))
   }
 

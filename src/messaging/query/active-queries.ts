@@ -1,4 +1,4 @@
-import { keepable } from '../../wire/http2/index.js'
+import { retainableSlice } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   type QueryRequestHead,
@@ -144,7 +144,7 @@ export class ActiveQueries implements QueryOwner {
     held.release(query)
     held.hold(query, query.request.length)
     const kept = held.hasRoom(response.length)
-      ? keepable(response)
+      ? retainableSlice(response)
       : encodeErrorResponse(this.randomId(), query.id, limitExceeded(held.refusal(query.head.query)))
     held.hold(query, kept.length)
     return kept

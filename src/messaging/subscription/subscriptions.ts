@@ -1,4 +1,4 @@
-import { keepable } from '../../wire/http2/index.js'
+import { retainableSlice } from '../../wire/http2/index.js'
 import {
   type ErrorCode,
   GrpcStatus,
@@ -101,7 +101,7 @@ export class Subscriptions implements SubscriptionHost {
       return
     }
     held.hold(subscription, moreBytes)
-    subscription.waitingRequest = keepable(request)
+    subscription.waitingRequest = retainableSlice(request)
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
 

@@ -8,7 +8,7 @@ import type { MessageSender } from './message-sender.js'
 /** The connection that a `CallChannel` writes to. Bytes either arrive in order or the connection breaks. */
 export interface CallLink {
   /** Writes length-prefixed frames. Returns false on backpressure: the frames are still sent, but wait for `CallChannel.onDrain`. */
-  write(parts: readonly Buffer[]): boolean
+  write(buffers: readonly Buffer[]): boolean
 }
 
 export interface CallLimits {
@@ -74,10 +74,10 @@ export abstract class CallChannel<Call extends ChannelCall> {
   /** Number of writes to the connection so far. */
   protected writes = 0
   protected isClosed = false
-  readonly #owedDrain = new Set<MessageSender>()
+  readonly #drainWaiters = new Set<MessageSender>()
   readonly #flushLater = () => this.#flush()
   #isScheduled = false
-  #isBehind: boolean
+  #isBackpressured: boolean
 
   /** If `isReady` is false, nothing is written until the first `onDrain`. */
   constructor(
@@ -88,7 +88,7 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.limits = { ...CALL_LIMITS, ...options }
     this.clock = options.clock ?? systemClock
     this.counters = options.counters ?? { calls: 0, failed: 0 }
-    this.#isBehind = !isReady
+    this.#isBackpressured = !isReady
   }
 
   get openCalls(): number {
@@ -108,15 +108,15 @@ export abstract class CallChannel<Call extends ChannelCall> {
    * Returns whether `message` may be queued. Short messages may exceed the limit by a quarter, so that acknowledgments still get through
    * when events have filled the queue.
    */
-  hasRoomFor(message: Buffer): boolean {
+  hasCapacityFor(message: Buffer): boolean {
     const { waitingBytesMax } = this.limits
     const reserve = message.length <= SHORT_BYTES_MAX ? waitingBytesMax / 4 : 0
     return this.waitingBytes <= waitingBytesMax + reserve
   }
 
   /** Whether the connection accepts no more writes until `onDrain`. */
-  get isBehind(): boolean {
-    return this.#isBehind
+  get isBackpressured(): boolean {
+    return this.#isBackpressured
   }
 
   onFrame(frame: OpenedFrame): void {
@@ -140,12 +140,12 @@ export abstract class CallChannel<Call extends ChannelCall> {
 
   /** Reports that the connection is established or writable again. */
   onDrain(): void {
-    this.#isBehind = false
+    this.#isBackpressured = false
     this.#flush()
-    if (this.#isBehind || this.#owedDrain.size === 0) return
-    const owed = [...this.#owedDrain]
-    this.#owedDrain.clear()
-    for (const sender of owed) sender.onLinkDrain()
+    if (this.#isBackpressured || this.#drainWaiters.size === 0) return
+    const waiters = [...this.#drainWaiters]
+    this.#drainWaiters.clear()
+    for (const sender of waiters) sender.onLinkDrain()
   }
 
   /** Reports that the connection is lost, which fails all calls and discards unsent frames. */
@@ -154,16 +154,16 @@ export abstract class CallChannel<Call extends ChannelCall> {
     this.isClosed = true
     const calls = [...this.calls.values()]
     this.calls.clear()
-    this.#owedDrain.clear()
+    this.#drainWaiters.clear()
     this.batch.take()
     for (const call of calls) call.onBroken(reason)
   }
 
-  sendMessage(id: number, part: Buffer, isMore: boolean): void {
-    const writer = this.batch.begin(FrameKind.callMessage, MESSAGE_HEAD_BYTES, part)
+  sendMessage(id: number, fragment: Buffer, isMore: boolean): void {
+    const writer = this.batch.begin(FrameKind.callMessage, MESSAGE_HEAD_BYTES, fragment)
     writer.varint(id)
     writer.u8(isMore ? IS_MORE : 0)
-    this.batch.end(part)
+    this.batch.end(fragment)
     this.schedule()
   }
 
@@ -182,8 +182,8 @@ export abstract class CallChannel<Call extends ChannelCall> {
   }
 
   /** Calls `sender.onLinkDrain` once the connection is writable again. */
-  oweDrain(sender: MessageSender): void {
-    this.#owedDrain.add(sender)
+  notifyOnDrain(sender: MessageSender): void {
+    this.#drainWaiters.add(sender)
   }
 
   /** Removes a finished call. Any later frames for it are ignored. */
@@ -191,21 +191,21 @@ export abstract class CallChannel<Call extends ChannelCall> {
     const call = this.calls.get(id)
     if (call === undefined) return
     this.calls.delete(id)
-    this.#owedDrain.delete(call.sender)
+    this.#drainWaiters.delete(call.sender)
   }
 
   protected abstract onOpen(id: number, frame: OpenedFrame): void
 
   protected schedule(): void {
-    if (this.#isScheduled || this.#isBehind) return
+    if (this.#isScheduled || this.#isBackpressured) return
     this.#isScheduled = true
     this.clock.defer(this.#flushLater)
   }
 
   #flush(): void {
     this.#isScheduled = false
-    if (this.#isBehind || this.isClosed || this.batch.bytes === 0) return
+    if (this.#isBackpressured || this.isClosed || this.batch.bytes === 0) return
     this.writes++
-    this.#isBehind = !this.link.write(this.batch.take())
+    this.#isBackpressured = !this.link.write(this.batch.take())
   }
 }

@@ -7,39 +7,39 @@ import type { FrameBatch } from './frame-batch.js'
 export interface CallFailure {
   readonly error: ServerError
   /** Whether the request is guaranteed to have had no effect, because no service was invoked. */
-  readonly isCertain: boolean
+  readonly isUnprocessed: boolean
 }
 
 const CODE_BYTES_MAX = 64
-const WORDS_CHARACTERS_MAX = 4096
+const TEXT_CHARACTERS_MAX = 4096
 const HEAD_BYTES = 32 + CODE_BYTES_MAX
 
 /** Writes a `callFail` frame. If `failure` is undefined, the frame cancels the call. */
 export function writeFailure(batch: FrameBatch, id: number, failure: CallFailure | undefined): void {
   const { code = '', message = '', status, description = '' } = failure?.error ?? {}
-  const words = message.slice(0, WORDS_CHARACTERS_MAX)
-  const exact = description.slice(0, WORDS_CHARACTERS_MAX)
-  const writer = batch.begin(FrameKind.callFail, HEAD_BYTES + (words.length + exact.length) * 3)
+  const text = message.slice(0, TEXT_CHARACTERS_MAX)
+  const exact = description.slice(0, TEXT_CHARACTERS_MAX)
+  const writer = batch.begin(FrameKind.callFail, HEAD_BYTES + (text.length + exact.length) * 3)
   writer.varint(id)
-  writer.u8(failure?.isCertain ? 1 : 0)
+  writer.u8(failure?.isUnprocessed ? 1 : 0)
   writer.text(code)
   writer.varint(status ?? 0)
-  writer.text(words)
+  writer.text(text)
   // Version 0.2 ignores this trailing field.
   if (exact !== '') writer.text(exact)
   batch.end()
 }
 
 export function readFailure(body: ByteReader): CallFailure {
-  const isCertain = body.u8() === 1
+  const isUnprocessed = body.u8() === 1
   const code = body.text(CODE_BYTES_MAX, 'a code')
   const status = body.integer(0, 16, 'gRPC status')
-  const words = body.text(WORDS_CHARACTERS_MAX * 3, 'a message')
-  const exact = body.remaining > 0 && { description: body.text(WORDS_CHARACTERS_MAX * 3, 'a description') }
+  const text = body.text(TEXT_CHARACTERS_MAX * 3, 'a message')
+  const exact = body.remaining > 0 && { description: body.text(TEXT_CHARACTERS_MAX * 3, 'a description') }
   // A newer version may send codes that this one does not know.
   const known: ErrorCode = isErrorCode(code) ? code : 'AXONIQ-0001'
   return {
-    error: new ServerError(known, words, { ...(status !== 0 && { status: status as GrpcStatus }), ...exact }),
-    isCertain
+    error: new ServerError(known, text, { ...(status !== 0 && { status: status as GrpcStatus }), ...exact }),
+    isUnprocessed
   }
 }

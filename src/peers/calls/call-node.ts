@@ -12,7 +12,7 @@ export class NodeCallError extends ServerError {
   constructor(
     error: ServerError,
     /** Whether the request is guaranteed to have had no effect. See `NodeCallListener.onFail`. */
-    readonly isCertain: boolean
+    readonly isUnprocessed: boolean
   ) {
     const { status } = error
     super(error.code, error.message, status === undefined ? { cause: error } : { cause: error, status })
@@ -28,15 +28,15 @@ export function callNode(
   options: CallNodeOptions
 ): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const answer = new Answer(resolve, reject)
-    const call = calls.open(target, request, answer)
-    answer.wait(call, target, options)
+    const response = new PendingResponse(resolve, reject)
+    const call = calls.open(target, request, response)
+    response.wait(call, target, options)
     call.write(message)
     call.end()
   })
 }
 
-class Answer implements NodeCallListener {
+class PendingResponse implements NodeCallListener {
   #message: Buffer | undefined
   #timer: Timer | undefined
 
@@ -63,12 +63,12 @@ class Answer implements NodeCallListener {
     else this.resolve(this.#message)
   }
 
-  onFail(error: ServerError, isCertain: boolean): void {
+  onFail(error: ServerError, isUnprocessed: boolean): void {
     this.#timer?.cancel()
-    this.reject(new NodeCallError(error, isCertain))
+    this.reject(new NodeCallError(error, isUnprocessed))
   }
 
-  #fail(code: 'AXONIQ-0001' | 'AXONIQ-1500', words: string): void {
-    this.reject(new NodeCallError(new ServerError(code, words), false))
+  #fail(code: 'AXONIQ-0001' | 'AXONIQ-1500', message: string): void {
+    this.reject(new NodeCallError(new ServerError(code, message), false))
   }
 }

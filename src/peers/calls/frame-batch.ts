@@ -3,7 +3,7 @@ import { FRAME_VERSION } from '../frames/frame.js'
 
 const CHUNK_BYTES = 64 * 1024
 /** Size of the length prefix, the version and the kind. */
-const HEAD_BYTES = 6
+const HEADER_BYTES = 6
 /** Up to this size, copying a payload is cheaper than passing another buffer to the operating system. */
 const COPY_BYTES_MAX = 16 * 1024
 
@@ -11,9 +11,9 @@ const COPY_BYTES_MAX = 16 * 1024
 export class FrameBatch {
   #chunk = new ByteWriter(0)
   /** Offset in `#chunk` of the first byte that has not been added to `#buffers` yet. */
-  #partStart = 0
+  #sliceStart = 0
   #frameStart = 0
-  #parts: Buffer[] = []
+  #buffers: Buffer[] = []
   #bytes = 0
 
   /** Total size of the frames added since the last `take`. */
@@ -24,11 +24,11 @@ export class FrameBatch {
   /** Starts a frame whose body is at most `bytesMax` long. Write the body to the returned writer, then call `end`. */
   begin(kind: number, bytesMax: number, payload?: Buffer): ByteWriter {
     const copied = payload !== undefined && payload.length <= COPY_BYTES_MAX ? payload.length : 0
-    const needed = HEAD_BYTES + bytesMax + copied
-    if (this.#chunk.room < needed) {
-      this.#endPart()
+    const needed = HEADER_BYTES + bytesMax + copied
+    if (this.#chunk.freeBytes < needed) {
+      this.#endSlice()
       this.#chunk = new ByteWriter(Math.max(CHUNK_BYTES, needed))
-      this.#partStart = 0
+      this.#sliceStart = 0
     }
     const chunk = this.#chunk
     this.#frameStart = chunk.skip(4)
@@ -49,21 +49,21 @@ export class FrameBatch {
       chunk.bytes(payload)
       return
     }
-    this.#endPart()
-    this.#parts.push(payload)
+    this.#endSlice()
+    this.#buffers.push(payload)
   }
 
   take(): readonly Buffer[] {
-    this.#endPart()
-    const parts = this.#parts
-    this.#parts = []
+    this.#endSlice()
+    const buffers = this.#buffers
+    this.#buffers = []
     this.#bytes = 0
-    return parts
+    return buffers
   }
 
-  #endPart(): void {
+  #endSlice(): void {
     const { length } = this.#chunk
-    if (length > this.#partStart) this.#parts.push(this.#chunk.view(this.#partStart))
-    this.#partStart = length
+    if (length > this.#sliceStart) this.#buffers.push(this.#chunk.view(this.#sliceStart))
+    this.#sliceStart = length
   }
 }

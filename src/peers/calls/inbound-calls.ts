@@ -4,9 +4,9 @@ import { beginFrame, FrameKind, type OpenedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
-import type { CallHead, ServedCall } from './served-call.js'
-import { ServedStream } from './served-stream.js'
-import { ServedUnary } from './served-unary.js'
+import type { InboundCall, InboundCallHeader } from './inbound-call.js'
+import { InboundStreamCall } from './inbound-stream-call.js'
+import { InboundUnaryCall } from './inbound-unary-call.js'
 
 export interface InboundCallsOptions extends CallChannelOptions {
   readonly methods: ServedMethods
@@ -17,7 +17,7 @@ const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
 
 /** Serves the calls that a peer makes on one connection. */
-export class InboundCalls extends CallChannel<ServedCall> {
+export class InboundCalls extends CallChannel<InboundCall> {
   readonly #methods: ServedMethods
   #lastId = 0
 
@@ -26,21 +26,21 @@ export class InboundCalls extends CallChannel<ServedCall> {
     this.#methods = options.methods
   }
 
-  sendFailure(id: number, error: ServerError, isCertain: boolean): void {
+  sendFailure(id: number, error: ServerError, isUnprocessed: boolean): void {
     this.counters.failed++
-    writeFailure(this.batch, id, { error, isCertain })
+    writeFailure(this.batch, id, { error, isUnprocessed })
     this.schedule()
   }
 
   /** Encodes the frame that a stopping node sends last, with the ID of the last call it received. Do not call `onFrame` afterwards. */
-  farewell(): Buffer {
-    const writer = beginFrame(FrameKind.farewell, ID_BYTES_MAX)
+  goodbye(): Buffer {
+    const writer = beginFrame(FrameKind.goodbye, ID_BYTES_MAX)
     writer.varint(this.#lastId)
     return writer.finish()
   }
 
   /** Logs an unexpected error from a service, which indicates a bug. */
-  report(error: unknown, { path, context }: ServedCall): void {
+  report(error: unknown, { path, context }: InboundCall): void {
     const { log, node } = this.options
     log.error({ err: error, path, context, node }, 'call from a peer failed unexpectedly')
   }
@@ -59,9 +59,11 @@ export class InboundCalls extends CallChannel<ServedCall> {
     const method = this.#find(id, path, context)
     if (method === undefined) return
     const readRights = () => this.#methods.rightsOf(method, context, caller)
-    const head: CallHead = { id, path, context, readRights, peer: this.options.node }
+    const head: InboundCallHeader = { id, path, context, readRights, peer: this.options.node }
     const call =
-      method.kind === 'unary' ? new ServedUnary(this, head, method) : new ServedStream(this, head, method)
+      method.kind === 'unary'
+        ? new InboundUnaryCall(this, head, method)
+        : new InboundStreamCall(this, head, method)
     this.calls.set(id, call)
     call.open()
   }

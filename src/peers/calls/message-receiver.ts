@@ -5,7 +5,7 @@ export interface ReceiverOwner {
   /** Delivers a message, as a view of the received bytes. */
   onMessage(message: Buffer): void
   /** Called when a message exceeds `messageBytesMax`, or the connection's buffered bytes exceed `heldBytesMax`. */
-  onTooMuch(words: string): void
+  onReceiveOverflow(reason: string): void
 }
 
 /** Credit is returned in steps of this size, so that short calls need no credit frame at all. */
@@ -14,8 +14,8 @@ const CREDIT_STEP_BYTES = WINDOW_BYTES / 2
 /** The receiving side of a call. While it is paused, messages are buffered and the sender gets no more credit. */
 export class MessageReceiver {
   /** The fragments of an incomplete message. */
-  #parts: Buffer[] | undefined
-  #partBytes = 0
+  #fragments: Buffer[] | undefined
+  #fragmentBytes = 0
   /** Messages that arrived while paused, if any. */
   #held: Buffer[] | undefined
   #isPaused = false
@@ -27,7 +27,7 @@ export class MessageReceiver {
   #takenBytes = 0
   /** Bytes that arrived while paused. They count as consumed once they are delivered. */
   #owedBytes = 0
-  #last: (() => void) | undefined
+  #onDrained: (() => void) | undefined
 
   constructor(
     private readonly channel: CallChannel<ChannelCall>,
@@ -36,20 +36,20 @@ export class MessageReceiver {
   ) {}
 
   /** Whether a new message can be delivered immediately, because the receiver is not paused and has no backlog. */
-  get isClear(): boolean {
+  get isIdle(): boolean {
     return !this.#isPaused && this.#held === undefined
   }
 
   /** Whether the peer has ended the call and the owner has yet to be notified. */
-  get hasLast(): boolean {
-    return this.#last !== undefined
+  get isEndPending(): boolean {
+    return this.#onDrained !== undefined
   }
 
-  take(part: Buffer, isMore: boolean): void {
+  take(fragment: Buffer, isMore: boolean): void {
     if (this.#isClosed) return
-    const cost = part.length + MESSAGE_COST_BYTES
-    const message = isMore || this.#parts !== undefined ? this.#assemble(part, isMore) : part
-    if (this.isClear) {
+    const cost = fragment.length + MESSAGE_COST_BYTES
+    const message = isMore || this.#fragments !== undefined ? this.#assemble(fragment, isMore) : fragment
+    if (this.isIdle) {
       if (message !== undefined) this.owner.onMessage(message)
       this.#confirm(cost)
       return
@@ -67,13 +67,15 @@ export class MessageReceiver {
     this.channel.heldBytes += bytes
     const { heldBytesMax } = this.channel.limits
     if (bytes > 0 && this.channel.heldBytes > heldBytesMax)
-      this.owner.onTooMuch(`More than ${heldBytesMax} received bytes are buffered on one peer connection`)
+      this.owner.onReceiveOverflow(
+        `More than ${heldBytesMax} received bytes are buffered on one peer connection`
+      )
   }
 
   /** Runs `task` once all buffered messages have been delivered. */
-  afterLast(task: () => void): void {
-    if (this.isClear) task()
-    else this.#last = task
+  whenDrained(task: () => void): void {
+    if (this.isIdle) task()
+    else this.#onDrained = task
   }
 
   pause(): void {
@@ -90,9 +92,9 @@ export class MessageReceiver {
   /** Discards buffered messages and any that arrive later. */
   close(): void {
     this.#isClosed = true
-    this.#last = undefined
+    this.#onDrained = undefined
     this.hold(-this.#heldBytes)
-    this.#parts = undefined
+    this.#fragments = undefined
     this.#held = undefined
   }
 
@@ -111,10 +113,10 @@ export class MessageReceiver {
     } finally {
       this.#isDelivering = false
     }
-    if (!this.isClear) return
+    if (!this.isIdle) return
     this.#settle(this.#owedBytes)
-    const last = this.#last
-    this.#last = undefined
+    const last = this.#onDrained
+    this.#onDrained = undefined
     last?.()
   }
 
@@ -131,19 +133,19 @@ export class MessageReceiver {
     this.#takenBytes = 0
   }
 
-  #assemble(part: Buffer, isMore: boolean): Buffer | undefined {
-    this.#parts ??= []
-    this.#parts.push(part)
-    this.#partBytes += part.length
+  #assemble(fragment: Buffer, isMore: boolean): Buffer | undefined {
+    this.#fragments ??= []
+    this.#fragments.push(fragment)
+    this.#fragmentBytes += fragment.length
     const { messageBytesMax } = this.channel.limits
-    if (this.#partBytes > messageBytesMax)
-      this.owner.onTooMuch(`The message exceeds the maximum of ${messageBytesMax} bytes`)
-    else this.hold(part.length)
-    if (isMore || this.#parts === undefined) return undefined
-    const message = Buffer.concat(this.#parts, this.#partBytes)
-    this.hold(-this.#partBytes)
-    this.#partBytes = 0
-    this.#parts = undefined
+    if (this.#fragmentBytes > messageBytesMax)
+      this.owner.onReceiveOverflow(`The message exceeds the maximum of ${messageBytesMax} bytes`)
+    else this.hold(fragment.length)
+    if (isMore || this.#fragments === undefined) return undefined
+    const message = Buffer.concat(this.#fragments, this.#fragmentBytes)
+    this.hold(-this.#fragmentBytes)
+    this.#fragmentBytes = 0
+    this.#fragments = undefined
     return message
   }
 }

@@ -5,13 +5,13 @@ import type { CallChannel, ChannelCall } from './call-channel.js'
 export const WINDOW_BYTES = 256 * 1024
 /** Extra credit that each message costs, so that the number of empty messages is bounded too. */
 export const MESSAGE_COST_BYTES = 32
-const PART_BYTES_MAX = FRAME_BYTES_MAX - 64
+const FRAGMENT_BYTES_MAX = FRAME_BYTES_MAX - 64
 
 export interface SenderOwner {
   /** Called when the owner may write again after `write` returned false. */
-  onRoom(): void
+  onWritable(): void
   /** Called when a message was dropped because the connection's send queue is full. */
-  onFull(): void
+  onSendOverflow(): void
 }
 
 /** The sending side of a call, with credit-based flow control. Messages are queued while there is no credit. */
@@ -21,8 +21,8 @@ export class MessageSender {
   #waiting: Buffer[] | undefined
   /** Bytes of the first queued message that have already been sent. */
   #sentBytes = 0
-  #last: (() => void) | undefined
-  #isOwedRoom = false
+  #onDrained: (() => void) | undefined
+  #needsDrain = false
 
   constructor(
     private readonly channel: CallChannel<ChannelCall>,
@@ -31,18 +31,18 @@ export class MessageSender {
   ) {}
 
   /** Whether the queue is empty, so that a frame sent now directly follows the last message. */
-  get isClear(): boolean {
+  get isIdle(): boolean {
     return this.#waiting === undefined
   }
 
   /** Sends or queues a message. Returns false if the owner must wait for `onWritable` before writing the next. */
   write(message: Buffer): boolean {
     const { channel } = this
-    if (!channel.hasRoomFor(message)) {
-      this.owner.onFull()
+    if (!channel.hasCapacityFor(message)) {
+      this.owner.onSendOverflow()
       return true
     }
-    if (this.#waiting === undefined && this.#credit > 0 && message.length <= PART_BYTES_MAX) {
+    if (this.#waiting === undefined && this.#credit > 0 && message.length <= FRAGMENT_BYTES_MAX) {
       this.#credit -= message.length + MESSAGE_COST_BYTES
       channel.sendMessage(this.id, message, false)
     } else {
@@ -51,15 +51,15 @@ export class MessageSender {
       channel.queuedBytes += message.length
       this.#sendWaiting()
     }
-    if (this.#hasRoom()) return true
-    this.#isOwedRoom = true
+    if (this.#isWritable()) return true
+    this.#needsDrain = true
     return false
   }
 
   /** Runs `task` once all queued messages have been sent. */
-  afterLast(task: () => void): void {
+  whenDrained(task: () => void): void {
     if (this.#waiting === undefined) task()
-    else this.#last = task
+    else this.#onDrained = task
   }
 
   onCredit(bytes: number): void {
@@ -69,9 +69,9 @@ export class MessageSender {
   }
 
   onLinkDrain(): void {
-    if (!this.#isOwedRoom || !this.#hasRoom()) return
-    this.#isOwedRoom = false
-    this.owner.onRoom()
+    if (!this.#needsDrain || !this.#isWritable()) return
+    this.#needsDrain = false
+    this.owner.onWritable()
   }
 
   /** Discards the queued messages. */
@@ -80,14 +80,14 @@ export class MessageSender {
     this.channel.queuedBytes += this.#sentBytes
     this.#sentBytes = 0
     this.#waiting = undefined
-    this.#last = undefined
-    this.#isOwedRoom = false
+    this.#onDrained = undefined
+    this.#needsDrain = false
   }
 
-  #hasRoom(): boolean {
+  #isWritable(): boolean {
     if (this.#waiting !== undefined || this.#credit <= 0) return false
-    if (!this.channel.isBehind) return true
-    this.channel.oweDrain(this)
+    if (!this.channel.isBackpressured) return true
+    this.channel.notifyOnDrain(this)
     return false
   }
 
@@ -98,11 +98,11 @@ export class MessageSender {
     let done = 0
     while (done < waiting.length && this.#credit > 0) {
       const message = waiting[done] as Buffer
-      const end = Math.min(this.#sentBytes + PART_BYTES_MAX, message.length)
-      const part = message.length <= PART_BYTES_MAX ? message : message.subarray(this.#sentBytes, end)
-      this.#credit -= part.length + MESSAGE_COST_BYTES
-      this.channel.queuedBytes -= part.length
-      this.channel.sendMessage(this.id, part, end < message.length)
+      const end = Math.min(this.#sentBytes + FRAGMENT_BYTES_MAX, message.length)
+      const fragment = message.length <= FRAGMENT_BYTES_MAX ? message : message.subarray(this.#sentBytes, end)
+      this.#credit -= fragment.length + MESSAGE_COST_BYTES
+      this.channel.queuedBytes -= fragment.length
+      this.channel.sendMessage(this.id, fragment, end < message.length)
       this.#sentBytes = end < message.length ? end : 0
       if (this.#sentBytes === 0) done++
     }
@@ -111,8 +111,8 @@ export class MessageSender {
       return
     }
     this.#waiting = undefined
-    const last = this.#last
-    this.#last = undefined
+    const last = this.#onDrained
+    this.#onDrained = undefined
     last?.()
   }
 }

@@ -6,21 +6,21 @@ import { CallChannel, type ChannelCall } from './call-channel.js'
 import { readFailure, writeFailure } from './call-failure.js'
 import { MessageReceiver } from './message-receiver.js'
 import { MessageSender } from './message-sender.js'
-import { RefusedCall } from './refused-call.js'
+import { RejectedCall } from './rejected-call.js'
 
 const OPEN_HEAD_BYTES = 32
 
 /** The calls that this node makes to a peer on one connection. */
 export class OutboundCalls extends CallChannel<OutboundCall> {
   #lastId = 0
-  #lastHeardId = Number.POSITIVE_INFINITY
+  #lastReceivedId = Number.POSITIVE_INFINITY
 
   open(request: NodeCallRequest, listener: NodeCallListener): OutgoingCall {
     const refusal = this.#refusal()
     this.counters.calls++
     if (refusal !== undefined) {
       this.counters.failed++
-      return new RefusedCall(listener, refusal, this.clock)
+      return new RejectedCall(listener, refusal, this.clock)
     }
     const id = ++this.#lastId
     const { path, context = 'default', caller = '' } = request
@@ -38,13 +38,13 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
   }
 
   override onFrame(frame: OpenedFrame): void {
-    if (frame.kind === FrameKind.farewell) this.#lastHeardId = frame.body.varint()
+    if (frame.kind === FrameKind.goodbye) this.#lastReceivedId = frame.body.varint()
     else super.onFrame(frame)
   }
 
   /** Returns whether the peer has shut down and reported that it never received this call. */
-  isUnheard(id: number): boolean {
-    return id > this.#lastHeardId
+  wasNeverReceived(id: number): boolean {
+    return id > this.#lastReceivedId
   }
 
   /** Number of writes to the connection so far. A call opened since the last write has not been sent yet. */
@@ -69,7 +69,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
     )
   }
 
-  brokenWith(reason: string): ServerError {
+  notConnectedError(reason: string): ServerError {
     return new ServerError('AXONIQ-1500', `Node ${this.options.node} is not connected: ${reason}`)
   }
 
@@ -81,7 +81,7 @@ export class OutboundCalls extends CallChannel<OutboundCall> {
   #refusal(): ServerError | undefined {
     const { node } = this.options
     const { callsMax, waitingBytesMax } = this.limits
-    if (this.isClosed) return this.brokenWith('the connection was closed')
+    if (this.isClosed) return this.notConnectedError('the connection was closed')
     if (this.calls.size >= callsMax)
       return new ServerError(
         'AXONIQ-1900',
@@ -97,7 +97,7 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   readonly receiver: MessageReceiver
   readonly #openedAt: number
   #hasEnded = false
-  #isOver = false
+  #isClosed = false
   /** Whether a limit failure is about to be reported to the listener. Cancelling the call suppresses it. */
   #isFailurePending = false
 
@@ -112,19 +112,19 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   }
 
   write(message: Buffer): boolean {
-    return this.#isOver || this.#hasEnded || this.sender.write(message)
+    return this.#isClosed || this.#hasEnded || this.sender.write(message)
   }
 
   end(): void {
-    if (this.#isOver || this.#hasEnded) return
+    if (this.#isClosed || this.#hasEnded) return
     this.#hasEnded = true
-    if (this.sender.isClear) this.channel.sendEnd(this.id)
-    else this.sender.afterLast(() => this.channel.sendEnd(this.id))
+    if (this.sender.isIdle) this.channel.sendEnd(this.id)
+    else this.sender.whenDrained(() => this.channel.sendEnd(this.id))
   }
 
   cancel(): void {
     this.#isFailurePending = false
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#close()
     this.channel.sendCancel(this.id)
   }
@@ -147,61 +147,61 @@ class OutboundCall implements OutgoingCall, ChannelCall {
   }
 
   onRemoteEnd(): void {
-    if (this.receiver.isClear) this.#succeed()
-    else this.receiver.afterLast(() => this.#succeed())
+    if (this.receiver.isIdle) this.#succeed()
+    else this.receiver.whenDrained(() => this.#succeed())
   }
 
   onRemoteFail({ body }: OpenedFrame): void {
-    const { error, isCertain } = readFailure(body)
-    this.receiver.afterLast(() => this.#fail(error, isCertain))
+    const { error, isUnprocessed } = readFailure(body)
+    this.receiver.whenDrained(() => this.#fail(error, isUnprocessed))
   }
 
   onBroken(reason: string): void {
     // The response is complete and only waiting for its paused reader.
-    if (this.receiver.hasLast) return
+    if (this.receiver.isEndPending) return
     const isUnsent = this.channel.writeCount === this.#openedAt
-    this.#fail(this.channel.brokenWith(reason), isUnsent || this.channel.isUnheard(this.id))
+    this.#fail(this.channel.notConnectedError(reason), isUnsent || this.channel.wasNeverReceived(this.id))
   }
 
-  onRoom(): void {
+  onWritable(): void {
     this.listener.onDrain?.()
   }
 
-  onFull(): void {
+  onSendOverflow(): void {
     const { waitingBytesMax } = this.channel.limits
-    this.#giveUp(`More than ${waitingBytesMax} bytes are queued for a peer`)
+    this.#failOverLimit(`More than ${waitingBytesMax} bytes are queued for a peer`)
   }
 
-  onTooMuch(words: string): void {
-    this.#giveUp(words)
+  onReceiveOverflow(reason: string): void {
+    this.#failOverLimit(reason)
   }
 
   /** Fails the call with AXONIQ-1900. The listener is notified asynchronously, because the caller may be inside `write`. */
-  #giveUp(words: string): void {
-    if (this.#isOver) return
+  #failOverLimit(reason: string): void {
+    if (this.#isClosed) return
     this.cancel()
     this.channel.countFailure()
     this.#isFailurePending = true
     this.channel.clock.defer(() => {
-      if (this.#isFailurePending) this.listener.onFail(new ServerError('AXONIQ-1900', words), false)
+      if (this.#isFailurePending) this.listener.onFail(new ServerError('AXONIQ-1900', reason), false)
     })
   }
 
   #succeed(): void {
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#close()
     this.listener.onEnd()
   }
 
-  #fail(error: ServerError, isCertain: boolean): void {
-    if (this.#isOver) return
+  #fail(error: ServerError, isUnprocessed: boolean): void {
+    if (this.#isClosed) return
     this.#close()
     this.channel.countFailure()
-    this.listener.onFail(error, isCertain)
+    this.listener.onFail(error, isUnprocessed)
   }
 
   #close(): void {
-    this.#isOver = true
+    this.#isClosed = true
     this.sender.close()
     this.receiver.close()
     this.channel.forget(this.id)

@@ -1,13 +1,13 @@
-import type { CallPlace } from '../../wire/grpc/index.js'
+import type { CallRoute } from '../../wire/grpc/index.js'
 import { type ErrorCode, ServerError } from '../../wire/index.js'
 
 /** Returns whether the connection to the peer was lost or could not be established (see `NodeCallListener.onFail`). */
-export function isBroken(error: unknown): boolean {
+export function isConnectionFailure(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1500')
 }
 
 /** Returns whether the error is "not the leader" or "no leader". Both guarantee that nothing was stored, so a retry is safe. */
-export function isUndone(error: unknown): boolean {
+export function isLeadershipError(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-1100', 'AXONIQ-2100')
 }
 
@@ -15,27 +15,27 @@ export function isUndone(error: unknown): boolean {
  * Returns whether an error from a peer guarantees that the call had no effect: a leadership error, a context that the peer does not serve,
  * or a connection failure that left the request unprocessed.
  */
-export function isUndoneThere(error: ServerError, isCertain: boolean): boolean {
+export function isSafeToRetry(error: ServerError, isUnprocessed: boolean): boolean {
   return (
-    isUndone(error) ||
+    isLeadershipError(error) ||
     hasCode(error, 'AXONIQ-1302', 'AXONIQ-1400', 'AXONIQ-6000') ||
-    (isCertain && isBroken(error))
+    (isUnprocessed && isConnectionFailure(error))
   )
 }
 
 /** Returns whether the error is "no leader", which a node reports only after it has already waited for an election. */
-export function hasWaited(error: unknown): boolean {
+export function isNoLeader(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-2100')
 }
 
 /** Returns whether the call may or may not have been executed. */
-export function isUnknown(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return hasCode(error, 'AXONIQ-10003')
 }
 
 /** Creates the error for a call that no node can currently serve: AXONIQ-2100 for the leader route, otherwise AXONIQ-1400. */
-export function noNode(context: string, place: CallPlace): ServerError {
-  return place === 'leader'
+export function noNodeError(context: string, route: CallRoute): ServerError {
+  return route === 'leader'
     ? new ServerError(
         'AXONIQ-2100',
         `Context ${context} currently has no leader; it needs a majority of its primaries, each with its replica. Retry, and if the problem persists, run "myelin cluster" to see the cause and the remedy`
@@ -43,21 +43,21 @@ export function noNode(context: string, place: CallPlace): ServerError {
     : new ServerError('AXONIQ-1400', `No node that stores context ${context} is reachable from this node`)
 }
 
-export function outcomeUnknown(node: string, { message }: Error): ServerError {
+export function outcomeUnknownError(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-10003',
     `Outcome unknown: node ${node} was lost before it responded and may have executed the request (${message}). Check the result before you retry`
   )
 }
 
-export function streamLost(node: string, { message }: Error): ServerError {
+export function streamLostError(node: string, { message }: Error): ServerError {
   return new ServerError(
     'AXONIQ-1500',
     `Node ${node}, which was serving this stream, was lost (${message}). Reopen the stream from where it ended`
   )
 }
 
-export function streamMoved(context: string): ServerError {
+export function streamMovedError(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1400',
     `Another node now serves the streams of context ${context}. Reopen this stream from where it ended`

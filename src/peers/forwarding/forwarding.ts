@@ -1,28 +1,28 @@
 import { type Clock, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
-import type { ContextPlaces, GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
+import type { GrpcMethod, GrpcService, RouteResolver } from '../../wire/grpc/index.js'
 import type { NodeCalls } from '../node-calls.js'
-import { KeptBytes } from './kept-bytes.js'
-import { keptStream } from './kept-stream.js'
-import { keptUnary } from './kept-unary.js'
-import { PipedStreams } from './piped-streams.js'
-import { PlaceWatch } from './place-watch.js'
+import { ProxiedStreams } from './piped-streams.js'
+import { RetryBuffer } from './retry-buffer.js'
+import { retryableClientStream } from './retryable-stream.js'
+import { retryableUnary } from './retryable-unary.js'
+import { RouteWatcher } from './route-watcher.js'
 import { routedStream } from './routed-stream.js'
 
 export interface ForwardingOptions {
-  readonly places: ContextPlaces
+  readonly routes: RouteResolver
   readonly calls: NodeCalls
   readonly clock: Clock
   /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
   readonly waitForLeaderMs: number
   /** Maximum total size of the requests that are buffered for retries. */
-  readonly keptBytesMax?: number
+  readonly retryBufferBytesMax?: number
 }
 
 /** State shared by all forwarded calls. */
 export interface ForwardingContext extends ForwardingOptions {
-  readonly kept: KeptBytes
-  readonly watch: PlaceWatch
-  readonly piped: PipedStreams
+  readonly retryBuffer: RetryBuffer
+  readonly watcher: RouteWatcher
+  readonly proxied: ProxiedStreams
   readonly counts: ForwardingCounts
 }
 
@@ -30,12 +30,12 @@ export interface ForwardingCounts {
   /** Calls forwarded to other nodes. */
   sent: number
   /** Calls retried, on any node, after an earlier attempt failed. */
-  repeated: number
+  retried: number
   /** Calls currently waiting for a node that can serve them. */
   waiting: number
 }
 
-const KEPT_BYTES_MAX = 256 * 1024 * 1024
+const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
 
 /**
  * Lets clients call a service on any node by routing each call to the node that serves it, which may be this one. Calls from peers use the
@@ -47,40 +47,46 @@ export class Forwarding implements MetricsSource {
   constructor(options: ForwardingOptions) {
     this.#context = {
       ...options,
-      kept: new KeptBytes(options.keptBytesMax ?? KEPT_BYTES_MAX),
-      watch: new PlaceWatch(options.places),
-      piped: new PipedStreams(),
-      counts: { sent: 0, repeated: 0, waiting: 0 }
+      retryBuffer: new RetryBuffer(options.retryBufferBytesMax ?? RETRY_BUFFER_BYTES_MAX),
+      watcher: new RouteWatcher(options.routes),
+      proxied: new ProxiedStreams(),
+      counts: { sent: 0, retried: 0, waiting: 0 }
     }
   }
 
   /** Returns the service with each method that declares a route wrapped for forwarding. */
   apply({ methods }: GrpcService): GrpcService {
-    return { methods: methods.map(method => this.#placed(method)) }
+    return { methods: methods.map(method => this.#routed(method)) }
   }
 
   /** Ends the proxied streams during shutdown, so that clients reopen them on other nodes. */
   drain(): void {
-    this.#context.piped.stop()
+    this.#context.proxied.stop()
   }
 
   *measurements(): Iterable<Measurement> {
-    const { kept, counts } = this.#context
+    const { retryBuffer, counts } = this.#context
     yield counter('myelin.forwarding.calls', 'Calls forwarded to the node that serves them', counts.sent)
     yield counter(
       'myelin.forwarding.repeated',
       'Calls retried after an earlier attempt failed',
-      counts.repeated
+      counts.retried
     )
     yield gauge('myelin.forwarding.waiting', 'Calls waiting for a leader', counts.waiting)
-    yield gauge('myelin.forwarding.kept', 'Bytes of requests buffered for retries', kept.bytes, {}, 'bytes')
+    yield gauge(
+      'myelin.forwarding.kept',
+      'Bytes of requests buffered for retries',
+      retryBuffer.bytes,
+      {},
+      'bytes'
+    )
   }
 
-  #placed(method: GrpcMethod): GrpcMethod {
+  #routed(method: GrpcMethod): GrpcMethod {
     const context = this.#context
     if (method.place === undefined) return method
-    if (method.kind === 'unary') return keptUnary(method, method.place, context)
-    if (method.kind === 'clientStream') return keptStream(method, method.place, context)
+    if (method.kind === 'unary') return retryableUnary(method, method.place, context)
+    if (method.kind === 'clientStream') return retryableClientStream(method, method.place, context)
     return routedStream(method, method.place, context)
   }
 }

@@ -1,4 +1,4 @@
-import type { CallPlace } from '../../wire/grpc/index.js'
+import type { CallRoute } from '../../wire/grpc/index.js'
 import type { ForwardingContext } from './forwarding.js'
 
 /** Delay before retrying a node that rejected the call, unless the route changes sooner. */
@@ -7,59 +7,59 @@ const RETRY_MS = 100
 /** Resolves the node that serves a call, and resolves it again after each rejection, for at most `waitForLeaderMs`. */
 export class NodeSearch {
   /** The deadline for retries. Set the first time that a node rejects the call or none is found. */
-  #untilMs: number | undefined
+  #deadlineMs: number | undefined
   /** A node that was resolved but not used yet. It is cached because each lookup advances the round-robin among replicas. */
   #next: string | undefined
 
   constructor(
     private readonly context: string,
-    public place: CallPlace,
+    public route: CallRoute,
     private readonly forwarding: ForwardingContext
   ) {}
 
   /** The node to try next, or undefined if there currently is none. */
   get node(): string | undefined {
-    const next = this.#next ?? this.forwarding.places.nodeFor(this.context, this.place)
+    const next = this.#next ?? this.forwarding.routes.nodeFor(this.context, this.route)
     this.#next = undefined
     return next
   }
 
-  get isHere(): boolean {
+  get isLocal(): boolean {
     const { node } = this
     // The leader is not cached, because it may change before the call is sent.
-    if (this.place === 'store') this.#next = node
-    return node === this.forwarding.places.node
+    if (this.route === 'store') this.#next = node
+    return node === this.forwarding.routes.node
   }
 
   /** Returns whether the call now resolves to a node other than `node`. */
-  isBeyond(node: string): boolean {
+  hasMovedFrom(node: string): boolean {
     const next = this.node
-    const isBeyond = next !== undefined && next !== node
-    if (isBeyond) this.#next = next
-    return isBeyond
+    const hasMoved = next !== undefined && next !== node
+    if (hasMoved) this.#next = next
+    return hasMoved
   }
 
   /** Runs `retry` once the route may have changed or the retry delay has passed. Returns false if the deadline has expired. */
-  lookAgain(refusedBy: string | undefined, look: () => void): boolean {
+  scheduleRetry(rejectedBy: string | undefined, retry: () => void): boolean {
     const { clock, counts, waitForLeaderMs } = this.forwarding
     const nowMs = clock.monotonicMs()
-    this.#untilMs ??= nowMs + waitForLeaderMs
-    const leftMs = this.#untilMs - nowMs
+    this.#deadlineMs ??= nowMs + waitForLeaderMs
+    const leftMs = this.#deadlineMs - nowMs
     if (leftMs <= 0) return false
-    if (refusedBy !== undefined) counts.repeated++
+    if (rejectedBy !== undefined) counts.retried++
     counts.waiting++
-    void this.#mayDiffer(refusedBy, leftMs).then(() => {
+    void this.#waitForRouteChange(rejectedBy, leftMs).then(() => {
       counts.waiting--
-      look()
+      retry()
     })
     return true
   }
 
-  #mayDiffer(refusedBy: string | undefined, leftMs: number): Promise<void> {
-    const { places } = this.forwarding
-    if (refusedBy === undefined) return places.changed(this.context, leftMs)
-    return this.isBeyond(refusedBy)
+  #waitForRouteChange(rejectedBy: string | undefined, leftMs: number): Promise<void> {
+    const { routes } = this.forwarding
+    if (rejectedBy === undefined) return routes.changed(this.context, leftMs)
+    return this.hasMovedFrom(rejectedBy)
       ? Promise.resolve()
-      : places.changed(this.context, Math.min(RETRY_MS, leftMs))
+      : routes.changed(this.context, Math.min(RETRY_MS, leftMs))
   }
 }

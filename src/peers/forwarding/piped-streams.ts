@@ -1,5 +1,5 @@
 /** Tracks the streams that this node proxies to peers. They have no local service that would end them during shutdown. */
-export class PipedStreams {
+export class ProxiedStreams {
   readonly #ends = new Set<() => void>()
   #isStopping = false
 

@@ -1,22 +1,28 @@
-import type { CallPlace, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
+import type { CallRoute, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
 import { encodeCaller, type ServerError } from '../../wire/index.js'
-import { EndingStream } from './ending-stream.js'
 import type { ForwardingContext } from './forwarding.js'
-import { isBroken, isUndoneThere, noNode, streamLost, streamMoved } from './forwarding-errors.js'
+import {
+  isConnectionFailure,
+  isSafeToRetry,
+  noNodeError,
+  streamLostError,
+  streamMovedError
+} from './forwarding-errors.js'
 import { NodeSearch } from './node-search.js'
-import { Pipe } from './pipe.js'
+import { ObservedStream } from './observed-stream.js'
+import { StreamProxy } from './stream-proxy.js'
 
 /** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
   method: StreamMethod,
-  place: CallPlace,
+  place: CallRoute,
   forwarding: ForwardingContext
 ): StreamMethod {
   return {
     ...method,
     open(call) {
       const search = new NodeSearch(call.context, place, forwarding)
-      if (method.placeOf === undefined && !method.isEndless && search.isHere) return method.open(call)
+      if (method.placeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
       return new RoutedStream(method, call, { search, forwarding })
     }
   }
@@ -36,7 +42,7 @@ class RoutedStream implements StreamListener {
   #early: Buffer[] = []
   #isSearching = false
   #isHalfClosed = false
-  #isOver = false
+  #isEnded = false
   #stopWatching: (() => void) | undefined
 
   constructor(
@@ -49,26 +55,26 @@ class RoutedStream implements StreamListener {
   }
 
   onMessage(message: Buffer): void {
-    if (this.#isOver) return
+    if (this.#isEnded) return
     if (this.#target !== undefined) {
       this.#target.onMessage(message)
       return
     }
     this.#early.push(message)
     if (this.#isSearching) return
-    this.#search.place = this.method.placeOf?.(message) ?? this.#search.place
+    this.#search.route = this.method.placeOf?.(message) ?? this.#search.route
     this.#route()
   }
 
   onHalfClose(): void {
-    if (this.#isOver) return
+    if (this.#isEnded) return
     this.#isHalfClosed = true
     if (this.#target !== undefined) this.#target.onHalfClose()
     else if (!this.#isSearching) this.#route()
   }
 
   onCancel(): void {
-    this.#isOver = true
+    this.#isEnded = true
     this.#stopWatching?.()
     this.#target?.onCancel()
   }
@@ -79,15 +85,15 @@ class RoutedStream implements StreamListener {
 
   #route(): void {
     const { node } = this.#search
-    if (node === undefined) this.#lookAgain(undefined, noNode(this.call.context, this.#search.place))
+    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.call.context, this.#search.route))
     else this.#open(node)
   }
 
   #open(node: string): void {
-    const isHere = node === this.#forwarding.places.node
+    const isLocal = node === this.#forwarding.routes.node
     // Only bidirectional and unbounded streams need watching; the others finish soon on their own.
     const call = this.method.kind === 'bidiStream' || this.method.isEndless ? this.#watched(node) : this.call
-    const target = isHere ? this.method.open(call) : this.#pipe(node, call)
+    const target = isLocal ? this.method.open(call) : this.#proxy(node, call)
     this.#target = target
     const early = this.#early
     if (this.method.kind !== 'serverStream') this.#early = []
@@ -98,33 +104,34 @@ class RoutedStream implements StreamListener {
     this.call.resume()
   }
 
-  #pipe(node: string, call: StreamCall): Pipe {
+  #proxy(node: string, call: StreamCall): StreamProxy {
     const { calls, counts } = this.#forwarding
     const { path, context } = call
     counts.sent++
-    const pipe: Pipe = new Pipe({
+    const proxy: StreamProxy = new StreamProxy({
       call,
       open: listener =>
         calls.open(node, { path, context, lane: 'data', caller: encodeCaller(call) }, listener),
-      failed: (error, isCertain) => {
-        const mayRepeat = this.method.kind === 'serverStream' && !pipe.hasAnswered
-        if (mayRepeat && (isBroken(error) || isUndoneThere(error, isCertain))) this.#lookAgain(node, error)
-        else call.fail(isBroken(error) ? streamLost(node, error) : error)
+      failed: (error, isUnprocessed) => {
+        const mayRetry = this.method.kind === 'serverStream' && !proxy.hasResponded
+        if (mayRetry && (isConnectionFailure(error) || isSafeToRetry(error, isUnprocessed)))
+          this.#scheduleRetry(node, error)
+        else call.fail(isConnectionFailure(error) ? streamLostError(node, error) : error)
       }
     })
-    return pipe
+    return proxy
   }
 
-  #lookAgain(refusedBy: string | undefined, reason: ServerError): void {
+  #scheduleRetry(rejectedBy: string | undefined, reason: ServerError): void {
     this.#target = undefined
     this.#stopWatching?.()
     this.#isSearching = true
     // Messages that still arrive are buffered, bounded by the stream's flow-control window.
     this.call.pause()
-    const isLooking = this.#search.lookAgain(refusedBy, () => {
-      if (!this.#isOver) this.#guarded(() => this.#route())
+    const isScheduled = this.#search.scheduleRetry(rejectedBy, () => {
+      if (!this.#isEnded) this.#guarded(() => this.#route())
     })
-    if (!isLooking) this.call.fail(reason)
+    if (!isScheduled) this.call.fail(reason)
   }
 
   /** Fails the call if the service throws. These tasks run asynchronously, so nothing else would catch the error. */
@@ -143,21 +150,23 @@ class RoutedStream implements StreamListener {
    * proxying the stream.
    */
   #watched(node: string): StreamCall {
-    const { watch, piped, places } = this.#forwarding
-    const { place } = this.#search
-    const watched = new EndingStream(this.call, () => stop(), this.method.finalAnswers?.())
+    const { watcher, proxied, routes } = this.#forwarding
+    const { route } = this.#search
+    const watched = new ObservedStream(this.call, () => stop(), this.method.finalAnswers?.())
     const end = () => {
-      if (this.#isOver) return
-      this.#isOver = true
+      if (this.#isEnded) return
+      this.#isEnded = true
       if (this.method.isEndless) {
         this.onCancel()
-        watched.fail(streamMoved(this.call.context))
+        watched.fail(streamMovedError(this.call.context))
       } else this.#guarded(() => this.#target?.onHalfClose())
     }
-    const isHere = node === places.node
+    const isLocal = node === routes.node
     const unwatch =
-      isHere || place === 'leader' ? watch.watch(this.call.context, { place, node, lost: end }) : undefined
-    const leave = isHere ? undefined : piped.add(end)
+      isLocal || route === 'leader'
+        ? watcher.watch(this.call.context, { route, node, onMoved: end })
+        : undefined
+    const leave = isLocal ? undefined : proxied.add(end)
     const stop = () => {
       unwatch?.()
       leave?.()

@@ -66,7 +66,7 @@ export class ByteReader {
   }
 
   /** Returns a reader for the next `length` bytes and advances this reader past them. */
-  part(length: number): ByteReader {
+  slice(length: number): ByteReader {
     if (length > this.remaining) this.fail(`expected ${length} bytes but only ${this.remaining} remain`)
     const start = this.#at
     this.#at += length
@@ -74,7 +74,7 @@ export class ByteReader {
   }
 
   /** Returns an independent reader that starts at the current position. */
-  again(): ByteReader {
+  clone(): ByteReader {
     return new ByteReader(this.buffer, this.#at, this.end)
   }
 

@@ -7,13 +7,13 @@ export class ByteWriter {
   #bytes: Buffer
   #length = 0
   /** Offset in `#bytes` of the first byte that has not been added to `#buffers` yet. */
-  #partStart = 0
-  readonly #parts: Buffer[] | undefined
+  #sliceStart = 0
+  readonly #buffers: Buffer[] | undefined
 
   /** With `gathers`, large buffers are not copied, and the result must be obtained from `finishBuffers`. */
   constructor(capacity: number, { gathers = false } = {}) {
     this.#bytes = Buffer.allocUnsafe(capacity)
-    this.#parts = gathers ? [] : undefined
+    this.#buffers = gathers ? [] : undefined
   }
 
   get length(): number {
@@ -21,7 +21,7 @@ export class ByteWriter {
   }
 
   /** Number of bytes that can be written before the buffer has to grow. */
-  get room(): number {
+  get freeBytes(): number {
     return this.#bytes.length - this.#length
   }
 
@@ -56,9 +56,9 @@ export class ByteWriter {
   }
 
   bytes(value: Buffer): void {
-    if (this.#parts !== undefined && value.length >= GATHER_BYTES_MIN) {
-      this.#endPart(this.#parts)
-      this.#parts.push(value)
+    if (this.#buffers !== undefined && value.length >= GATHER_BYTES_MIN) {
+      this.#endSlice(this.#buffers)
+      this.#buffers.push(value)
       return
     }
     this.#reserve(value.length)
@@ -94,15 +94,15 @@ export class ByteWriter {
     return this.#bytes.subarray(0, this.#length)
   }
 
-  finishParts(): readonly Buffer[] {
-    if (this.#parts === undefined) return [this.finish()]
-    this.#endPart(this.#parts)
-    return this.#parts
+  finishBuffers(): readonly Buffer[] {
+    if (this.#buffers === undefined) return [this.finish()]
+    this.#endSlice(this.#buffers)
+    return this.#buffers
   }
 
-  #endPart(parts: Buffer[]): void {
-    if (this.#length > this.#partStart) parts.push(this.#bytes.subarray(this.#partStart, this.#length))
-    this.#partStart = this.#length
+  #endSlice(buffers: Buffer[]): void {
+    if (this.#length > this.#sliceStart) buffers.push(this.#bytes.subarray(this.#sliceStart, this.#length))
+    this.#sliceStart = this.#length
   }
 
   #reserve(count: number): void {

@@ -69,7 +69,7 @@ function isTls(length: number): boolean {
 }
 
 /** Encodes the four-byte length prefix of a frame. */
-export function lengthOf(frame: Buffer): Buffer {
+export function lengthPrefix(frame: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(LENGTH_BYTES)
   bytes.writeUInt32BE(frame.length)
   return bytes

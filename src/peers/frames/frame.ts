@@ -14,7 +14,7 @@ export const FrameKind = {
   gone: 3,
   messages: 4,
   chunk: 5,
-  piece: 6,
+  streamChunk: 6,
   end: 7,
   ping: 8,
   pong: 9,
@@ -26,7 +26,7 @@ export const FrameKind = {
   callCredit: 15,
   challenge: 16,
   proof: 17,
-  farewell: 18
+  goodbye: 18
 } as const
 
 export const FRAME_BYTES_MAX = 1024 * 1024

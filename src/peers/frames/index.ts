@@ -1,15 +1,5 @@
 export { ByteReader } from './byte-reader.js'
 export { ByteWriter } from './byte-writer.js'
-export { type Greeted, newNonce, proofOf, provenToken } from './common-token.js'
-export {
-  beginFrame,
-  FRAME_BYTES_MAX,
-  FrameKind,
-  type OpenedFrame,
-  openFrame,
-  U32_MAX
-} from './frame.js'
-export { FrameReader, lengthOf } from './frame-reader.js'
 export {
   decodeChallenge,
   decodeGone,
@@ -21,16 +11,26 @@ export {
   encodeEnd,
   encodeGone,
   encodeHello,
-  encodePiece,
   encodePing,
   encodePong,
   encodeProofs,
   encodeRefusal,
+  encodeStreamChunk,
   encodeWelcome,
-  type Gone,
+  type GoneNotice,
   type GroupMember,
   type Hello,
   Lane,
   type Welcome
-} from './greeting.js'
+} from './control-frames.js'
+export {
+  beginFrame,
+  FRAME_BYTES_MAX,
+  FrameKind,
+  type OpenedFrame,
+  openFrame,
+  U32_MAX
+} from './frame.js'
+export { FrameReader, lengthPrefix } from './frame-reader.js'
 export { MalformedFrameError } from './malformed-frame-error.js'
+export { computeProof, findProvenToken, type HandshakeTranscript, newNonce } from './token-proof.js'

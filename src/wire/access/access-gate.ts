@@ -58,13 +58,13 @@ export interface AccessGate {
 
 export const AccessGate = token<AccessGate>('wire/AccessGate@1')
 
-export const MISSING_GATE =
+export const MISSING_GATE_MESSAGE =
   'axoniq.axonserver.accesscontrol.enabled is true, but no plugin provides access control. Add access-control to myelin.plugins'
 
 /** Returns the access gate, or undefined if access control is disabled. Throws if it is enabled but no plugin provides a gate. */
-export function closedGate(services: Services, settings: Settings): AccessGate | undefined {
+export function activeAccessGate(services: Services, settings: Settings): AccessGate | undefined {
   const gate = services.find(AccessGate)
   if (gate?.isClosed === true) return gate
   if (gate !== undefined || !settings.boolean('axoniq.axonserver.accesscontrol.enabled')) return undefined
-  throw new Error(MISSING_GATE)
+  throw new Error(MISSING_GATE_MESSAGE)
 }

@@ -42,11 +42,11 @@ export class CallRights {
 }
 
 const ANONYMOUS: Identity = { id: 'anonymous', name: '<anonymous>' }
-const holdNothing = () => () => {}
+const noopHold = () => () => {}
 
 /** The rights of every caller when access control is disabled. */
 export const ALL_RIGHTS = new CallRights(
-  { may: () => true, check: () => {}, hold: holdNothing },
+  { may: () => true, check: () => {}, hold: noopHold },
   ANONYMOUS,
   'OPEN'
 )
@@ -58,7 +58,7 @@ export const NO_RIGHTS = new CallRights(
     check: () => {
       throw new ServerError('AXONIQ-1001', 'The caller is not authenticated and has no rights in any context')
     },
-    hold: holdNothing
+    hold: noopHold
   },
   ANONYMOUS,
   'OPEN'
@@ -70,7 +70,7 @@ export function anonymousRights(gate: AccessGate | undefined): CallRights {
 }
 
 /** The operation and context for which the forwarding node authorized a call. */
-export interface CheckedCall {
+export interface AuthorizedCall {
   readonly operation: Operation
   /** The context of the call, or undefined if the request names its contexts and the service authorizes each one. */
   readonly context: string | undefined

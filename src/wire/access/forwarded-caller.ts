@@ -1,11 +1,11 @@
 import { ServerError } from '../server-error.js'
 import type { AccessGate, Identity } from './access-gate.js'
-import { ALL_RIGHTS, CallRights, type CheckedCall, NO_RIGHTS } from './call-rights.js'
+import { ALL_RIGHTS, type AuthorizedCall, CallRights, NO_RIGHTS } from './call-rights.js'
 
 /** Maximum size of an encoded caller. Nodes of every version close the connection if a call exceeds it. */
 export const CALLER_BYTES_MAX = 4096
 
-const NOBODY = textOf(NO_RIGHTS.identity)
+const ENCODED_ANONYMOUS = serializeIdentity(NO_RIGHTS.identity)
 const encoded = new WeakMap<Identity, string>()
 
 /**
@@ -22,16 +22,16 @@ export function encodeCaller({
 }): string {
   if (rights === ALL_RIGHTS) return ''
   const { identity } = rights
-  const known = encoded.get(identity)
-  if (known !== undefined) return known
-  const whole = textOf(identity)
-  if (fits(whole)) {
-    encoded.set(identity, whole)
-    return whole
+  const cached = encoded.get(identity)
+  if (cached !== undefined) return cached
+  const complete = serializeIdentity(identity)
+  if (fits(complete)) {
+    encoded.set(identity, complete)
+    return complete
   }
   const roles = identity.roles?.filter(role => role.endsWith(`@${context}`) || role.endsWith('@*'))
-  const reduced = textOf({ ...identity, roles })
-  return fits(reduced) ? reduced : NOBODY
+  const reduced = serializeIdentity({ ...identity, roles })
+  return fits(reduced) ? reduced : ENCODED_ANONYMOUS
 }
 
 /**
@@ -40,17 +40,19 @@ export function encodeCaller({
  */
 export function forwardedRights(
   caller: string | undefined,
-  call: CheckedCall,
+  call: AuthorizedCall,
   gate: AccessGate | undefined
 ): CallRights {
   if (caller === undefined && gate?.isClosed !== true) return ALL_RIGHTS
-  if (caller === NOBODY || call.operation === 'OPEN') return NO_RIGHTS
-  if (caller === undefined) return onlyChecked(NO_RIGHTS.identity, call)
+  if (caller === ENCODED_ANONYMOUS || call.operation === 'OPEN') return NO_RIGHTS
+  if (caller === undefined) return restrictedRights(NO_RIGHTS.identity, call)
   const identity = JSON.parse(caller) as Identity
-  return gate === undefined ? onlyChecked(identity, call) : new CallRights(gate, identity, call.operation)
+  return gate === undefined
+    ? restrictedRights(identity, call)
+    : new CallRights(gate, identity, call.operation)
 }
 
-function onlyChecked(identity: Identity, checked: CheckedCall): CallRights {
+function restrictedRights(identity: Identity, checked: AuthorizedCall): CallRights {
   const may: AccessGate['may'] = (_identity, operation, context) =>
     (operation === checked.operation || operation === 'AUTHENTICATED') &&
     (context === undefined || context === checked.context)
@@ -64,7 +66,7 @@ function onlyChecked(identity: Identity, checked: CheckedCall): CallRights {
   return new CallRights({ may, check, hold: () => () => {} }, identity, checked.operation)
 }
 
-function textOf({ id, name, roles }: Identity): string {
+function serializeIdentity({ id, name, roles }: Identity): string {
   return JSON.stringify({ id, name, roles })
 }
 

@@ -8,7 +8,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence:
+    summary:
       'The operation must run on the leader of the replication group, and this node is not the leader.',
     remedy:
       'Retry the request; it is routed to the leader once one is elected. If the error message names another node, send the request there.'
@@ -18,7 +18,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'No application with this name exists.',
+    summary: 'No application with this name exists.',
     remedy: 'Check the name against the list of registered applications.'
   },
   'AXONIQ-1301': {
@@ -26,7 +26,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'The cluster has no node with this name.',
+    summary: 'The cluster has no node with this name.',
     remedy: 'Check the name against the list of nodes.'
   },
   'AXONIQ-1302': {
@@ -34,7 +34,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'No context with this name exists.',
+    summary: 'No context with this name exists.',
     remedy: "Create the context, or correct the context name in the client's configuration."
   },
   'AXONIQ-1304': {
@@ -42,7 +42,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'A context with this name already exists.',
+    summary: 'A context with this name already exists.',
     remedy: 'Choose a different name.'
   },
   'AXONIQ-1305': {
@@ -50,7 +50,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'A replication group with this name already exists.',
+    summary: 'A replication group with this name already exists.',
     remedy: 'Choose a different name.'
   },
   'AXONIQ-1400': {
@@ -58,7 +58,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence: 'No available node can serve the context, or the node that served a stream no longer does.',
+    summary: 'No available node can serve the context, or the node that served a stream no longer does.',
     remedy:
       'Start a node whose role in the context lets it serve clients, or initialize the cluster if it is new. Reopen an interrupted stream.'
   },
@@ -67,7 +67,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: true,
-    sentence: 'A node that the operation requires is not connected.',
+    summary: 'A node that the operation requires is not connected.',
     remedy: 'Start that node, or restore network connectivity between the nodes.'
   },
   'AXONIQ-1700': {
@@ -75,7 +75,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: false,
-    sentence: 'The license does not cover the operation.',
+    summary: 'The license does not cover the operation.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -84,7 +84,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The operation requires a cluster, and this node does not belong to one.',
+    summary: 'The operation requires a cluster, and this node does not belong to one.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -93,7 +93,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'Another change to this replication group is in progress.',
+    summary: 'Another change to this replication group is in progress.',
     remedy: 'Retry after that change has completed.'
   },
   'AXONIQ-2108': {
@@ -101,7 +101,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'No replication group with this name exists.',
+    summary: 'No replication group with this name exists.',
     remedy: 'Check the name against the list of replication groups.'
   },
   'AXONIQ-2301': {
@@ -109,7 +109,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Clustering is not allowed on this server.',
+    summary: 'Clustering is not allowed on this server.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -118,7 +118,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Creating replication groups is not allowed on this server.',
+    summary: 'Creating replication groups is not allowed on this server.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -127,7 +127,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The operation is not available in development mode.',
+    summary: 'The operation is not available in development mode.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -136,7 +136,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Contexts whose names start with an underscore are internal to the server.',
+    summary: 'Contexts whose names start with an underscore are internal to the server.',
     remedy: 'Do not modify or delete this context.'
   },
   'AXONIQ-2305': {
@@ -144,7 +144,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The cluster has reached its maximum number of nodes.',
+    summary: 'The cluster has reached its maximum number of nodes.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -153,7 +153,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.ALREADY_EXISTS,
     httpStatus: 406,
     callerFault: true,
-    sentence: 'The node already belongs to a cluster or replication group.',
+    summary: 'The node already belongs to a cluster or replication group.',
     remedy:
       'No action is needed if it is the intended one. To join a different cluster, restart the node with new, empty data directories, and keep the old ones.'
   },
@@ -162,7 +162,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The node is not a member of this cluster or replication group.',
+    summary: 'The node is not a member of this cluster or replication group.',
     remedy: 'Register the node, or correct the node name.'
   },
   'AXONIQ-2308': {
@@ -170,7 +170,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The name is not a valid context or replication group name.',
+    summary: 'The name is not a valid context or replication group name.',
     remedy: 'Use a name that starts with a letter and contains only letters, digits, hyphens and underscores.'
   },
   'AXONIQ-2309': {
@@ -178,7 +178,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The request does not specify any nodes for the context.',
+    summary: 'The request does not specify any nodes for the context.',
     remedy: 'Specify at least one node.'
   },
   'AXONIQ-2310': {
@@ -186,7 +186,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.FAILED_PRECONDITION,
     httpStatus: 406,
     callerFault: true,
-    sentence: 'The last primary node of a replication group cannot be removed from it.',
+    summary: 'The last primary node of a replication group cannot be removed from it.',
     remedy: 'Add another primary node first. Deleting the group instead would delete all of its events.'
   },
   'AXONIQ-2311': {
@@ -194,7 +194,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The value is not valid for the property.',
+    summary: 'The value is not valid for the property.',
     remedy: 'Correct the value as described in the error message.'
   },
   'AXONIQ-2500': {
@@ -202,7 +202,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The joining node has the same name or internal address as another node.',
+    summary: 'The joining node has the same name or internal address as another node.',
     remedy: 'Give each node a unique name and internal address.'
   },
   'AXONIQ-2501': {
@@ -210,7 +210,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The host name cannot be resolved.',
+    summary: 'The host name cannot be resolved.',
     remedy: 'Correct the host name or its DNS record.'
   },
   'AXONIQ-2502': {
@@ -218,7 +218,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The node cannot join the cluster.',
+    summary: 'The node cannot join the cluster.',
     remedy: 'See the error message and the logs of both nodes for the cause.'
   },
   'AXONIQ-2510': {
@@ -226,7 +226,7 @@ export const ADMINISTRATION_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'No role with this name exists.',
+    summary: 'No role with this name exists.',
     remedy: 'Check the name against the list of roles.'
   }
 } as const satisfies Record<string, ErrorDescription>

@@ -8,7 +8,7 @@ export interface ErrorDescription {
   /** Whether the caller can avoid the error by changing its request. */
   readonly callerFault: boolean
   /** What went wrong. */
-  readonly sentence: string
+  readonly summary: string
   /** What the operator or the client should do. */
   readonly remedy: string
 }

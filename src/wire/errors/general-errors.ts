@@ -8,7 +8,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An error occurred that has no more specific code.',
+    summary: 'An error occurred that has no more specific code.',
     remedy: 'See the error message. If the cause is unclear, check the server log at the time of the error.'
   },
   'AXONIQ-1000': {
@@ -16,7 +16,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'Access control is enabled, but the request has no token.',
+    summary: 'Access control is enabled, but the request has no token.',
     remedy: 'Configure the client with a token, or disable access control.'
   },
   'AXONIQ-1001': {
@@ -24,7 +24,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.PERMISSION_DENIED,
     httpStatus: 403,
     callerFault: true,
-    sentence: 'The token is invalid or does not grant this operation in this context.',
+    summary: 'The token is invalid or does not grant this operation in this context.',
     remedy: 'Check the token, and the roles that its application has in this context.'
   },
   'AXONIQ-1002': {
@@ -32,7 +32,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The receiver does not support this type of instruction.',
+    summary: 'The receiver does not support this type of instruction.',
     remedy: 'Upgrade the client or the server, whichever is older, or avoid this instruction.'
   },
   'AXONIQ-1003': {
@@ -40,7 +40,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A client reported that it failed to execute an instruction.',
+    summary: 'A client reported that it failed to execute an instruction.',
     remedy: "Check that client's log."
   },
   'AXONIQ-1004': {
@@ -48,7 +48,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INTERNAL,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A client did not report the result of an instruction in time.',
+    summary: 'A client did not report the result of an instruction in time.',
     remedy: 'Check that the client is responsive, then retry the instruction.'
   },
   'AXONIQ-1900': {
@@ -56,7 +56,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.RESOURCE_EXHAUSTED,
     httpStatus: 429,
     callerFault: false,
-    sentence: 'The server has reached its limit of pending requests.',
+    summary: 'The server has reached its limit of pending requests.',
     remedy: 'Reduce the request rate, add handlers, or increase the capacity of the queue.'
   },
   'AXONIQ-2700': {
@@ -64,7 +64,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'No plugin with this name and version exists.',
+    summary: 'No plugin with this name and version exists.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -73,7 +73,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'The plugin rejected its configuration.',
+    summary: 'The plugin rejected its configuration.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -82,7 +82,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An interceptor plugin failed while processing the message.',
+    summary: 'An interceptor plugin failed while processing the message.',
     remedy: 'Check the server log, then fix or disable the plugin.'
   },
   'AXONIQ-6101': {
@@ -90,7 +90,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The events were stored, but a post-commit hook of a plugin failed.',
+    summary: 'The events were stored, but a post-commit hook of a plugin failed.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -99,7 +99,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Plugins are disabled on this server.',
+    summary: 'Plugins are disabled on this server.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -108,7 +108,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.DEADLINE_EXCEEDED,
     httpStatus: 504,
     callerFault: false,
-    sentence: 'A client did not respond to an instruction in time.',
+    summary: 'A client did not respond to an instruction in time.',
     remedy: 'Check that the client is responsive, then retry the instruction.'
   },
   'AXONIQ-11001': {
@@ -116,7 +116,7 @@ export const GENERAL_ERRORS = {
     grpcStatus: GrpcStatus.UNKNOWN,
     httpStatus: 202,
     callerFault: false,
-    sentence: 'The client acknowledged an instruction but cannot report its result.',
+    summary: 'The client acknowledged an instruction but cannot report its result.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   }

@@ -8,7 +8,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'No connected client is running this event processor.',
+    summary: 'No connected client is running this event processor.',
     remedy: 'Start the application, or correct the name of the event processor.'
   },
   'AXONIQ-2801': {
@@ -16,7 +16,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'The target client of the segment move is not connected or is not running the event processor.',
+    summary: 'The target client of the segment move is not connected or is not running the event processor.',
     remedy: 'Choose a connected client that is running the event processor.'
   },
   'AXONIQ-2802': {
@@ -24,7 +24,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'The target client of the segment move has no available thread.',
+    summary: 'The target client of the segment move has no available thread.',
     remedy: 'Release another segment on that client, or choose a different client.'
   },
   'AXONIQ-4000': {
@@ -32,7 +32,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'No connected client has a handler for this command.',
+    summary: 'No connected client has a handler for this command.',
     remedy: 'Start an application that handles the command in this context.'
   },
   'AXONIQ-4001': {
@@ -40,7 +40,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The handler disconnected before it responded. It may have processed the message.',
+    summary: 'The handler disconnected before it responded. It may have processed the message.',
     remedy: 'Check whether the message took effect before you retry it.'
   },
   'AXONIQ-4002': {
@@ -48,7 +48,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 504,
     callerFault: false,
-    sentence: "The command handler did not respond within the server's timeout.",
+    summary: "The command handler did not respond within the server's timeout.",
     remedy: 'Find out why the handler is slow or blocked.'
   },
   'AXONIQ-4003': {
@@ -56,7 +56,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The command could not be dispatched to a handler.',
+    summary: 'The command could not be dispatched to a handler.',
     remedy: 'Retry the command. If it fails again, check the server log.'
   },
   'AXONIQ-4004': {
@@ -64,7 +64,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'An interceptor plugin rejected the command.',
+    summary: 'An interceptor plugin rejected the command.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
   'AXONIQ-4005': {
@@ -72,7 +72,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'A command with the same message identifier is still awaiting its response.',
+    summary: 'A command with the same message identifier is still awaiting its response.',
     remedy: 'Give every command a unique identifier.'
   },
   'AXONIQ-5000': {
@@ -80,7 +80,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'No connected client has a handler for this query.',
+    summary: 'No connected client has a handler for this query.',
     remedy: 'Start an application that handles the query in this context.'
   },
   'AXONIQ-5002': {
@@ -88,7 +88,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 400,
     callerFault: true,
-    sentence: 'The query could not be dispatched to a handler.',
+    summary: 'The query could not be dispatched to a handler.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -97,7 +97,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'An interceptor plugin rejected the query.',
+    summary: 'An interceptor plugin rejected the query.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
   'AXONIQ-5005': {
@@ -105,7 +105,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'An interceptor plugin rejected the subscription query.',
+    summary: 'An interceptor plugin rejected the subscription query.',
     remedy: 'See the error message for the reason that the plugin gave.'
   },
   'AXONIQ-5006': {
@@ -113,7 +113,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 504,
     callerFault: false,
-    sentence: 'The query did not complete within its timeout.',
+    summary: 'The query did not complete within its timeout.',
     remedy: 'Increase the timeout, or find out why the handler is slow or blocked.'
   },
   'AXONIQ-5007': {
@@ -121,7 +121,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.INVALID_ARGUMENT,
     httpStatus: 400,
     callerFault: false,
-    sentence: 'A query with the same message identifier is still active.',
+    summary: 'A query with the same message identifier is still active.',
     remedy: 'Give every query a unique identifier.'
   },
   'AXONIQ-6001': {
@@ -129,7 +129,7 @@ export const MESSAGING_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The target client has disconnected.',
+    summary: 'The target client has disconnected.',
     remedy: 'Retry after the client has reconnected, or choose a different client.'
   }
 } as const satisfies Record<string, ErrorDescription>

@@ -8,7 +8,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.NOT_FOUND,
     httpStatus: 404,
     callerFault: true,
-    sentence: 'The replication group currently has no leader.',
+    summary: 'The replication group currently has no leader.',
     remedy:
       'Retry in a few seconds. If there is still no leader, run "myelin cluster" to see the cause and the remedy.'
   },
@@ -17,7 +17,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.OUT_OF_RANGE,
     httpStatus: 409,
     callerFault: true,
-    sentence:
+    summary:
       'Data received from another node is incomplete, is corrupt, or does not directly follow the last stored transaction.',
     remedy:
       'The replica fetches the missing data automatically. If the error recurs, check the log of that node.'
@@ -27,7 +27,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.UNAVAILABLE,
     httpStatus: 503,
     callerFault: false,
-    sentence: 'The node cannot complete the backup or recovery operation at this time.',
+    summary: 'The node cannot complete the backup or recovery operation at this time.',
     remedy: 'See the error message for the cause. Unless it says otherwise, retry later or use another node.'
   },
   'AXONIQ-9000': {
@@ -35,7 +35,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An event file could not be read, or the requested events have been deleted by retention.',
+    summary: 'An event file could not be read, or the requested events have been deleted by retention.',
     remedy:
       'Check the disk and the server log. If the file is corrupt, restore it from another node. If the events were deleted, read from a snapshot or from the position given in the error message.'
   },
@@ -44,7 +44,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An index could not be read.',
+    summary: 'An index could not be read.',
     remedy: 'Check the disk and the server log. The index can be rebuilt from the events.'
   },
   'AXONIQ-9100': {
@@ -52,7 +52,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Events could not be written to disk.',
+    summary: 'Events could not be written to disk.',
     remedy: 'Check that the disk is healthy and has free space.'
   },
   'AXONIQ-9101': {
@@ -60,7 +60,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An index could not be written.',
+    summary: 'An index could not be written.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -69,7 +69,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A data directory could not be created.',
+    summary: 'A data directory could not be created.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -78,7 +78,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'Stored data failed validation at startup.',
+    summary: 'Stored data failed validation at startup.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -87,7 +87,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The operation was interrupted, usually because the node is shutting down.',
+    summary: 'The operation was interrupted, usually because the node is shutting down.',
     remedy: 'Retry on another node, or on this node after it has restarted.'
   },
   'AXONIQ-9900': {
@@ -95,7 +95,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'The transaction was rolled back and nothing was stored.',
+    summary: 'The transaction was rolled back and nothing was stored.',
     remedy:
       'Not applicable. Myelin never raises this error; the code is reserved for compatibility with Axon Server.'
   },
@@ -104,7 +104,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'A node is lagging too far behind the leader of the replication group.',
+    summary: 'A node is lagging too far behind the leader of the replication group.',
     remedy: 'Check the load, disk and network of that node.'
   },
   'AXONIQ-10002': {
@@ -112,7 +112,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence: 'An earlier membership change has not been committed yet.',
+    summary: 'An earlier membership change has not been committed yet.',
     remedy: 'Retry after that change has been committed.'
   },
   'AXONIQ-10003': {
@@ -120,7 +120,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence:
+    summary:
       'A quorum did not acknowledge the write in time, or the leader was lost before it responded. The write may still take effect.',
     remedy: 'Check whether the write took effect before you retry it.'
   },
@@ -129,8 +129,7 @@ export const STORAGE_ERRORS = {
     grpcStatus: GrpcStatus.CANCELLED,
     httpStatus: 500,
     callerFault: false,
-    sentence:
-      'The new leader has not yet committed an entry in its term, so it cannot change the membership.',
+    summary: 'The new leader has not yet committed an entry in its term, so it cannot change the membership.',
     remedy: 'Retry in a moment.'
   }
 } as const satisfies Record<string, ErrorDescription>

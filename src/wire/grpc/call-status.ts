@@ -15,20 +15,20 @@ export interface CallStatus {
 }
 
 /** Converts an error to the status that ends a call. Anything but a `ServerError`, including a malformed message, is AXONIQ-0001. */
-export function statusOf(error: unknown): CallStatus {
+export function toCallStatus(error: unknown): CallStatus {
   const errorCode = error instanceof ServerError ? error.code : 'AXONIQ-0001'
   const message = error instanceof Error ? error.message : String(error)
   const { status, description } = error instanceof ServerError ? error : {}
   const text = error instanceof ServerError ? `[${errorCode}] ${message}` : message
   return {
     status: status ?? ERROR_CODES[errorCode].grpcStatus,
-    description: sendable(description ?? text),
+    description: truncateDescription(description ?? text),
     errorCode
   }
 }
 
 /** Truncates the text to fit in the trailers, and replaces lone surrogates left by the truncation or by a handler. */
-function sendable(text: string): string {
+function truncateDescription(text: string): string {
   const short =
     text.length <= DESCRIPTION_CHARACTERS_MAX ? text : `${text.slice(0, DESCRIPTION_CHARACTERS_MAX - 1)}…`
   return Buffer.from(short).toString()

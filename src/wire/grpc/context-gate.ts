@@ -1,6 +1,6 @@
 import { token } from '../../kernel/index.js'
 import { ServerError } from '../server-error.js'
-import type { GrpcMethod } from './boundary.js'
+import type { GrpcMethod } from './service-api.js'
 
 /** The kind of traffic that a call carries. Backup nodes serve events but, by default, not messages. */
 export type ContextUse = 'messages' | 'events'
@@ -24,7 +24,7 @@ export function refusalOf(
 }
 
 /** Creates the AXONIQ-1302 error for a context that does not exist. */
-export function unknownContext(context: string): ServerError {
+export function unknownContextError(context: string): ServerError {
   return new ServerError(
     'AXONIQ-1302',
     `Context "${context}" does not exist. Create it, or correct the context that the client is configured with.`

@@ -1,22 +1,22 @@
+export { ERROR_CODE_TRAILER, toCallStatus } from './call-status.js'
+export { ContextGate, type ContextUse, refusalOf, unknownContextError } from './context-gate.js'
+export { GrpcEndpoint } from './grpc-endpoint.js'
+export { type LocalCaller, LocalCalls } from './local-calls.js'
+export { MemoryQuota } from './memory-quota.js'
+export { messageBytesMax } from './message-limit.js'
+export { listMethod, unaryMethod } from './methods.js'
+export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {
   type CallMetadata,
-  type FinalAnswers,
+  type FinalResponses,
   type GrpcMethod,
   GrpcService,
-  type Repeatable,
+  type IdempotentRetry,
   type ServerCall,
   type StreamCall,
   type StreamListener,
   type StreamMethod,
   type UnaryCall,
   type UnaryMethod
-} from './boundary.js'
-export { ERROR_CODE_TRAILER, statusOf } from './call-status.js'
-export { ContextGate, type ContextUse, refusalOf, unknownContext } from './context-gate.js'
-export { type CallPlace, ContextPlaces } from './context-places.js'
-export { GrpcEndpoint } from './grpc-endpoint.js'
-export { type LocalCaller, LocalCalls } from './local-calls.js'
-export { messageBytesMax } from './message-limit.js'
-export { listMethod, unaryMethod } from './methods.js'
-export { SharedBytes } from './shared-bytes.js'
+} from './service-api.js'
 export { waitForLeaderMs } from './wait-for-leader.js'

@@ -1,4 +1,5 @@
 import type { Operation } from '../access/operation.js'
+import type { CallRoute } from './route-resolver.js'
 import type {
   ServerCall,
   StreamCall,
@@ -6,14 +7,13 @@ import type {
   StreamMethod,
   UnaryCall,
   UnaryMethod
-} from './boundary.js'
-import type { CallPlace } from './context-places.js'
+} from './service-api.js'
 
 export interface MethodOptions {
   /** Skips the check that the call's context exists. */
   readonly anyContext?: boolean
   /** Which node of the cluster serves the method. Defaults to the node that received the call. */
-  readonly place?: CallPlace
+  readonly place?: CallRoute
   /** The operation that the caller must be authorized for. */
   readonly operation?: Operation
 }
@@ -42,10 +42,10 @@ export function listMethod(
   handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>,
   options: MethodOptions = {}
 ): StreamMethod {
-  return { ...options, kind: 'serverStream', path, open: call => new ListAnswer(call, handler) }
+  return { ...options, kind: 'serverStream', path, open: call => new ListResponder(call, handler) }
 }
 
-class ListAnswer implements StreamListener {
+class ListResponder implements StreamListener {
   #messages: Iterator<Buffer> | undefined
   readonly #call: StreamCall
   readonly #handler: (request: Buffer, call: ServerCall) => Iterable<Buffer> | Promise<Iterable<Buffer>>

@@ -7,11 +7,11 @@ export class BufferPool {
 
   constructor(private readonly freeMax = 64) {}
 
-  borrow(): Buffer {
+  acquire(): Buffer {
     return this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
   }
 
-  giveBack(buffer: Buffer): void {
+  release(buffer: Buffer): void {
     if (this.#free.length < this.freeMax) this.#free.push(buffer)
   }
 }

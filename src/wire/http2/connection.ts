@@ -1,25 +1,25 @@
 import type { BufferPool } from './buffer-pool.js'
 import type { EndReason, Http2Counters } from './counters.js'
+import { FloodGuard } from './flood-guard.js'
 import { type Frame, FrameReader } from './frame-reader.js'
+import { type ByteSink, FrameWriter } from './frame-writer.js'
 import type { Http2Limits } from './limits.js'
 import { Liveness, type LivenessOptions } from './liveness.js'
-import type { Occupancy, Occupant } from './occupancy.js'
-import { type ByteSink, Output } from './output.js'
-import { Patience } from './patience.js'
+import type { MemoryBudget, MemoryConsumer } from './memory-budget.js'
 import { checkPriority } from './priority.js'
 import {
   ConnectionError,
   ErrorCode,
-  FIRST_WINDOW_BYTES,
   Flag,
   FrameType,
+  INITIAL_WINDOW_BYTES,
   WINDOW_BYTES_MAX
 } from './protocol.js'
 import type { RequestHead } from './request-head.js'
-import { Requests } from './requests.js'
-import { Sending } from './sending.js'
-import { announceSettings, readSettings } from './settings.js'
+import { SendScheduler } from './send-scheduler.js'
+import { applySettings, writeSettings } from './settings.js'
 import type { Http2Stream } from './stream.js'
+import { StreamManager } from './stream-manager.js'
 
 export interface RequestHandler {
   /** Called when the headers of a request have arrived. Set `stream.listener` to receive the body. */
@@ -31,30 +31,30 @@ export interface ConnectionOptions extends LivenessOptions {
   /** Shared by all connections of a server. */
   readonly counters: Http2Counters
   readonly buffers: BufferPool
-  readonly occupancy: Occupancy
+  readonly memory: MemoryBudget
   /** A monotonic clock, in milliseconds. */
   readonly nowMs: () => number
 }
 
 /** A window below this size counts as tiny. A client can keep its window tiny to force a response into many small frames. */
-const CRUMB_BYTES = 64
+const TINY_WINDOW_BYTES = 64
 
 /**
  * The server side of one HTTP/2 connection (RFC 9113). It performs no I/O and has no timers: the owner of the socket drives it by calling
  * `receive`, `flush`, `sent`, `tick` and `lost`.
  */
-export class Http2Connection implements Occupant {
-  readonly sending: Sending
+export class Http2Connection implements MemoryConsumer {
+  readonly scheduler: SendScheduler
   readonly #reader = new FrameReader()
-  readonly #output: Output
-  readonly #requests: Requests
-  readonly #patience: Patience
+  readonly #output: FrameWriter
+  readonly #streams: StreamManager
+  readonly #floodGuard: FloodGuard
   readonly #liveness: Liveness
-  #isOver = false
+  #isClosed = false
   #isDraining = false
   /** The tasks waiting for the latest `afterRoundTrip` ping, and the value of `#output.writes` when that ping was queued. */
   #tasks: (() => void)[] = []
-  #askedBefore = -1
+  #pingQueuedAt = -1
   #isDrained = false
 
   constructor(
@@ -63,42 +63,42 @@ export class Http2Connection implements Occupant {
     private readonly options: ConnectionOptions
   ) {
     const { limits, nowMs } = options
-    this.#output = new Output(sink, options.buffers)
-    this.sending = new Sending(this.#output, limits.unsentBytesMax, limits.streamBufferBytes)
-    this.#patience = new Patience(nowMs)
-    this.#requests = new Requests(handler, options, this.sending, this.#patience)
+    this.#output = new FrameWriter(sink, options.buffers)
+    this.scheduler = new SendScheduler(this.#output, limits.unsentBytesMax, limits.streamBufferBytes)
+    this.#floodGuard = new FloodGuard(nowMs)
+    this.#streams = new StreamManager(handler, options, this.scheduler, this.#floodGuard)
     this.#liveness = new Liveness(options, nowMs())
-    options.occupancy.occupants.add(this)
-    announceSettings(this.#output, limits)
-    this.#windowUpdate(limits.connectionWindowBytes - FIRST_WINDOW_BYTES)
+    options.memory.consumers.add(this)
+    writeSettings(this.#output, limits)
+    this.#sendWindowUpdate(limits.connectionWindowBytes - INITIAL_WINDOW_BYTES)
   }
 
-  get isOver(): boolean {
-    return this.#isOver
+  get isClosed(): boolean {
+    return this.#isClosed
   }
 
   get openStreams(): number {
-    return this.#requests.streams.size
+    return this.#streams.streams.size
   }
 
-  get occupiedBytes(): number {
-    return this.#requests.occupiedBytes
+  get memoryBytes(): number {
+    return this.#streams.memoryBytes
   }
 
   /** Closes the connection with ENHANCE_YOUR_CALM to free its memory. */
   evict(): void {
     const message = 'open calls and unread responses use too much memory'
-    if (!this.#isOver) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
+    if (!this.#isClosed) this.#fail(new ConnectionError(ErrorCode.ENHANCE_YOUR_CALM, message, 'memory'))
   }
 
   /** Processes bytes read from the socket. A protocol violation sends GOAWAY and closes the connection. */
   receive(chunk: Buffer): void {
-    if (this.#isOver) return
-    this.#liveness.isHeard = true
+    if (this.#isClosed) return
+    this.#liveness.hasReceived = true
     const reader = this.#reader
     try {
-      reader.give(chunk)
-      while (!this.#isOver && reader.next()) this.#take(reader)
+      reader.push(chunk)
+      while (!this.#isClosed && reader.next()) this.#onFrame(reader)
     } catch (error) {
       if (!(error instanceof ConnectionError)) throw error
       this.#fail(error)
@@ -114,22 +114,22 @@ export class Http2Connection implements Occupant {
   /** Reports that the sink has completed its oldest pending write. */
   sent(): void {
     this.#output.sent()
-    if (!this.#isOver) this.sending.run()
+    if (!this.#isClosed) this.scheduler.run()
   }
 
   /** Reports that the socket has closed, which aborts all open streams. */
   lost(): void {
-    this.options.occupancy.occupants.delete(this)
-    this.#isOver = true
-    this.#requests.end()
+    this.options.memory.consumers.delete(this)
+    this.#isClosed = true
+    this.#streams.end()
   }
 
   /** Runs the keepalive check. Call it several times within the shortest of the configured timeouts. */
   tick(nowMs: number): void {
-    if (this.#isOver) return
-    const verdict = this.#liveness.check(nowMs)
-    if (verdict === 'ping') this.#ping([])
-    else if (verdict !== undefined) this.#close(verdict)
+    if (this.#isClosed) return
+    const action = this.#liveness.check(nowMs)
+    if (action === 'ping') this.#ping([])
+    else if (action !== undefined) this.#close(action)
     this.#endIfDrained()
   }
 
@@ -139,112 +139,112 @@ export class Http2Connection implements Occupant {
    */
   afterRoundTrip(task: () => void): void {
     const { writes } = this.#output
-    if (this.#askedBefore === writes) this.#tasks.push(task)
+    if (this.#pingQueuedAt === writes) this.#tasks.push(task)
     else {
       this.#tasks = [task]
-      this.#askedBefore = writes
+      this.#pingQueuedAt = writes
       this.#ping(this.#tasks)
     }
   }
 
   /** Starts a graceful shutdown: rejects new requests and closes the connection once the open ones have completed (RFC 9113 §6.8). */
   drain(): void {
-    if (this.#isOver || this.#isDraining) return
+    if (this.#isClosed || this.#isDraining) return
     this.#isDraining = true
     this.#goAway(WINDOW_BYTES_MAX, ErrorCode.NO_ERROR, '')
     // Wait one round trip, so that requests the client sent before it received GOAWAY are still served.
     const end = () => {
-      if (this.#isOver) return
-      this.#requests.lastIdMax = this.#requests.lastId
-      this.#goAway(this.#requests.lastId, ErrorCode.NO_ERROR, '')
+      if (this.#isClosed) return
+      this.#streams.lastIdMax = this.#streams.lastId
+      this.#goAway(this.#streams.lastId, ErrorCode.NO_ERROR, '')
       this.#isDrained = true
       this.#endIfDrained()
     }
     this.#ping([end])
   }
 
-  #take(frame: Frame): void {
-    if (this.#requests.isInHeaders && frame.type !== FrameType.CONTINUATION)
+  #onFrame(frame: Frame): void {
+    if (this.#streams.isInHeaders && frame.type !== FrameType.CONTINUATION)
       throw new ConnectionError(
         ErrorCode.PROTOCOL_ERROR,
         'expected a CONTINUATION frame to complete the header block'
       )
-    if (!this.#liveness.hasGreeted) {
+    if (!this.#liveness.hasPreface) {
       if (frame.type !== FrameType.SETTINGS || frame.flags & Flag.ACK)
         throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the first frame must be SETTINGS')
-      this.#liveness.hasGreeted = true
+      this.#liveness.hasPreface = true
     }
-    const requests = this.#requests
-    if (frame.type === FrameType.DATA) requests.data(frame)
-    else if (frame.type === FrameType.HEADERS) requests.headers(frame)
-    else if (frame.type === FrameType.CONTINUATION) requests.continuation(frame)
-    else if (frame.type === FrameType.RST_STREAM) requests.resetByClient(frame)
-    else if (frame.type === FrameType.WINDOW_UPDATE) this.#widen(frame)
-    else this.#control(frame)
+    const streams = this.#streams
+    if (frame.type === FrameType.DATA) streams.data(frame)
+    else if (frame.type === FrameType.HEADERS) streams.headers(frame)
+    else if (frame.type === FrameType.CONTINUATION) streams.continuation(frame)
+    else if (frame.type === FrameType.RST_STREAM) streams.resetByClient(frame)
+    else if (frame.type === FrameType.WINDOW_UPDATE) this.#onWindowUpdate(frame)
+    else this.#onControlFrame(frame)
   }
 
   /** Handles connection-level frames, and the frames that are ignored: PRIORITY and unknown types. */
-  #control(frame: Frame): void {
+  #onControlFrame(frame: Frame): void {
     const { type, flags, streamId, from, to } = frame
-    const isOfStream = type === FrameType.PRIORITY
-    if (type <= FrameType.GOAWAY && (isOfStream === (streamId === 0) || type === FrameType.PUSH_PROMISE))
+    const isPriority = type === FrameType.PRIORITY
+    if (type <= FrameType.GOAWAY && (isPriority === (streamId === 0) || type === FrameType.PUSH_PROMISE))
       throw new ConnectionError(
         ErrorCode.PROTOCOL_ERROR,
         `a frame of type ${type} is not allowed on stream ${streamId}`
       )
-    if (isOfStream && to - from !== 5) throw wrongFrame(frame)
-    if (isOfStream) checkPriority(frame, from, to)
-    if (type === FrameType.SETTINGS) this.#settings(frame)
+    if (isPriority && to - from !== 5) throw frameSizeError(frame)
+    if (isPriority) checkPriority(frame, from, to)
+    if (type === FrameType.SETTINGS) this.#onSettings(frame)
     else if (type === FrameType.PING) {
-      if (to - from !== 8) throw wrongFrame(frame)
+      if (to - from !== 8) throw frameSizeError(frame)
       if (flags & Flag.ACK) this.#liveness.pong()
       else this.#pong(frame)
     }
-    if (type !== FrameType.SETTINGS) this.#patience.strain('idleFrames')
+    if (type !== FrameType.SETTINGS) this.#floodGuard.charge('idleFrames')
     this.#checkUnread()
   }
 
-  #settings(frame: Frame): void {
+  #onSettings(frame: Frame): void {
     const { flags, from, to } = frame
     if (flags & Flag.ACK) {
-      if (to > from) throw wrongFrame(frame)
+      if (to > from) throw frameSizeError(frame)
       return
     }
-    this.#patience.strain('settings')
-    const { streamWindowBytes } = this.sending
-    readSettings(frame, this.sending)
-    const change = this.sending.streamWindowBytes - streamWindowBytes
+    this.#floodGuard.charge('settings')
+    const { streamWindowBytes } = this.scheduler
+    applySettings(frame, this.scheduler)
+    const change = this.scheduler.streamWindowBytes - streamWindowBytes
     // Acknowledge before sending more data, so that the client knows the new window size applies to it (RFC 9113 §6.5.3).
     this.#output.begin(0, FrameType.SETTINGS, Flag.ACK, 0)
-    if (change !== 0) this.#requests.widenAll(change)
+    if (change !== 0) this.#streams.adjustAllWindows(change)
   }
 
   /** Handles a WINDOW_UPDATE frame (RFC 9113 §6.9). */
-  #widen(frame: Frame): void {
+  #onWindowUpdate(frame: Frame): void {
     const { bytes, from, to, streamId } = frame
-    if (to - from !== 4) throw wrongFrame(frame)
+    if (to - from !== 4) throw frameSizeError(frame)
     const increment = bytes.readUInt32BE(from) & WINDOW_BYTES_MAX
-    const isCrumb = increment < CRUMB_BYTES && this.#windowOf(streamId) < CRUMB_BYTES
-    this.#patience.strain(isCrumb ? 'crumbs' : 'idleFrames')
+    const isTiny = increment < TINY_WINDOW_BYTES && this.#windowOf(streamId) < TINY_WINDOW_BYTES
+    this.#floodGuard.charge(isTiny ? 'crumbs' : 'idleFrames')
     if (streamId !== 0) {
-      this.#requests.widen(streamId, increment)
+      this.#streams.growWindow(streamId, increment)
       return
     }
-    this.sending.windowBytes += increment
+    this.scheduler.windowBytes += increment
     if (increment === 0) throw new ConnectionError(ErrorCode.PROTOCOL_ERROR, 'the window increment is 0')
-    if (this.sending.windowBytes > WINDOW_BYTES_MAX)
+    if (this.scheduler.windowBytes > WINDOW_BYTES_MAX)
       throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
-    this.sending.run()
+    this.scheduler.run()
   }
 
   /** Returns the current send window. Tiny updates to a large window are harmless: the C, C++ and Python clients send one per response. */
   #windowOf(streamId: number): number {
-    if (streamId === 0) return this.sending.windowBytes
-    return this.#requests.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX
+    if (streamId === 0) return this.scheduler.windowBytes
+    return this.#streams.streams.get(streamId)?.sendWindowBytes ?? WINDOW_BYTES_MAX
   }
 
   #ping(tasks: (() => void)[]): void {
-    this.#liveness.asked(tasks)
+    this.#liveness.pingSent(tasks)
     const at = this.#output.begin(8, FrameType.PING, 0, 0)
     this.#output.bytes.fill(0, at, at + 8)
   }
@@ -256,18 +256,18 @@ export class Http2Connection implements Occupant {
 
   /** Closes the connection if the client triggers acknowledgments without reading them, which would exhaust our memory. */
   #checkUnread(): void {
-    const { unsentBytesMax, unreadAnswerBytesMax } = this.options.limits
-    if (this.#output.unsentBytes > unsentBytesMax + unreadAnswerBytesMax) this.#close('unread')
+    const { unsentBytesMax, unsentControlBytesMax } = this.options.limits
+    if (this.#output.unsentBytes > unsentBytesMax + unsentControlBytesMax) this.#close('unread')
   }
 
-  #windowUpdate(increment: number): void {
+  #sendWindowUpdate(increment: number): void {
     const at = this.#output.begin(4, FrameType.WINDOW_UPDATE, 0, 0)
     this.#output.bytes.writeUInt32BE(increment, at)
   }
 
   /** Handles a connection error (RFC 9113 §5.4.1). */
   #fail({ code, message, reason }: ConnectionError): void {
-    this.#goAway(this.#requests.lastId, code, message)
+    this.#goAway(this.#streams.lastId, code, message)
     this.#close(reason)
   }
 
@@ -281,21 +281,21 @@ export class Http2Connection implements Occupant {
 
   #close(reason: EndReason): void {
     this.options.counters.ended[reason]++
-    this.#isOver = true
-    this.#requests.end()
+    this.#isClosed = true
+    this.#streams.end()
     this.#output.flush()
     this.sink.end()
   }
 
   #endIfDrained(): void {
-    if (!this.#isDrained || this.#isOver || this.openStreams > 0) return
-    this.#isOver = true
+    if (!this.#isDrained || this.#isClosed || this.openStreams > 0) return
+    this.#isClosed = true
     this.#output.flush()
     this.sink.end()
   }
 }
 
-function wrongFrame({ type, from, to }: Frame): ConnectionError {
+function frameSizeError({ type, from, to }: Frame): ConnectionError {
   return new ConnectionError(
     ErrorCode.FRAME_SIZE_ERROR,
     `invalid length ${to - from} for a frame of type ${type}`

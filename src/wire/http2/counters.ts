@@ -1,4 +1,4 @@
-import type { Nuisance } from './limits.js'
+import type { FloodKind } from './limits.js'
 
 /**
  * Why the server closed a connection. The values are metric labels. Besides the kinds of flood:
@@ -9,7 +9,7 @@ import type { Nuisance } from './limits.js'
  * - `silence`: the client did not acknowledge a keepalive PING.
  * - `memory`: the connection was the largest consumer when the memory budget was exhausted.
  */
-export type EndReason = Nuisance | 'protocol' | 'headers' | 'unread' | 'greeting' | 'silence' | 'memory'
+export type EndReason = FloodKind | 'protocol' | 'headers' | 'unread' | 'greeting' | 'silence' | 'memory'
 
 /** Why a request was rejected. The values are metric labels. */
 export type RefusalReason = 'tooMany' | 'memory' | 'malformed' | 'headers'

@@ -1,4 +1,4 @@
-import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FRAME_HEAD_BYTES, PREFACE } from './protocol.js'
+import { ConnectionError, ErrorCode, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, PREFACE } from './protocol.js'
 
 /** An HTTP/2 frame (RFC 9113 §4.1). Its payload is the range [`from`, `to`) of `bytes`. */
 export interface Frame {
@@ -10,7 +10,7 @@ export interface Frame {
   readonly to: number
 }
 
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 
 /**
  * Splits a client's byte stream into frames. To avoid allocating an object per frame, the reader itself represents the current `Frame`.
@@ -20,18 +20,18 @@ export class FrameReader implements Frame {
   type = 0
   flags = 0
   streamId = 0
-  bytes: Buffer = NOTHING
+  bytes: Buffer = EMPTY
   from = 0
   to = 0
-  #chunk: Buffer = NOTHING
+  #chunk: Buffer = EMPTY
   #at = 0
   /** Buffer for a partially received frame or frame header. `#partialBytes` also tracks progress through the preface. */
-  #begun: Buffer | undefined
-  #begunBytes = 0
+  #partial: Buffer | undefined
+  #partialBytes = 0
   #hasPreface = false
 
   /** Supplies the next chunk of input. Call `next` until it returns false before supplying another. */
-  give(chunk: Buffer): void {
+  push(chunk: Buffer): void {
     this.#chunk = chunk
     this.#at = 0
   }
@@ -39,59 +39,59 @@ export class FrameReader implements Frame {
   /** Advances to the next frame. Returns false if no complete frame is available. */
   next(): boolean {
     if (!this.#hasPreface && !this.#takePreface()) return false
-    if (this.#begun !== undefined) return this.#finishBegun(this.#begun)
+    if (this.#partial !== undefined) return this.#finishPartial(this.#partial)
     const start = this.#at
     const rest = this.#chunk.length - start
-    if (rest >= FRAME_HEAD_BYTES) {
-      const end = start + FRAME_HEAD_BYTES + this.#readHead(this.#chunk, start)
+    if (rest >= FRAME_HEADER_BYTES) {
+      const end = start + FRAME_HEADER_BYTES + this.#readHeader(this.#chunk, start)
       if (end <= this.#chunk.length) {
         this.#at = end
-        return this.#show(this.#chunk, start + FRAME_HEAD_BYTES, end)
+        return this.#setPayload(this.#chunk, start + FRAME_HEADER_BYTES, end)
       }
-      this.#begin(end - start)
-    } else if (rest > 0) this.#begin(FRAME_HEAD_BYTES)
-    else this.#forget()
+      this.#startPartial(end - start)
+    } else if (rest > 0) this.#startPartial(FRAME_HEADER_BYTES)
+    else this.#releaseChunk()
     return false
   }
 
-  #finishBegun(begun: Buffer): boolean {
-    if (!this.#fill(begun)) return false
-    const length = FRAME_HEAD_BYTES + this.#readHead(begun, 0)
-    if (length > begun.length) {
+  #finishPartial(partial: Buffer): boolean {
+    if (!this.#fill(partial)) return false
+    const length = FRAME_HEADER_BYTES + this.#readHeader(partial, 0)
+    if (length > partial.length) {
       const whole = Buffer.allocUnsafe(length)
-      begun.copy(whole)
-      this.#begun = whole
-      return this.#finishBegun(whole)
+      partial.copy(whole)
+      this.#partial = whole
+      return this.#finishPartial(whole)
     }
-    this.#begun = undefined
-    this.#begunBytes = 0
-    return this.#show(begun, FRAME_HEAD_BYTES, length)
+    this.#partial = undefined
+    this.#partialBytes = 0
+    return this.#setPayload(partial, FRAME_HEADER_BYTES, length)
   }
 
   /** Buffers the rest of the chunk until the missing bytes arrive. */
-  #begin(length: number): void {
-    this.#begun = Buffer.allocUnsafe(length)
-    this.#fill(this.#begun)
+  #startPartial(length: number): void {
+    this.#partial = Buffer.allocUnsafe(length)
+    this.#fill(this.#partial)
   }
 
   /** Copies input into `partial` and returns whether it is now full. */
-  #fill(begun: Buffer): boolean {
-    const copied = this.#chunk.copy(begun, this.#begunBytes, this.#at)
-    this.#begunBytes += copied
+  #fill(partial: Buffer): boolean {
+    const copied = this.#chunk.copy(partial, this.#partialBytes, this.#at)
+    this.#partialBytes += copied
     this.#at += copied
-    if (this.#begunBytes === begun.length) return true
-    this.#forget()
+    if (this.#partialBytes === partial.length) return true
+    this.#releaseChunk()
     return false
   }
 
   /** Drops the reference to the last chunk, which is large, because the connection may now be idle for a long time. */
-  #forget(): void {
-    this.#chunk = NOTHING
+  #releaseChunk(): void {
+    this.#chunk = EMPTY
     this.#at = 0
-    this.bytes = NOTHING
+    this.bytes = EMPTY
   }
 
-  #show(bytes: Buffer, from: number, to: number): true {
+  #setPayload(bytes: Buffer, from: number, to: number): true {
     this.bytes = bytes
     this.from = from
     this.to = to
@@ -99,7 +99,7 @@ export class FrameReader implements Frame {
   }
 
   /** Parses a frame header and returns the payload length. */
-  #readHead(bytes: Buffer, at: number): number {
+  #readHeader(bytes: Buffer, at: number): number {
     const length = (bytes[at]! << 16) | (bytes[at + 1]! << 8) | bytes[at + 2]!
     if (length > FRAME_BYTES_MAX)
       throw new ConnectionError(
@@ -118,15 +118,15 @@ export class FrameReader implements Frame {
    */
   #takePreface(): boolean {
     while (this.#at < this.#chunk.length) {
-      if (this.#chunk[this.#at] !== PREFACE[this.#begunBytes])
+      if (this.#chunk[this.#at] !== PREFACE[this.#partialBytes])
         throw new ConnectionError(
           ErrorCode.PROTOCOL_ERROR,
           'invalid connection preface; this port only accepts HTTP/2'
         )
       this.#at++
-      this.#begunBytes++
-      if (this.#begunBytes < PREFACE.length) continue
-      this.#begunBytes = 0
+      this.#partialBytes++
+      if (this.#partialBytes < PREFACE.length) continue
+      this.#partialBytes = 0
       this.#hasPreface = true
       return true
     }

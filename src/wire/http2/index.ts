@@ -1,15 +1,20 @@
 export { BufferPool } from './buffer-pool.js'
 export { type ConnectionOptions, Http2Connection, type RequestHandler } from './connection.js'
 export { type EndReason, Http2Counters, type RefusalReason } from './counters.js'
-export { AwaitedBytes } from './grpc/awaited-bytes.js'
-export { CallFault } from './grpc/call-fault.js'
-export { mayBeOnNode } from './grpc/call-head.js'
+export type { ByteSink } from './frame-writer.js'
 export type { GrpcCall } from './grpc/grpc-call.js'
 export { GrpcConnection, type GrpcOptions } from './grpc/grpc-connection.js'
-export { keepable, MessageCutter, type MessageSink, tooManyAwaited } from './grpc/message-cutter.js'
+export { mayBeNodeJsClient } from './grpc/grpc-headers.js'
+export { GrpcStatusError } from './grpc/grpc-status-error.js'
+export {
+  MessageDeframer,
+  type MessageSink,
+  reassemblyLimitError,
+  retainableSlice
+} from './grpc/message-deframer.js'
+export { ReassemblyBudget } from './grpc/reassembly-budget.js'
 export type { CallListener, TransportCall } from './grpc/transport-call.js'
 export { DEFAULT_LIMITS, type Http2Limits } from './limits.js'
-export { Occupancy } from './occupancy.js'
-export type { ByteSink } from './output.js'
+export { MemoryBudget } from './memory-budget.js'
 export type { RequestHead } from './request-head.js'
 export type { Http2Stream } from './stream.js'

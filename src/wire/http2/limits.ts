@@ -16,7 +16,7 @@ export interface Http2Limits {
   /** Number of unsent bytes on the connection at which further data is queued in its stream. */
   readonly unsentBytesMax: number
   /** Allowance on top of `unsentBytesMax` for unsent replies to PING, SETTINGS and invalid frames. */
-  readonly unreadAnswerBytesMax: number
+  readonly unsentControlBytesMax: number
 }
 
 export const DEFAULT_LIMITS: Http2Limits = {
@@ -27,17 +27,17 @@ export const DEFAULT_LIMITS: Http2Limits = {
   headerFieldsMax: 128,
   streamBufferBytes: defaultNumber('myelin.grpc.stream-buffer-bytes'),
   unsentBytesMax: 128 * 1024,
-  unreadAnswerBytesMax: 64 * 1024
+  unsentControlBytesMax: 64 * 1024
 }
 
 /** Rate limits for unproductive requests and frames: the size of a `burst`, and the sustained rate `perSecond`. */
-export const ALLOWANCES = {
+export const FLOOD_LIMITS = {
   /** Requests that the client cancelled before the response started, or that the server rejected. */
-  resets: { atOnce: 20_000, perSecond: 2_000 },
-  settings: { atOnce: 200, perSecond: 20 },
+  resets: { burst: 20_000, perSecond: 2_000 },
+  settings: { burst: 200, perSecond: 20 },
   /** Frames that carry no request data: PING, PRIORITY, empty DATA, WINDOW_UPDATE and unknown types. */
-  idleFrames: { atOnce: 100_000, perSecond: 50_000 },
+  idleFrames: { burst: 100_000, perSecond: 50_000 },
   /** Tiny updates to a tiny window, which force a response into many small frames. */
-  crumbs: { atOnce: 20_000, perSecond: 2_000 }
+  crumbs: { burst: 20_000, perSecond: 2_000 }
 } as const
-export type Nuisance = keyof typeof ALLOWANCES
+export type FloodKind = keyof typeof FLOOD_LIMITS

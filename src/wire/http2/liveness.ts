@@ -6,7 +6,7 @@ export interface LivenessOptions {
   /** How long the client has to acknowledge the PING. */
   readonly keepAliveTimeoutMs: number
   /** How long the client has to send the connection preface, including its SETTINGS frame. */
-  readonly greetingMs: number
+  readonly prefaceTimeoutMs: number
 }
 
 /**
@@ -19,12 +19,12 @@ const CHECKS_MIN = 4
 /** Detects dead clients based on whether any data has arrived between periodic checks. */
 export class Liveness {
   /** Whether the client's connection preface has arrived. */
-  hasGreeted = false
+  hasPreface = false
   /** Whether any data has arrived since the last check. */
-  isHeard = false
+  hasReceived = false
   #silentMs = 0
   #silentChecks = 0
-  #isAsked = false
+  #isPingPending = false
   /** The tasks waiting for each unacknowledged PING, oldest first. */
   readonly #pings: (() => void)[][] = []
 
@@ -35,26 +35,26 @@ export class Liveness {
 
   /** Returns `ping` if a keepalive PING is due, the reason if the connection must be closed, and otherwise undefined. */
   check(nowMs: number): 'ping' | EndReason | undefined {
-    const { greetingMs, keepAliveMs, keepAliveTimeoutMs } = this.options
-    if (this.isHeard && this.hasGreeted) {
+    const { prefaceTimeoutMs, keepAliveMs, keepAliveTimeoutMs } = this.options
+    if (this.hasReceived && this.hasPreface) {
       this.#restart()
-      this.#isAsked = false
+      this.#isPingPending = false
     } else {
       this.#silentMs += Math.min(nowMs - this.checkedMs, STEP_MS_MAX)
       this.#silentChecks++
     }
-    this.isHeard = false
+    this.hasReceived = false
     this.checkedMs = nowMs
-    if (!this.hasGreeted) return this.#isSilentFor(greetingMs) ? 'greeting' : undefined
-    if (this.#isAsked) return this.#isSilentFor(keepAliveTimeoutMs) ? 'silence' : undefined
+    if (!this.hasPreface) return this.#isSilentFor(prefaceTimeoutMs) ? 'greeting' : undefined
+    if (this.#isPingPending) return this.#isSilentFor(keepAliveTimeoutMs) ? 'silence' : undefined
     if (keepAliveMs === 0 || this.#silentMs < keepAliveMs) return undefined
     this.#restart()
-    this.#isAsked = true
+    this.#isPingPending = true
     return 'ping'
   }
 
   /** Records that a PING was sent. `tasks` run when it is acknowledged, including any that are added to the array later. */
-  asked(tasks: (() => void)[]): void {
+  pingSent(tasks: (() => void)[]): void {
     this.#pings.push(tasks)
   }
 

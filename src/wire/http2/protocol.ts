@@ -45,11 +45,11 @@ export const Setting = {
   MAX_HEADER_LIST_SIZE: 6
 } as const
 
-export const FRAME_HEAD_BYTES = 9
+export const FRAME_HEADER_BYTES = 9
 /** The payload size that every endpoint must accept (RFC 9113 §4.2). This server neither accepts nor sends larger frames. */
 export const FRAME_BYTES_MAX = 16_384
 /** The initial (RFC 9113 §6.9.2) and maximum (§6.9.1) size of a flow-control window. */
-export const FIRST_WINDOW_BYTES = 65_535
+export const INITIAL_WINDOW_BYTES = 65_535
 export const WINDOW_BYTES_MAX = 2 ** 31 - 1
 
 /** An error that makes the whole connection unusable (RFC 9113 §5.4.1). */

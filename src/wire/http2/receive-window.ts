@@ -1,29 +1,29 @@
 /** The inbound flow-control window of a stream or a connection (RFC 9113 §5.2). */
 export class ReceiveWindow {
-  #left: number
+  #available: number
   /** Bytes received but not yet returned to the client in a WINDOW_UPDATE. */
-  #spent = 0
+  #consumed = 0
 
   constructor(readonly bytesMax: number) {
-    this.#left = bytesMax
+    this.#available = bytesMax
   }
 
   /** Deducts received bytes from the window. Returns false if the client has exceeded it. */
-  take(bytes: number): boolean {
-    this.#left -= bytes
-    this.#spent += bytes
-    return this.#left >= 0
+  consume(bytes: number): boolean {
+    this.#available -= bytes
+    this.#consumed += bytes
+    return this.#available >= 0
   }
 
   /**
    * Restores the window, except for the `heldBytes` that are buffered for a paused listener, and returns the increment to send. Returns 0
    * if the increment is less than half of the usable window or a sixteenth of the whole, which is not worth a WINDOW_UPDATE frame.
    */
-  give(heldBytes: number): number {
-    const bytes = this.#spent - heldBytes
+  replenish(heldBytes: number): number {
+    const bytes = this.#consumed - heldBytes
     if (bytes * 2 < this.bytesMax - heldBytes || bytes * 16 < this.bytesMax) return 0
-    this.#spent = heldBytes
-    this.#left += bytes
+    this.#consumed = heldBytes
+    this.#available += bytes
     return bytes
   }
 }

@@ -7,7 +7,7 @@ export class RequestHead {
   /** Value of the `content-length` header, or -1 if it is absent. */
   readonly contentLength: number
   /** A slot in which the request handler caches whatever it derives from the fields. */
-  note: unknown
+  derived: unknown
 
   private constructor(
     readonly method: string,
@@ -37,7 +37,7 @@ export class RequestHead {
       else return undefined
     }
     const regular = fields.slice(at)
-    if (!areRegular(regular) || !method) return undefined
+    if (!areRegularFields(regular) || !method) return undefined
     // A CONNECT request has neither a scheme nor a path (RFC 9113 §8.5). It is well-formed, although no handler serves it.
     if (method !== 'CONNECT' && !(scheme && path)) return undefined
     return new RequestHead(method, path ?? '', regular)
@@ -51,7 +51,7 @@ export class RequestHead {
 }
 
 /** Returns whether all fields are well-formed and none is a pseudo-header, as required for regular headers and trailers. */
-export function areRegular(fields: readonly HeaderField[]): boolean {
+export function areRegularFields(fields: readonly HeaderField[]): boolean {
   for (const field of fields) if (field.isPseudo || !field.isWellFormed) return false
   return true
 }

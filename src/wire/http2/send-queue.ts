@@ -5,7 +5,7 @@ const BLOCK_BYTES = 4 * 1024
 /** Data that a stream cannot send yet. Large chunks are queued by reference; small ones are coalesced into blocks. */
 export class SendQueue {
   bytes = 0
-  readonly #pieces: Buffer[] = []
+  readonly #chunks: Buffer[] = []
   /** Number of bytes already consumed from the first chunk. */
   #taken = 0
   /** The block at the tail of the queue, while it is being filled. */
@@ -16,7 +16,7 @@ export class SendQueue {
     this.bytes += bytes.length
     if (bytes.length > COPIED_BYTES_MAX) {
       this.#seal()
-      this.#pieces.push(bytes)
+      this.#chunks.push(bytes)
       return
     }
     for (let copied = 0; copied < bytes.length; ) {
@@ -35,19 +35,19 @@ export class SendQueue {
     this.bytes -= length
     const end = at + length
     for (let next = at; next < end; ) {
-      if (this.#pieces.length === 0) this.#seal()
-      const piece = this.#pieces[0]!
-      const copied = piece.copy(target, next, this.#taken, this.#taken + end - next)
+      if (this.#chunks.length === 0) this.#seal()
+      const chunk = this.#chunks[0]!
+      const copied = chunk.copy(target, next, this.#taken, this.#taken + end - next)
       next += copied
       this.#taken += copied
-      if (this.#taken < piece.length) continue
-      this.#pieces.shift()
+      if (this.#taken < chunk.length) continue
+      this.#chunks.shift()
       this.#taken = 0
     }
   }
 
   #seal(): void {
-    if (this.#block !== undefined) this.#pieces.push(this.#block.subarray(0, this.#blockLength))
+    if (this.#block !== undefined) this.#chunks.push(this.#block.subarray(0, this.#blockLength))
     this.#block = undefined
     this.#blockLength = 0
   }

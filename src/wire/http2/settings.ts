@@ -1,6 +1,6 @@
 import type { Frame } from './frame-reader.js'
+import type { FrameWriter } from './frame-writer.js'
 import type { Http2Limits } from './limits.js'
-import type { Output } from './output.js'
 import {
   ConnectionError,
   ErrorCode,
@@ -9,14 +9,14 @@ import {
   Setting,
   WINDOW_BYTES_MAX
 } from './protocol.js'
-import type { Sending } from './sending.js'
+import type { SendScheduler } from './send-scheduler.js'
 
 const SETTING_BYTES = 6
 /** The upper bound for SETTINGS_MAX_FRAME_SIZE (RFC 9113 §6.5.2). */
 const LARGEST_FRAME_BYTES = 2 ** 24 - 1
 
 /** Writes the server's SETTINGS, which must be the first frame on the connection (RFC 9113 §3.4). */
-export function announceSettings(output: Output, limits: Http2Limits): void {
+export function writeSettings(output: FrameWriter, limits: Http2Limits): void {
   const settings = [
     [Setting.MAX_CONCURRENT_STREAMS, limits.streamsMax],
     [Setting.INITIAL_WINDOW_SIZE, limits.streamWindowBytes],
@@ -30,32 +30,32 @@ export function announceSettings(output: Output, limits: Http2Limits): void {
 }
 
 /** Validates the client's SETTINGS and applies those that affect sending (RFC 9113 §6.5.2). */
-export function readSettings({ bytes, from, to }: Frame, sending: Sending): void {
+export function applySettings({ bytes, from, to }: Frame, scheduler: SendScheduler): void {
   if ((to - from) % SETTING_BYTES !== 0)
     throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, `invalid SETTINGS frame length ${to - from}`)
   for (let at = from; at < to; at += SETTING_BYTES) {
     const value = bytes.readUInt32BE(at + 2)
     switch (bytes.readUInt16BE(at)) {
       case Setting.HEADER_TABLE_SIZE:
-        sending.table.limit(value)
+        scheduler.table.limit(value)
         break
       case Setting.ENABLE_PUSH:
-        if (value > 1) throw wrongSetting('ENABLE_PUSH', value)
+        if (value > 1) throw invalidSetting('ENABLE_PUSH', value)
         break
       case Setting.INITIAL_WINDOW_SIZE:
         if (value > WINDOW_BYTES_MAX)
-          throw wrongSetting('INITIAL_WINDOW_SIZE', value, ErrorCode.FLOW_CONTROL_ERROR)
-        sending.streamWindowBytes = value
+          throw invalidSetting('INITIAL_WINDOW_SIZE', value, ErrorCode.FLOW_CONTROL_ERROR)
+        scheduler.streamWindowBytes = value
         break
       case Setting.MAX_FRAME_SIZE:
         // Validated but unused: frames larger than the default gain nothing, so the server never sends them.
         if (value < FRAME_BYTES_MAX || value > LARGEST_FRAME_BYTES)
-          throw wrongSetting('MAX_FRAME_SIZE', value)
+          throw invalidSetting('MAX_FRAME_SIZE', value)
     }
   }
 }
 
-function wrongSetting(
+function invalidSetting(
   name: keyof typeof Setting,
   value: number,
   code: ErrorCode = ErrorCode.PROTOCOL_ERROR

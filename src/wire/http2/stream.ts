@@ -1,8 +1,8 @@
-import type { FieldBlock } from './hpack/peer-table.js'
+import type { FieldBlock } from './hpack/encoder-table.js'
 import { ErrorCode, Flag, FRAME_BYTES_MAX, FrameType, WINDOW_BYTES_MAX } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import { SendQueue } from './send-queue.js'
-import { copy, type Sender, type Sending } from './sending.js'
+import { copyBytes, type Sender, type SendScheduler } from './send-scheduler.js'
 
 /** Receives what a client sends on one stream. No data follows `onEnd`, and nothing at all follows `onAbort`. */
 export interface StreamListener {
@@ -14,14 +14,14 @@ export interface StreamListener {
    * Called when the stream ends before the response is complete, because of a reset, a protocol error or a lost connection. Return true if
    * work for the stream continues, and call the stream's `release` once it is done.
    */
-  onGone(): boolean
+  onAbort(): boolean
   /** Called after `write` returned false, once the buffer is at most half full. */
   onDrain(): void
 }
 
 /** What a stream needs from its connection. */
 export interface StreamOwner {
-  readonly sending: Sending
+  readonly scheduler: SendScheduler
   /** Called when the stream has closed on both sides or was reset. */
   closed(stream: Http2Stream): void
   /** Reports a change in the stream's memory use. Returns false if the memory budget is exhausted and the writer must wait. */
@@ -48,12 +48,12 @@ export class Http2Stream implements Sender {
   expectedBytes = -1
   heldBytes = 0
   /** Whether any DATA frame has arrived. */
-  hasBegun = false
+  hasReceivedData = false
   /** Bytes that this stream has charged to the `MemoryBudget`. */
-  occupiedBytes = 0
+  memoryBytes = 0
   /** Whether any of the response has been sent. */
-  hasAnswer = false
-  readonly #sending: Sending
+  hasResponded = false
+  readonly #scheduler: SendScheduler
   #headers: FieldBlock | undefined
   #queue: SendQueue | undefined
   #end: FieldBlock | undefined
@@ -65,8 +65,8 @@ export class Http2Stream implements Sender {
     private readonly owner: StreamOwner,
     windowBytes: number
   ) {
-    this.#sending = owner.sending
-    this.sendWindowBytes = owner.sending.streamWindowBytes
+    this.#scheduler = owner.scheduler
+    this.sendWindowBytes = owner.scheduler.streamWindowBytes
     this.received = new ReceiveWindow(windowBytes)
   }
 
@@ -82,29 +82,29 @@ export class Http2Stream implements Sender {
   /** Sends `head` followed by `body` as contiguous data. Returns false if the writer must wait for `onDrain`. */
   write(head: Buffer, body: Buffer): boolean {
     if (this.isClosed || this.#end !== undefined) return true
-    const sending = this.#sending
+    const scheduler = this.#scheduler
     const length = head.length + body.length
     if (
       this.#queue === undefined &&
       length <= this.sendWindowBytes &&
-      length <= sending.windowBytes &&
+      length <= scheduler.windowBytes &&
       length <= FRAME_BYTES_MAX &&
-      !sending.isBehind
+      !scheduler.isBackpressured
     ) {
       this.#sendHeaders()
       const at = this.#beginData(length)
-      copy(head, sending.output.bytes, at)
-      copy(body, sending.output.bytes, at + head.length)
+      copyBytes(head, scheduler.output.bytes, at)
+      copyBytes(body, scheduler.output.bytes, at + head.length)
       return true
     }
     this.#queue ??= new SendQueue()
     this.#queue.add(head)
     this.#queue.add(body)
-    const hasRoom = this.owner.queued(this, length)
-    sending.wait(this)
+    const hasCapacity = this.owner.queued(this, length)
+    scheduler.enqueue(this)
     // After one write has returned false, all writes do until `onDrain`, even if space frees up in the meantime.
     this.#isDrainAwaited ||=
-      this.queuedBytes >= sending.streamBufferBytes || (!hasRoom && this.queuedBytes > 0)
+      this.queuedBytes >= scheduler.streamBufferBytes || (!hasCapacity && this.queuedBytes > 0)
     return !this.#isDrainAwaited
   }
 
@@ -112,10 +112,10 @@ export class Http2Stream implements Sender {
   end(trailers: FieldBlock = END_OF_DATA): void {
     if (this.isClosed || this.#end !== undefined) return
     this.#end = trailers
-    if (this.#queue === undefined && !this.#sending.isBehind) this.#sendEnd()
+    if (this.#queue === undefined && !this.#scheduler.isBackpressured) this.#sendEnd()
     else {
       this.#queue ??= new SendQueue()
-      this.#sending.wait(this)
+      this.#scheduler.enqueue(this)
     }
   }
 
@@ -140,10 +140,10 @@ export class Http2Stream implements Sender {
   }
 
   /** Closes the stream and notifies the listener, because the client or the connection ended it prematurely. */
-  gone(): void {
+  abort(): void {
     if (this.isClosed) return
     this.#close()
-    if (this.listener?.onGone()) this.abandon()
+    if (this.listener?.onAbort()) this.abandon()
   }
 
   /** Keeps counting this closed stream toward the concurrency limit until `release`, because its work is still running. */
@@ -160,25 +160,25 @@ export class Http2Stream implements Sender {
   }
 
   /** Adjusts the send window by `bytes`. Returns false if the window now exceeds the maximum. */
-  widen(bytes: number): boolean {
+  adjustWindow(bytes: number): boolean {
     this.sendWindowBytes += bytes
-    if (this.#queue !== undefined) this.#sending.wait(this)
+    if (this.#queue !== undefined) this.#scheduler.enqueue(this)
     return this.sendWindowBytes <= WINDOW_BYTES_MAX
   }
 
   sendNext(): boolean {
     const queue = this.#queue
     if (queue === undefined) return false
-    const sending = this.#sending
+    const scheduler = this.#scheduler
     // Headers are not subject to flow control, and a client may wait for them before it opens its window.
     this.#sendHeaders()
     if (queue.bytes > 0) {
-      const length = Math.min(queue.bytes, this.sendWindowBytes, sending.windowBytes, FRAME_BYTES_MAX)
+      const length = Math.min(queue.bytes, this.sendWindowBytes, scheduler.windowBytes, FRAME_BYTES_MAX)
       if (length <= 0) return false
       const at = this.#beginData(length)
-      queue.take(sending.output.bytes, at, length)
+      queue.take(scheduler.output.bytes, at, length)
       this.owner.queued(this, -length)
-      this.#tellDrain(queue)
+      this.#notifyDrain(queue)
       if (queue.bytes > 0) return true
     }
     if (this.isClosed) return false
@@ -187,31 +187,31 @@ export class Http2Stream implements Sender {
     return false
   }
 
-  #tellDrain(queue: SendQueue): void {
-    if (!this.#isDrainAwaited || queue.bytes * 2 > this.#sending.streamBufferBytes) return
+  #notifyDrain(queue: SendQueue): void {
+    if (!this.#isDrainAwaited || queue.bytes * 2 > this.#scheduler.streamBufferBytes) return
     this.#isDrainAwaited = false
     this.listener?.onDrain()
   }
 
   #sendHeaders(): void {
-    this.hasAnswer = true
+    this.hasResponded = true
     const headers = this.#headers
     if (headers === undefined) return
     this.#headers = undefined
-    this.#sending.headers(this.id, Flag.END_HEADERS, headers)
+    this.#scheduler.headers(this.id, Flag.END_HEADERS, headers)
   }
 
   #beginData(length: number): number {
     this.sendWindowBytes -= length
-    this.#sending.windowBytes -= length
-    return this.#sending.output.beginData(length, this.id)
+    this.#scheduler.windowBytes -= length
+    return this.#scheduler.output.beginData(length, this.id)
   }
 
   #sendEnd(): void {
-    const sending = this.#sending
+    const scheduler = this.#scheduler
     this.#sendHeaders()
-    if (this.#end === END_OF_DATA) sending.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
-    else sending.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
+    if (this.#end === END_OF_DATA) scheduler.output.begin(0, FrameType.DATA, Flag.END_STREAM, this.id)
+    else scheduler.headers(this.id, Flag.END_HEADERS | Flag.END_STREAM, this.#end!)
     // Reset the stream, or a client that is still sending or never half-closes would keep it open (RFC 9113 §8.1).
     if (!this.hasEnded) this.owner.reset(this.id, ErrorCode.NO_ERROR)
     this.#close()
@@ -220,7 +220,7 @@ export class Http2Stream implements Sender {
   #close(): void {
     this.isClosed = true
     this.#queue = undefined
-    this.#sending.leave(this)
+    this.#scheduler.remove(this)
     this.owner.closed(this)
   }
 }

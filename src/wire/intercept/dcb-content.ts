@@ -1,13 +1,19 @@
 import { FieldReader } from '../scan/field-reader.js'
 import type { MetaDataText } from '../scan/meta-data-scan.js'
 import { withEmbeddedMessage } from '../scan/splice.js'
-import { type ContentFormat, KEY_FIELD, tagOf, textField, VALUE_FIELD } from './editable-message.js'
+import {
+  type ContentFormat,
+  KEY_FIELD,
+  lengthDelimitedTag,
+  readStringField,
+  VALUE_FIELD
+} from './editable-message.js'
 
 /**
  * Returns the content format of an `Event` or `Snapshot` in dcb.proto. Name, version and payload have consecutive field numbers, starting
  * at `nameField`, and all metadata values are strings.
  */
-export function dcbContent(nameField: number, metaDataField: number): ContentFormat {
+export function dcbContentFormat(nameField: number, metaDataField: number): ContentFormat {
   const versionField = nameField + 1
   const dataField = nameField + 2
   return {
@@ -15,10 +21,10 @@ export function dcbContent(nameField: number, metaDataField: number): ContentFor
     readPayload(message) {
       const reader = new FieldReader(message)
       let data: Buffer = Buffer.alloc(0)
-      while (reader.find(tagOf(dataField))) data = reader.view()
+      while (reader.find(lengthDelimitedTag(dataField))) data = reader.view()
       return {
-        type: textField(new FieldReader(message), nameField),
-        revision: textField(new FieldReader(message), versionField),
+        type: readStringField(new FieldReader(message), nameField),
+        revision: readStringField(new FieldReader(message), versionField),
         data
       }
     },
@@ -32,11 +38,11 @@ export function dcbContent(nameField: number, metaDataField: number): ContentFor
     },
     readMetaData(message): MetaDataText {
       const entries = new Map<string, string>()
-      for (const reader = new FieldReader(message); reader.find(tagOf(metaDataField)); ) {
+      for (const reader = new FieldReader(message); reader.find(lengthDelimitedTag(metaDataField)); ) {
         const entry = reader.view()
         entries.set(
-          textField(new FieldReader(entry), KEY_FIELD),
-          textField(new FieldReader(entry), VALUE_FIELD)
+          readStringField(new FieldReader(entry), KEY_FIELD),
+          readStringField(new FieldReader(entry), VALUE_FIELD)
         )
       }
       return entries

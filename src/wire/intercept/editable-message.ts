@@ -2,7 +2,7 @@ import type { CallRights } from '../access/call-rights.js'
 import { decodeMessage, encodeMessage } from '../codec.js'
 import type { ErrorCode } from '../error-codes.js'
 import { MetaDataValue, SerializedObject } from '../generated/common.js'
-import { embeddedMessage } from '../scan/embedded-message.js'
+import { readEmbeddedMessage } from '../scan/embedded-message.js'
 import { type FieldReader, WireType } from '../scan/field-reader.js'
 import { type MetaDataText, scanMetaData } from '../scan/meta-data-scan.js'
 import { replaceFields, withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
@@ -37,7 +37,7 @@ export const KEY_FIELD = 1
 export const VALUE_FIELD = 2
 const EMPTY = Buffer.alloc(0)
 /** `ReadonlyMap` is not enforced at run time, and changes to the map would silently fail to reach the message. */
-const READ_ONLY = { set: refuseChange, delete: refuseChange, clear: refuseChange }
+const READ_ONLY = { set: throwReadOnly, delete: throwReadOnly, clear: throwReadOnly }
 
 /** A message that is edited by replacing individual fields in a copy, which preserves unknown fields and 64-bit integers exactly. */
 export class EditableMessage<Head> implements InterceptedMessage<Head> {
@@ -83,9 +83,9 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
 
   setMetaData(key: string, value: string | number | boolean | undefined): void {
     const { metaDataField: field, encodeValue } = this.kind.content
-    const added = value === undefined ? EMPTY : wrapMessage(field, entryOf(key, encodeValue(value)))
+    const added = value === undefined ? EMPTY : wrapMessage(field, encodeEntry(key, encodeValue(value)))
     const isReplaced = (tag: number, entry: FieldReader) =>
-      tag === tagOf(field) && textField(entry.message(), KEY_FIELD) === key
+      tag === lengthDelimitedTag(field) && readStringField(entry.message(), KEY_FIELD) === key
     this.#bytes = replaceFields(this.#bytes, isReplaced, added)
     this.#metaData = undefined
   }
@@ -103,41 +103,42 @@ export class EditableMessage<Head> implements InterceptedMessage<Head> {
 }
 
 /** Returns the content format of a message with a `SerializedObject` payload and a map of `MetaDataValue`s. */
-export function serializedContent(payloadField: number, metaDataField: number): ContentFormat {
+export function serializedContentFormat(payloadField: number, metaDataField: number): ContentFormat {
   return {
     metaDataField,
-    readPayload: message => decodeMessage(SerializedObject, embeddedMessage(message, payloadField) ?? EMPTY),
+    readPayload: message =>
+      decodeMessage(SerializedObject, readEmbeddedMessage(message, payloadField) ?? EMPTY),
     withPayload: (message, payload) =>
       withEmbeddedMessage(message, payloadField, encodeMessage(SerializedObject, payload)),
-    readMetaData: message => scanMetaData(message, tagOf(metaDataField)),
-    encodeValue: value => encodeMessage(MetaDataValue, { data: dataOf(value) })
+    readMetaData: message => scanMetaData(message, lengthDelimitedTag(metaDataField)),
+    encodeValue: value => encodeMessage(MetaDataValue, { data: toMetaDataValue(value) })
   }
 }
 
 /** Returns the last value of a string field, or an empty string if the field is absent. */
-export function textField(reader: FieldReader, field: number): string {
+export function readStringField(reader: FieldReader, field: number): string {
   let text = ''
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === tagOf(field)) text = reader.string()
+    if (tag === lengthDelimitedTag(field)) text = reader.string()
     else reader.skip(tag)
   }
   return text
 }
 
 /** Returns the tag of a length-delimited field. */
-export function tagOf(field: number): number {
+export function lengthDelimitedTag(field: number): number {
   return (field << 3) | WireType.lengthDelimited
 }
 
-function refuseChange(): never {
+function throwReadOnly(): never {
   throw new TypeError('metaData is read-only; use setMetaData(key, value) to change the message')
 }
 
-function entryOf(key: string, encoded: Buffer): Buffer {
+function encodeEntry(key: string, encoded: Buffer): Buffer {
   return Buffer.concat([wrapMessage(KEY_FIELD, Buffer.from(key)), wrapMessage(VALUE_FIELD, encoded)])
 }
 
-function dataOf(value: unknown): MetaDataValue['data'] {
+function toMetaDataValue(value: unknown): MetaDataValue['data'] {
   if (typeof value === 'string') return { $case: 'textValue', value }
   if (typeof value === 'boolean') return { $case: 'booleanValue', value }
   if (typeof value === 'number')

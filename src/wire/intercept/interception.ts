@@ -3,20 +3,20 @@ import { decodeMessage } from '../codec.js'
 import { Event as DcbEvent, Snapshot } from '../generated/dcb.js'
 import { messageBytesMax } from '../grpc/message-limit.js'
 import { MalformedMessageError } from '../malformed-message-error.js'
-import { embeddedMessage } from '../scan/embedded-message.js'
+import { readEmbeddedMessage } from '../scan/embedded-message.js'
 import { scanEnvelope } from '../scan/envelope-scan.js'
 import { scanEvent } from '../scan/event-scan.js'
 import { FieldReader } from '../scan/field-reader.js'
 import { scanCommand, scanQueryRequest } from '../scan/request-scan.js'
 import { withEmbeddedMessage, wrapMessage } from '../scan/splice.js'
 import { ServerError } from '../server-error.js'
-import { dcbContent } from './dcb-content.js'
+import { dcbContentFormat } from './dcb-content.js'
 import {
   EditableMessage,
   type MessageKind,
   type MessageOrigin,
-  serializedContent,
-  textField
+  readStringField,
+  serializedContentFormat
 } from './editable-message.js'
 import { type InterceptedEventHead, type InterceptedMessage, Interceptor } from './interceptor.js'
 
@@ -46,27 +46,27 @@ export interface InterceptionOptions {
 
 /** Field numbers are from event.proto, command.proto, query.proto and dcb.proto. */
 const EVENT = {
-  content: serializedContent(6, 7),
+  content: serializedContentFormat(6, 7),
   refusalCode: 'AXONIQ-3004',
   scanHead: scanEventHead
 } as const
 const COMMAND = {
-  content: serializedContent(4, 5),
+  content: serializedContentFormat(4, 5),
   refusalCode: 'AXONIQ-4004',
   scanHead: scanCommand
 } as const
 const QUERY = {
-  content: serializedContent(4, 5),
+  content: serializedContentFormat(4, 5),
   refusalCode: 'AXONIQ-5004',
   scanHead: scanQueryRequest
 } as const
 const DCB_EVENT = {
-  content: dcbContent(3, 6),
+  content: dcbContentFormat(3, 6),
   refusalCode: 'AXONIQ-3004',
   scanHead: (event: Buffer) => dcbHead(decodeMessage(DcbEvent, event))
 } as const
 const DCB_SNAPSHOT = {
-  content: dcbContent(1, 5),
+  content: dcbContentFormat(1, 5),
   refusalCode: 'AXONIQ-3005',
   scanHead: (snapshot: Buffer) => dcbHead(decodeMessage(Snapshot, snapshot))
 } as const
@@ -78,7 +78,7 @@ const ENVELOPE_BYTES = 256
 const FAILURE_LOG_INTERVAL_MS = 10_000
 
 /** Builds the interceptor chains from the interceptors of all plugins. */
-export function interceptionOf(services: Services, settings: Settings): Interception {
+export function createInterception(services: Services, settings: Settings): Interception {
   return chainInterceptors(services.all(Interceptor), {
     messageBytesMax: messageBytesMax(settings),
     clock: services.get(Clock),
@@ -91,7 +91,7 @@ export function chainInterceptors(
   interceptors: readonly Interceptor[],
   options: InterceptionOptions
 ): Interception {
-  interceptors.forEach(refuseIdle)
+  interceptors.forEach(requireHook)
   const chainFor = <Head>(
     kind: MessageKind<Head>,
     hookOf: (interceptor: Interceptor) => Hook<Head> | undefined
@@ -115,7 +115,7 @@ export function chainInterceptors(
 }
 
 /** Rejects an interceptor without hooks: a misspelled method name would otherwise let every message through unchecked. */
-function refuseIdle({ name, event, snapshot, command, query }: Interceptor): void {
+function requireHook({ name, event, snapshot, command, query }: Interceptor): void {
   if (!(event || snapshot || command || query))
     throw new Error(`The interceptor ${name} needs a method named event, snapshot, command or query`)
 }
@@ -140,7 +140,7 @@ function guarded<Head>(
   return message => {
     const bytesMax = Math.max(message.bytes.length, messageBytesMax - ENVELOPE_BYTES)
     try {
-      refusePromise(hook(message))
+      requireSynchronous(hook(message))
       if (message.bytes.length > bytesMax)
         message.refuse(
           `After the changes by interceptor ${name}, the message exceeds ${bytesMax} bytes (axoniq.axonserver.max-message-size)`
@@ -161,7 +161,7 @@ function guarded<Head>(
   }
 }
 
-function refusePromise(result: unknown): void {
+function requireSynchronous(result: unknown): void {
   if (!(result instanceof Promise)) return
   // An unhandled rejection would crash the process.
   result.catch(() => {})
@@ -175,7 +175,7 @@ function inSubscriptionRequest(intercept: Intercept): Intercept {
     const { field, start, end } = scanEnvelope(request, instructionId)
     if (field !== subscribe && field !== getInitialResult) return request
     const subscription = request.subarray(start, end)
-    const query = embeddedMessage(subscription, queryRequest)
+    const query = readEmbeddedMessage(subscription, queryRequest)
     if (query === undefined) return wrapMessage(field, subscription)
     return wrapMessage(field, withEmbeddedMessage(subscription, queryRequest, intercept(query, origin)))
   }
@@ -184,8 +184,8 @@ function inSubscriptionRequest(intercept: Intercept): Intercept {
 function scanEventHead(event: Buffer): InterceptedEventHead {
   const { aggregateIdentifier, sequenceNumber, timestampMs } = scanEvent(event)
   return {
-    messageIdentifier: textField(new FieldReader(event), EVENT_FIELDS.messageIdentifier),
-    aggregateType: textField(new FieldReader(event), EVENT_FIELDS.aggregateType),
+    messageIdentifier: readStringField(new FieldReader(event), EVENT_FIELDS.messageIdentifier),
+    aggregateType: readStringField(new FieldReader(event), EVENT_FIELDS.aggregateType),
     aggregateIdentifier,
     sequenceNumber,
     timestampMs

@@ -1,5 +1,5 @@
 import { FieldReader } from './field-reader.js'
-import { checkMessage, WHOLE_EVENT } from './shape.js'
+import { CLASSIC_EVENT_SHAPE, checkMessage } from './shape.js'
 
 /** Tags of the `Event` fields (event.proto) that the event store reads. */
 const TAGS = {
@@ -100,7 +100,7 @@ export class EventScanner implements EventHead {
 
 /** Throws `MalformedMessageError` if clients could not decode one of the events. Once stored, such an event would block every reader. */
 export function checkEvents(events: readonly Buffer[]): void {
-  for (const event of events) checkMessage(new FieldReader(event), WHOLE_EVENT)
+  for (const event of events) checkMessage(new FieldReader(event), CLASSIC_EVENT_SHAPE)
 }
 
 export interface EventPayloadType {

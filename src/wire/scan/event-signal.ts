@@ -4,7 +4,7 @@ import { varintSize, writeVarint } from './varint.js'
 const TAGS = { segment: 8, streamEvent: 18, withToken: 10, replay: 16, token: 8, event: 18 }
 
 /** Wraps an encoded `Event` in a `StreamSignal`, copying the event only once. */
-export function eventSignal(
+export function encodeEventSignal(
   event: Buffer,
   { segment, token, isReplay }: { segment: number; token: number; isReplay: boolean }
 ): Buffer {

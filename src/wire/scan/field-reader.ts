@@ -12,7 +12,7 @@ export const WireType = {
 } as const
 
 const GROUP_DEPTH_MAX = 100
-const TWO_TO32 = 4294967296
+const TWO_POW_32 = 4294967296
 
 /**
  * Iterates over the fields of a protobuf message without decoding it. Throws `MalformedMessageError` on invalid input: field number 0, an
@@ -52,9 +52,9 @@ export class FieldReader {
   }
 
   /** Advances to the value of the next field with the given tag. Returns false if there is none. */
-  find(wanted: number): boolean {
+  find(target: number): boolean {
     for (let tag = this.next(); tag !== 0; tag = this.next()) {
-      if (tag === wanted) return true
+      if (tag === target) return true
       this.skip(tag)
     }
     return false
@@ -80,17 +80,17 @@ export class FieldReader {
     if (start === this.position) return ''
     const text = this.buffer.toString('utf8', start, this.position)
     // Invalid bytes decode to U+FFFD, but that character can also appear legitimately, so check the bytes.
-    if (text.includes('\ufffd')) this.#checkText(start)
+    if (text.includes('\ufffd')) this.#checkUtf8(start)
     return text
   }
 
   /** Skips a string, but rejects invalid UTF-8 as `string` does. Has a fast path for ASCII, which is the common case. */
-  skipText(): void {
+  skipString(): void {
     const start = this.bytes()
     const { buffer, position: end } = this
     let bits = 0
     for (let i = start; i < end; i++) bits |= buffer[i] as number
-    if (bits >= 0x80) this.#checkText(start)
+    if (bits >= 0x80) this.#checkUtf8(start)
   }
 
   /** Returns a reader for the embedded message at the current position, and advances past it. */
@@ -111,7 +111,7 @@ export class FieldReader {
       return first
     }
     const low = this.#varint()
-    return clamp(this.#high * TWO_TO32 + low)
+    return clamp(this.#high * TWO_POW_32 + low)
   }
 
   /** Reads an int64 without loss of precision. */
@@ -138,7 +138,7 @@ export class FieldReader {
     const sign = -(low & 1)
     const magnitudeLow = ((low >>> 1) | (this.#high << 31)) ^ sign
     const magnitudeHigh = (this.#high >>> 1) ^ sign
-    return clamp(magnitudeHigh * TWO_TO32 + (magnitudeLow >>> 0))
+    return clamp(magnitudeHigh * TWO_POW_32 + (magnitudeLow >>> 0))
   }
 
   double(): number {
@@ -200,7 +200,7 @@ export class FieldReader {
     throw this.malformed('a varint is longer than ten bytes')
   }
 
-  #checkText(start: number): void {
+  #checkUtf8(start: number): void {
     if (!isUtf8(this.buffer.subarray(start, this.position)))
       throw this.malformed('a string is not valid UTF-8')
   }

@@ -1,5 +1,5 @@
 import type { FieldReader } from './field-reader.js'
-import { checkEmbedded, SERIALIZED_OBJECT } from './shape.js'
+import { checkEmbedded, SERIALIZED_OBJECT_SHAPE } from './shape.js'
 
 /** Values of `ProcessingKey` (common.proto). */
 export const PROCESSING_KEYS = {
@@ -57,7 +57,7 @@ function withValue(key: number, reader: FieldReader): ProcessingInstructionHead 
         break
       case VALUE_TAGS.double:
       case VALUE_TAGS.bytes:
-        if (tag === VALUE_TAGS.bytes) checkEmbedded(reader, SERIALIZED_OBJECT)
+        if (tag === VALUE_TAGS.bytes) checkEmbedded(reader, SERIALIZED_OBJECT_SHAPE)
         else reader.skip(tag)
         text = number = boolean = undefined
         break

@@ -1,5 +1,5 @@
-import { doubleText } from './double-text.js'
 import { FieldReader } from './field-reader.js'
+import { formatJavaDouble } from './java-double.js'
 
 /** Tags of a map entry (protobuf encoding guide, "Maps"). */
 const ENTRY_TAGS = { key: 10, value: 18 }
@@ -55,7 +55,7 @@ function valueText(reader: FieldReader): string | undefined {
         text = String(reader.bool())
         break
       case VALUE_TAGS.double:
-        text = doubleText(reader.double())
+        text = formatJavaDouble(reader.double())
         break
       case VALUE_TAGS.bytes:
         reader.skip(tag)

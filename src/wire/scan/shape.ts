@@ -8,35 +8,35 @@ interface Shape {
 }
 
 /** The shape of `SerializedObject` (common.proto), whose strings are `type` and `revision`. */
-export const SERIALIZED_OBJECT: Shape = { 10: TEXT, 18: TEXT }
+export const SERIALIZED_OBJECT_SHAPE: Shape = { 10: TEXT, 18: TEXT }
 
 /** The shape of a `map<string, MetaDataValue>` entry. Within the value, `text_value` and `bytes_value` are checked. */
-export const META_DATA_ENTRY: Shape = { 10: TEXT, 18: { 10: TEXT, 42: SERIALIZED_OBJECT } }
+export const META_DATA_ENTRY_SHAPE: Shape = { 10: TEXT, 18: { 10: TEXT, 42: SERIALIZED_OBJECT_SHAPE } }
 
 /** The shape of a classic `Event` (event.proto). */
-export const WHOLE_EVENT: Shape = {
+export const CLASSIC_EVENT_SHAPE: Shape = {
   10: TEXT,
   18: TEXT,
   34: TEXT,
-  50: SERIALIZED_OBJECT,
-  58: META_DATA_ENTRY
+  50: SERIALIZED_OBJECT_SHAPE,
+  58: META_DATA_ENTRY_SHAPE
 }
 
 /** The shape of a `map<string, string>` entry. */
 const TEXT_ENTRY: Shape = { 10: TEXT, 18: TEXT }
 
 /** The shape of a DCB `Event` (dcb.proto). */
-export const DCB_EVENT: Shape = { 10: TEXT, 26: TEXT, 34: TEXT, 50: TEXT_ENTRY }
+export const DCB_EVENT_SHAPE: Shape = { 10: TEXT, 26: TEXT, 34: TEXT, 50: TEXT_ENTRY }
 
 /** The shape of a DCB `Snapshot` (dcb.proto). */
-export const DCB_SNAPSHOT: Shape = { 10: TEXT, 18: TEXT, 42: TEXT_ENTRY }
+export const DCB_SNAPSHOT_SHAPE: Shape = { 10: TEXT, 18: TEXT, 42: TEXT_ENTRY }
 
 /** Validates the rest of the message. Throws `MalformedMessageError` if a string or an embedded message cannot be decoded. */
 export function checkMessage(reader: FieldReader, shape: Shape): void {
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const field = shape[tag]
     if (field === undefined) reader.skip(tag)
-    else if (field === TEXT) reader.skipText()
+    else if (field === TEXT) reader.skipString()
     else checkEmbedded(reader, field)
   }
 }

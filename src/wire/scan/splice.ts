@@ -64,11 +64,11 @@ export function withTimestamp(event: Buffer, timestampMs: number): Buffer {
 
 /** Returns a copy of the message with the int64 field that has the tag `fieldTag` set to `value`. */
 export function withInt64(message: Buffer, fieldTag: number, value: number): Buffer {
-  return replaceFields(message, tag => tag === fieldTag, int64Fields([value], fieldTag >>> 3))
+  return replaceFields(message, tag => tag === fieldTag, encodeInt64Fields([value], fieldTag >>> 3))
 }
 
 /** Encodes the values as int64 fields with consecutive field numbers. Zeros are written too, as members of a `oneof` require. */
-export function int64Fields(values: readonly number[], firstField = 1): Buffer {
+export function encodeInt64Fields(values: readonly number[], firstField = 1): Buffer {
   const bytes = Buffer.allocUnsafe(values.length * NUMBER_FIELD_BYTES_MAX)
   let at = 0
   for (let i = 0; i < values.length; i++)
@@ -114,16 +114,16 @@ export function replaceFields(
   const reader = new FieldReader(message)
   const value = new FieldReader(message)
   let at = 0
-  let keptFrom = 0
+  let copyFrom = 0
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const fieldStart = reader.fieldStart
     value.position = reader.position
     reader.skip(tag)
     if (!isReplaced(tag, value)) continue
-    at += message.copy(target, at, keptFrom, fieldStart)
-    keptFrom = reader.position
+    at += message.copy(target, at, copyFrom, fieldStart)
+    copyFrom = reader.position
   }
-  at += message.copy(target, at, keptFrom)
+  at += message.copy(target, at, copyFrom)
   at += added.copy(target, at)
   return target.subarray(0, at)
 }

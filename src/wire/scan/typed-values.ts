@@ -1,5 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { embeddedMessage } from './embedded-message.js'
+import { readEmbeddedMessage } from './embedded-message.js'
 import { FieldReader, WireType } from './field-reader.js'
 
 /**
@@ -23,8 +23,8 @@ export function readTypedList(message: Buffer, field: number): TypedValue[] {
 export function readTypedMap(message: Buffer, field: number): Map<string, TypedValue> {
   return new Map(
     occurrences(message, field).map(entry => [
-      embeddedMessage(entry, ENTRY.key)?.toString() ?? '',
-      readValue(embeddedMessage(entry, ENTRY.value) ?? EMPTY)
+      readEmbeddedMessage(entry, ENTRY.key)?.toString() ?? '',
+      readValue(readEmbeddedMessage(entry, ENTRY.value) ?? EMPTY)
     ])
   )
 }
@@ -70,7 +70,7 @@ function readValue(bytes: Buffer): TypedValue {
     else if (tag === VALUE_TAGS.boolean) value = reader.bool()
     else if (tag === VALUE_TAGS.double) value = reader.double()
     else if (tag === VALUE_TAGS.bytes)
-      value = embeddedMessage(bytes.subarray(reader.bytes(), reader.position), DATA)?.toString() ?? ''
+      value = readEmbeddedMessage(bytes.subarray(reader.bytes(), reader.position), DATA)?.toString() ?? ''
     else reader.skip(tag)
   }
   return value

@@ -8,7 +8,7 @@ import {
 import { Consensus } from '../../../src/consensus/index.js'
 import { EventStore } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
-import type { Greeting, PeerAddress, PeerInfo, PeerLink } from '../../../src/peers/index.js'
+import type { PeerAddress, PeerHandshake, PeerInfo, PeerLink } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'
@@ -42,7 +42,7 @@ export class MemoryNode implements PeerLink {
   readonly problem = undefined
   known: ReadonlyMap<string, PeerAddress> = new Map()
   clusterId: string | undefined
-  readonly #greetings: ((greeting: Greeting) => void)[] = []
+  readonly #greetings: ((greeting: PeerHandshake) => void)[] = []
   readonly #connections: ((peer: PeerInfo) => void)[] = []
 
   constructor(
@@ -166,12 +166,12 @@ export class MemoryNode implements PeerLink {
     await this.eventStore.close()
   }
 
-  know(nodes: ReadonlyMap<string, PeerAddress>): void {
+  setMembers(nodes: ReadonlyMap<string, PeerAddress>): void {
     this.known = nodes
     this.nodes.connectionsChanged()
   }
 
-  belongTo(cluster: string | undefined): void {
+  setCluster(cluster: string | undefined): void {
     this.clusterId = cluster
   }
 
@@ -182,7 +182,7 @@ export class MemoryNode implements PeerLink {
     }))
   }
 
-  onGreeting(listener: (greeting: Greeting) => void): void {
+  onHandshake(listener: (greeting: PeerHandshake) => void): void {
     this.#greetings.push(listener)
   }
 

@@ -56,7 +56,7 @@ const consensus = new Consensus({
 
 await network.listen()
 const others = Object.entries(options.peers).filter(([name]) => name !== options.name)
-network.know(new Map(others.map(([name, port]) => [name, { host: '127.0.0.1', port }])))
+network.setMembers(new Map(others.map(([name, port]) => [name, { host: '127.0.0.1', port }])))
 await consensus.open(new Map())
 for (let group = 1; group <= options.groups; group++) {
   await consensus.start(group, countingMachine(group), { index: 0, term: 0, membership: founders() })

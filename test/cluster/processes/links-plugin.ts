@@ -14,8 +14,8 @@ export default definePlugin({
   start: ({ services, settings }) => {
     const link = services.get(PeerLink)
     const proxies = new Map(settings.list('links.addresses').map(proxyOf))
-    const know = link.know.bind(link)
-    link.know = nodes =>
+    const know = link.setMembers.bind(link)
+    link.setMembers = nodes =>
       know(new Map([...nodes].map(([name, address]) => [name, proxies.get(name) ?? address])))
   }
 })

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import { TransformationState } from '../../../src/wire/generated/event.js'
-import { embeddedMessage, eventWithToken, scanEvent, wrapMessage } from '../../../src/wire/index.js'
+import { eventWithToken, readEmbeddedMessage, scanEvent, wrapMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
@@ -174,7 +174,7 @@ async function readAll(client: TransformationClient, count: number, confirmed: r
   await client.newest()
   await client.read(count, (message, token) => {
     hash.update(message)
-    if (token >= EVENTS) missing.delete(scanEvent(embeddedMessage(message, 2)!).aggregateIdentifier)
+    if (token >= EVENTS) missing.delete(scanEvent(readEmbeddedMessage(message, 2)!).aggregateIdentifier)
     else if (!message.equals(eventWithToken(token, eventAt(token, true)))) wrong++
   })
   return { wrong, missing: [...missing], digest: hash.digest('hex') }

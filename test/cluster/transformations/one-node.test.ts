@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 import { TransformationState } from '../../../src/wire/generated/event.js'
-import { int64Fields, wrapMessage } from '../../../src/wire/index.js'
+import { encodeInt64Fields, wrapMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { runMyelin, until } from '../../support/cluster-processes.js'
@@ -44,7 +44,10 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
 
   await events.appendEncoded(jane(SECRET))
   await events.unary(`${PACKAGE}.EventStore/AppendSnapshot`, jane(SECRET)[0]!)
-  const later = Buffer.concat([int64Fields([Date.now() + 1e9]), wrapMessage(2, event('', 0, 0, SECRET))])
+  const later = Buffer.concat([
+    encodeInt64Fields([Date.now() + 1e9]),
+    wrapMessage(2, event('', 0, 0, SECRET))
+  ])
   const schedule = await events.unary(`${PACKAGE}.EventScheduler/ScheduleEvent`, later)
   await transform(`still ${SECRET}`)
   await backUp('before')

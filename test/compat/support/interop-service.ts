@@ -5,7 +5,7 @@ import {
   type StreamListener,
   unaryMethod
 } from '../../../src/wire/grpc/index.js'
-import { CallFault } from '../../../src/wire/http2/index.js'
+import { GrpcStatusError } from '../../../src/wire/http2/index.js'
 import type { GrpcStatus } from '../../../src/wire/index.js'
 
 /**
@@ -57,7 +57,7 @@ interface Request {
   /** Sizes in bytes of the answers that are requested. */
   sizes: number[]
   payloadBytes: number
-  fault: CallFault | undefined
+  fault: GrpcStatusError | undefined
 }
 
 /**
@@ -75,7 +75,7 @@ function readRequest(message: Buffer): Request {
     else if (field === 7) {
       const status = reader.bytes()
       const text = Buffer.from(fieldOf(status, 2) as Uint8Array).toString()
-      request.fault = new CallFault(Number(fieldOf(status, 1)) as GrpcStatus, text)
+      request.fault = new GrpcStatusError(Number(fieldOf(status, 1)) as GrpcStatus, text)
     } else reader.skip(wireType)
   }
   return request

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { BytesClient } from '../../../bench/client.js'
-import { embeddedMessage } from '../../../src/wire/index.js'
+import { readEmbeddedMessage } from '../../../src/wire/index.js'
 import { javaApplication } from '../../compat/support/cluster-application.js'
 import { Tab, withBrowser } from '../../support/browser.js'
 import { ClientProgram } from '../../support/client-program.js'
@@ -84,7 +84,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   const id = await transformations.start('Remove the owner from ledger-0')
   const unchanged: Replacement[] = []
   await transformations.read(1, (message, token) =>
-    unchanged.push({ sequence: token, token, event: embeddedMessage(message, 2)! })
+    unchanged.push({ sequence: token, token, event: readEmbeddedMessage(message, 2)! })
   )
   await transformations.replace(id, unchanged)
   await transformations.apply(id, 0)

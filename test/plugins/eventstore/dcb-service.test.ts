@@ -11,13 +11,13 @@ import {
   SnapshottedSourceEventsResponse,
   SourceEventsResponse
 } from '../../../src/wire/generated/dcb.js'
-import { SharedBytes } from '../../../src/wire/grpc/index.js'
+import { MemoryQuota } from '../../../src/wire/grpc/index.js'
 import {
   decodeMessage,
-  embeddedMessage,
   encodeMessage,
   GrpcStatus,
   type Interceptor,
+  readEmbeddedMessage,
   wrapMessage
 } from '../../../src/wire/index.js'
 import { chainInterceptors } from '../../../src/wire/intercept/interception.js'
@@ -39,7 +39,7 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   const { eventStore, store } = await Member.open(
     dcbDisk(undefined, { tags, limits: { eventsMax: 4, transactionBytesMax: 2000 } })
   )
-  const budget = new SharedBytes(1 << 20)
+  const budget = new MemoryQuota(1 << 20)
   const port = new DcbPort(dcbServiceOf(eventStore, { budget, messageBytesMax: 1000 }))
   await port.call('/Append', appendRequest([ONE]))
   const wide = { from: 0, criteria: [{ tags: ONE.tags }, { names: ['A', 'B'] }] }
@@ -96,7 +96,7 @@ t.test('events come back byte for byte, and after a snapshot only the later ones
   ])
   await port.call('/Append', wrapMessage(2, wrapMessage(1, unusual)), appendRequest([ONE, ONE]))
   const [first] = await port.call('/Source', sourceRequest(ALL))
-  t.same(embeddedMessage(embeddedMessage(first!, 1)!, 2), unusual)
+  t.same(readEmbeddedMessage(readEmbeddedMessage(first!, 1)!, 2), unusual)
   const request = Buffer.concat([
     wrapMessage(1, KEY),
     sourceRequest({ from: 0, criteria: [{ tags: ['a=1'] }] })

@@ -19,7 +19,7 @@ import {
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../../src/wire/generated/event.js'
-import { SharedBytes } from '../../../src/wire/grpc/index.js'
+import { MemoryQuota } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { StoreFixture } from '../../eventstore/store-fixture.js'
 import { defaults } from '../grpc/fixture.js'
@@ -32,7 +32,7 @@ export const MESSAGE_BYTES_MAX = defaults.messageBytesMax
 export interface Service {
   readonly node: StoreFixture
   readonly server: GrpcServer
-  readonly budget: SharedBytes
+  readonly budget: MemoryQuota
   readonly client: TestClient
 }
 
@@ -50,7 +50,7 @@ export async function serveEvents(t: Test, options: ServiceOptions = {}): Promis
     directory,
     ...(options.event === undefined ? {} : { event: options.event })
   })
-  const budget = new SharedBytes(options.receiveBytesMax ?? 64 * 1024 * 1024)
+  const budget = new MemoryQuota(options.receiveBytesMax ?? 64 * 1024 * 1024)
   const services = [
     eventService(node.eventStore, {
       readLimits: new ReadLimits(),

@@ -71,14 +71,14 @@ async function repeat(socket: Socket, bytes: (round: number) => Buffer): Promise
 
 t.test('unfinished messages of one client do not block other clients', async t => {
   const echo = unaryMethod('/test.Service/Echo', message => message)
-  const server = await serve(t, [echo], { transport: 'own', awaitedBytesMax: 1_000_000 })
+  const server = await serve(t, [echo], { transport: 'own', reassemblyBytesMax: 1_000_000 })
   const unfinished = beginCall(connect(t, server.port), echo.path)
   unfinished.write(frame(Buffer.alloc(2_000_000)).subarray(0, 999_990))
-  await eventually(() => server.awaited.bytes === 999_990, 'the limit is reached')
+  await eventually(() => server.reassembly.bytes === 999_990, 'the limit is reached')
   const other = connect(t, server.port)
   t.match(await exchange(other, echo.path, [Buffer.alloc(50_000)]), { status: '0' })
   t.match(await exchange(other, echo.path, [Buffer.alloc(200_000)]), { status: '8', text: /1\d{6} bytes/ })
   unfinished.close()
-  await eventually(() => server.awaited.bytes === 0, 'the bytes are released')
+  await eventually(() => server.reassembly.bytes === 0, 'the bytes are released')
   t.match(await exchange(other, echo.path, [Buffer.alloc(200_000)]), { status: '0' })
 })

@@ -2,7 +2,7 @@ import { deflateSync, gzipSync } from 'node:zlib'
 import { Client, credentials, Metadata, type ServiceError } from '@grpc/grpc-js'
 import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
-import { type ContextUse, unaryMethod, unknownContext } from '../../../src/wire/grpc/index.js'
+import { type ContextUse, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { answer, connect, eventually, exchange, frame, recorder, request, serve } from './fixture.js'
 
@@ -119,7 +119,9 @@ t.test('a context that does not exist is refused before the handler runs', async
   })
   const any = unaryMethod('/test.Service/Any', message => message, { anyContext: true })
   const chat = recorder('/test.Service/Chat', 'bidiStream')
-  const gate = { refusal: (context: string) => (context === 'lost' ? unknownContext(context) : undefined) }
+  const gate = {
+    refusal: (context: string) => (context === 'lost' ? unknownContextError(context) : undefined)
+  }
   const server = await serve(t, [note, any, chat.method], { gate })
   const session = connect(t, server.port)
   const call = (path: string, headers: Record<string, string>) =>

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib'
 import { fromBinary } from '@bufbuild/protobuf'
 import { FileDescriptorProtoSchema } from '@bufbuild/protobuf/wkt'
 import t, { type Test } from 'tap'
-import { Gateway, type GatewayParts } from '../../../plugins/grpc/gateway.js'
+import { Gateway, type GatewayDependencies } from '../../../plugins/grpc/gateway.js'
 import { type Health, ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import {
   HealthCheckRequest,
@@ -14,7 +14,7 @@ import {
   ServerReflectionRequest,
   ServerReflectionResponse
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
-import { type GrpcService, unaryMethod, unknownContext } from '../../../src/wire/grpc/index.js'
+import { type GrpcService, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { answer, connect, defaults, eventually, exchange, frame, request } from './fixture.js'
 
@@ -25,7 +25,7 @@ const watch = '/grpc.health.v1.Health/Watch'
 
 async function gateway(
   t: Test,
-  parts: Partial<GatewayParts> = {},
+  parts: Partial<GatewayDependencies> = {},
   clock = new ManualClock()
 ): Promise<Gateway> {
   const started = new Gateway({ ...defaults, clock, drainMs: 300 })
@@ -39,7 +39,7 @@ const statusIn = (bytes: Buffer | undefined): ServingStatus =>
   decodeMessage(HealthCheckResponse, bytes ?? Buffer.alloc(0)).status
 
 t.test('gRPC health answers for the server and for each service', async t => {
-  const { port } = await gateway(t, { gate: { refusal: unknownContext } })
+  const { port } = await gateway(t, { gate: { refusal: unknownContextError } })
   const session = connect(t, port)
   for (const service of ['', eventStore, 'grpc.health.v1.Health']) {
     const { messages } = await exchange(session, check, [asking(service)])

@@ -10,7 +10,7 @@ import {
   GrpcEndpoint,
   GrpcService,
   unaryMethod,
-  unknownContext
+  unknownContextError
 } from '../../../src/wire/grpc/index.js'
 import { testTransport } from '../../support/transport.js'
 import { connect, exchange } from './fixture.js'
@@ -26,7 +26,7 @@ const service = definePlugin({
   register: ({ services }) => {
     services.add(GrpcService, () => ({ methods: [echo] }))
     services.bind(ContextGate, () => ({
-      refusal: context => (context === 'default' ? undefined : unknownContext(context))
+      refusal: context => (context === 'default' ? undefined : unknownContextError(context))
     }))
   }
 })

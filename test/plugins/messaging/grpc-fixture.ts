@@ -14,7 +14,7 @@ import {
   PlatformOutboundInstruction
 } from '../../../src/wire/generated/control.js'
 import type { GrpcService } from '../../../src/wire/grpc/index.js'
-import { unknownContext } from '../../../src/wire/grpc/index.js'
+import { unknownContextError } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { defaultOptions, testNode } from '../../messaging/fixtures.js'
 import { testTransport } from '../../support/transport.js'
@@ -66,7 +66,7 @@ export async function startServer(
       processorAdminService(messaging),
       ...otherServices
     ],
-    gate: { refusal: context => (contexts.has(context) ? undefined : unknownContext(context)) },
+    gate: { refusal: context => (contexts.has(context) ? undefined : unknownContextError(context)) },
     log: silentLogger,
     keepAliveMs: 0,
     keepAliveTimeoutMs: 5000,

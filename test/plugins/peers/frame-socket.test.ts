@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import t from 'tap'
 import { FrameSocket } from '../../../plugins/peers/sockets/frame-socket.js'
-import { encodeEnd, encodePing, lengthOf } from '../../../src/peers/index.js'
+import { encodeEnd, encodePing, lengthPrefix } from '../../../src/peers/index.js'
 import { until } from './transports.js'
 
 const KiB = 1024
@@ -25,7 +25,7 @@ function slowConnection(onFrame: (frames: FrameSocket) => void = () => {}) {
   })
   t.teardown(() => frames.destroy())
   const receive = (...received: readonly Buffer[]) =>
-    socket.push(Buffer.concat(received.flatMap(frame => [lengthOf(frame), frame])))
+    socket.push(Buffer.concat(received.flatMap(frame => [lengthPrefix(frame), frame])))
   return { frames, heard, leaving, receive }
 }
 
@@ -36,7 +36,7 @@ t.test('a writer that was behind is told when there is space, whatever it wrote 
   leaving.shift()!()
   frames.write(encodePing())
   while (leaving.length > 0) leaving.shift()!()
-  await until('all bytes are written', () => frames.flightBytes === 0)
+  await until('all bytes are written', () => frames.unsentBytes === 0)
   t.equal(heard.drains, 1)
 })
 
@@ -44,7 +44,7 @@ t.test('pings of a caller that reads nothing do not fill the memory', async t =>
   const { frames, heard, leaving, receive } = slowConnection()
   receive(...Array<Buffer>(10_000).fill(encodePing()), encodeEnd())
   await until('all pings are read', () => heard.frames === 1)
-  t.ok(frames.flightBytes < KiB, `${frames.flightBytes} bytes wait`)
+  t.ok(frames.unsentBytes < KiB, `${frames.unsentBytes} bytes wait`)
   leaving.shift()!()
   receive(encodePing())
   await until('the next ping is answered', () => leaving.length === 1)

@@ -8,12 +8,12 @@ import {
   callNode,
   encodeEnd,
   encodeHello,
-  encodePiece,
   encodePing,
+  encodeStreamChunk,
   FrameReader,
   InboundCalls,
   type Lane,
-  lengthOf,
+  lengthPrefix,
   MalformedFrameError,
   OutboundCalls,
   openFrame,
@@ -65,7 +65,7 @@ async function callBytes(payloadBytes: number): Promise<Buffer> {
 }
 
 function framed(...frames: readonly Buffer[]): Buffer {
-  return Buffer.concat(frames.flatMap(frame => [lengthOf(frame), frame]))
+  return Buffer.concat(frames.flatMap(frame => [lengthPrefix(frame), frame]))
 }
 
 function greeting(lane: number): Buffer {
@@ -77,7 +77,8 @@ function greeting(lane: number): Buffer {
 /** A greeting, and valid frames of its lane. */
 async function validStream(lane: number): Promise<Buffer> {
   if (lane >= 4) return Buffer.concat([greeting(lane), await callBytes(3000), framed(encodePing())])
-  if (lane === 3) return Buffer.concat([greeting(lane), framed(encodePiece(Buffer.alloc(5000)), encodeEnd())])
+  if (lane === 3)
+    return Buffer.concat([greeting(lane), framed(encodeStreamChunk(Buffer.alloc(5000)), encodeEnd())])
   const messages = [vote(1, 2), heartbeat(2, 3), append(1, 5, Buffer.alloc(2000)), append(3, 1)]
   return Buffer.concat([greeting(lane), framed(...packFrames(messages))])
 }

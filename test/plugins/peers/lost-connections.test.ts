@@ -1,10 +1,10 @@
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
-import { KeptConnection } from '../../../plugins/peers/sockets/kept-connection.js'
 import { PeerConnection } from '../../../plugins/peers/sockets/peer-connection.js'
+import { ReconnectingConnection } from '../../../plugins/peers/sockets/reconnecting-connection.js'
 import { ManualClock } from '../../../src/kernel/index.js'
-import { encodePing, encodeWelcome, Lane, lengthOf } from '../../../src/peers/index.js'
+import { encodePing, encodeWelcome, Lane, lengthPrefix } from '../../../src/peers/index.js'
 import { TcpProxy } from './tcp-proxy.js'
 import { type Addresses, append, heartbeat, startNode, until, vote } from './transports.js'
 
@@ -117,7 +117,7 @@ t.test(
 
 t.test('a node that waits for an answer keeps sending pings as signs of life', async t => {
   let pings = 0
-  const ping = Buffer.concat([lengthOf(encodePing()), encodePing()])
+  const ping = Buffer.concat([lengthPrefix(encodePing()), encodePing()])
   const server = createServer(socket => socket.on('data', bytes => (pings += bytes.length / ping.length)))
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   const clock = new ManualClock()
@@ -141,12 +141,12 @@ t.test('a node that ends each connection at once is dialled less and less often'
   const welcome = encodeWelcome({ node: 'b', incarnation: 1 })
   const server = createServer(socket => {
     socket.on('error', () => {})
-    socket.once('data', () => socket.end(Buffer.concat([lengthOf(welcome), welcome])))
+    socket.once('data', () => socket.end(Buffer.concat([lengthPrefix(welcome), welcome])))
   })
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   const address = { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
   const clock = new ManualClock()
-  const connection = new KeptConnection(
+  const connection = new ReconnectingConnection(
     {
       clock,
       connectTimeoutMs: 60_000,

@@ -4,7 +4,7 @@ import t, { type Test } from 'tap'
 import { peerMetrics } from '../../../plugins/peers/metrics.js'
 import { PeerNetwork, type PeerNetworkOptions } from '../../../plugins/peers/peer-network.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
-import { callNode, type Greeting, type PeerInfo, type PeerTarget } from '../../../src/peers/index.js'
+import { callNode, type PeerHandshake, type PeerInfo, type PeerTarget } from '../../../src/peers/index.js'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { CallRecorder, ServiceRecorder } from '../../peers/call-recorder.js'
 import { TcpProxy } from './tcp-proxy.js'
@@ -30,11 +30,11 @@ async function start(t: Test, node: string, options: Partial<PeerNetworkOptions>
     ...options
   })
   const service = new ServiceRecorder()
-  const greetings: Greeting[] = []
+  const greetings: PeerHandshake[] = []
   const connections: PeerInfo[] = []
   const echo = unaryMethod(path, request => request, { anyContext: true })
   network.methods.serveNodes(() => [echo, service.method(stream)])
-  network.onGreeting(greeting => greetings.push(greeting))
+  network.onHandshake(greeting => greetings.push(greeting))
   network.onConnection(peer => connections.push(peer))
   await network.listen()
   t.teardown(() => network.close())
@@ -48,7 +48,7 @@ function know(
   network: PeerNetwork,
   ...others: { node: string; address: { host: string; port: number } }[]
 ): void {
-  network.know(new Map(others.map(({ node, address }) => [node, address])))
+  network.setMembers(new Map(others.map(({ node, address }) => [node, address])))
 }
 
 t.test('known nodes are connected before the first call, and call each other by name', async t => {
@@ -82,9 +82,13 @@ t.test('a newcomer calls an address, and the called node can call it back by nam
     { node: 'newcomer', address: newcomer.address, cluster: undefined, target: '' }
   ])
   t.equal(await first.call('newcomer'), 'hello')
-  await t.rejects(first.call('nobody'), { code: 'AXONIQ-1500', isCertain: true, message: /no known address/ })
-  await t.rejects(first.call('first'), { code: 'AXONIQ-1500', isCertain: true })
-  await t.rejects(first.call(first.address), { isCertain: true, message: /connected to itself/ })
+  await t.rejects(first.call('nobody'), {
+    code: 'AXONIQ-1500',
+    isUnprocessed: true,
+    message: /no known address/
+  })
+  await t.rejects(first.call('first'), { code: 'AXONIQ-1500', isUnprocessed: true })
+  await t.rejects(first.call(first.address), { isUnprocessed: true, message: /connected to itself/ })
 })
 
 t.test('a node that is called by two of its addresses answers both calls', async t => {
@@ -123,28 +127,28 @@ t.test('a node outside the cluster is forgotten some time after it has disconnec
 t.test('nodes of two clusters refuse each other with a reason on both sides', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
-  a.network.belongTo('one')
-  b.network.belongTo('two')
+  a.network.setCluster('one')
+  b.network.setCluster('two')
   const words = /Node a belongs to cluster one, but node b belongs to cluster two/
-  await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isCertain: true, message: words })
+  await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isUnprocessed: true, message: words })
   t.match(JSON.stringify(b.warnings), words)
   t.match(b.greetings, [{ node: 'a', cluster: 'one' }], 'the greeting is reported all the same')
   for (let i = 0; i < 5; i++) await t.rejects(a.call(b.address))
   t.equal(b.warnings.length, 1, 'the refusal is logged once')
-  b.network.belongTo(undefined)
+  b.network.setCluster(undefined)
   t.equal(await a.call(b.address), 'hello', 'a node without a cluster is accepted')
   const heard = new CallRecorder()
   a.network.calls.open(b.address, { path: stream }, heard)
   await until('the call arrives', () => b.service.calls.length === 1)
-  b.network.belongTo('two')
+  b.network.setCluster('two')
   await until('the connection ends when the clusters differ', () => heard.isOver)
-  t.match(heard.failure, { error: { message: words }, isCertain: false })
+  t.match(heard.failure, { error: { message: words }, isUnprocessed: false })
 })
 
 t.test('two nodes of the same name refuse each other', async t => {
   const a = await start(t, 'a')
   const other = await start(t, 'a')
-  await t.rejects(other.call(a.address), { isCertain: true, message: /Two nodes are named a/ })
+  await t.rejects(other.call(a.address), { isUnprocessed: true, message: /Two nodes are named a/ })
 })
 
 t.test(
@@ -163,7 +167,7 @@ t.test(
       await nextTurn()
     }
     await until('all calls have ended', () => calls.every(({ isOver }) => isOver))
-    t.equal(calls.filter(({ failure }) => !failure?.isCertain).length, b.service.calls.length)
+    t.equal(calls.filter(({ failure }) => !failure?.isUnprocessed).length, b.service.calls.length)
   }
 )
 
@@ -176,9 +180,9 @@ t.test('calls fail when their node ends, and reach it again when it is back', as
   await until('the call arrives', () => b.service.calls.length === 1)
   await b.network.close()
   await until('failed', () => heard.isOver)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isCertain: false })
+  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
   await until('the loss is noticed', () => a.network.peers()[0]?.isConnected === false)
-  await t.rejects(a.call('b'), { code: 'AXONIQ-1500', isCertain: true })
+  await t.rejects(a.call('b'), { code: 'AXONIQ-1500', isUnprocessed: true })
   const back = await start(t, 'b', { port: b.address.port })
   know(back.network, a)
   await until('connected again', () => a.network.peers()[0]?.isConnected === true)
@@ -214,7 +218,7 @@ t.test('a silent node is disconnected on both sides after the configured time', 
   await until('failed', () => heard.isOver)
   const elapsedMs = Date.now() - startMs
   t.ok(elapsedMs < 1500, `${elapsedMs} ms`)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isCertain: false })
+  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
   await until('the service receives the cancel', () => b.service.calls[0]!.cancelled)
 })
 
@@ -226,7 +230,7 @@ t.test('methods for nodes are refused with certainty until their plugins have st
   b.network.methods.serveNodes(() => (isReady ? [echo] : undefined))
   await t.rejects(a.call(b.address), {
     code: 'AXONIQ-1500',
-    isCertain: true,
+    isUnprocessed: true,
     message: /is not serving calls/
   })
   isReady = true

@@ -78,7 +78,7 @@ t.test(
     t.equal(await b.call('a', forNodes.path), 'b', 'the address comes from the greeting')
     t.equal(await a.call(portB, forClients.path), 'x')
     const { services: of } = b.kernel
-    of.get(PeerLink).know(new Map([['a', { host: 'localhost', port: portA }]]))
+    of.get(PeerLink).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
     t.equal(of.get(PeerLink).problem, undefined)
     const health = of.all(HealthCheck).find(({ name }) => name === 'peers')
     t.match((await health!.check()).details, { 'node.a': /connected/ })

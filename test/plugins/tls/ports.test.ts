@@ -13,7 +13,7 @@ import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TestKernel } from '../../../src/testing.js'
-import { Connections, Tls, type TlsPort } from '../../../src/wire/index.js'
+import { TcpListener, Tls, type TlsPort } from '../../../src/wire/index.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { eventually } from '../grpc/fixture.js'
 import { listener } from '../rest/fixtures.js'
@@ -87,7 +87,7 @@ t.test('the log names the right port for a caller that speaks only HTTP/2 to the
 t.test('an optional client certificate must be valid when a client shows one', async t => {
   const { authority, ports } = await portsOf(t, { [`${ssl}.client-auth`]: 'optional' })
   const accepted: Socket[] = []
-  const connections = new Connections({
+  const connections = new TcpListener({
     port: 0,
     host: '127.0.0.1',
     purpose: 'this test',
@@ -142,7 +142,7 @@ t.test('a trust file with the issuing authority alone is enough, also after a re
   const trusting = { ca: issuing.certificate, allowPartialTrustChain: true }
   const accepts = async (name: TlsPort, toNode = false) => {
     const accepted: boolean[] = []
-    const connections = new Connections({
+    const connections = new TcpListener({
       port: 0,
       host: 'localhost',
       purpose: 'this test',
@@ -176,7 +176,7 @@ t.test('a trust file with the issuing authority alone is enough, also after a re
 t.test('a node without a certificate is refused, also when it resumes a session', async t => {
   const { authority, ports } = await portsOf(t, { [`${ssl}.internal-client-auth`]: 'require' })
   const refusals: (string | undefined)[] = []
-  const connections = new Connections({
+  const connections = new TcpListener({
     port: 0,
     host: '127.0.0.1',
     purpose: 'this test',
@@ -212,7 +212,7 @@ t.test('a node without a certificate is refused, also when it resumes a session'
 t.test('connections that begin no handshake are closed to make space for others', async t => {
   const { authority, ports } = await portsOf(t)
   let accepted = 0
-  const connections = new Connections({
+  const connections = new TcpListener({
     port: 0,
     host: '127.0.0.1',
     purpose: 'this test',

@@ -8,7 +8,7 @@ import t, { type Test } from 'tap'
 import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
-import { Connections, type TlsPort } from '../../../src/wire/index.js'
+import { TcpListener, type TlsPort } from '../../../src/wire/index.js'
 import { missingProgram } from '../../support/client-checks.js'
 import { eventually } from '../grpc/fixture.js'
 
@@ -102,7 +102,7 @@ async function checkAllPorts(t: Test, directory: string): Promise<void> {
 
   const listen = async (port: TlsPort) => {
     const accepted: TLSSocket[] = []
-    const connections = new Connections({
+    const connections = new TcpListener({
       port: 0,
       host: 'localhost',
       purpose: 'this test',

@@ -5,7 +5,7 @@ import {
   TransformationState,
   TransformRequest
 } from '../../../src/wire/generated/event.js'
-import { decodeMessage, embeddedMessage, encodeMessage } from '../../../src/wire/index.js'
+import { decodeMessage, encodeMessage, readEmbeddedMessage } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { becomes } from '../../support/repeated.js'
 import type { ServerProcess } from '../../support/server-process.js'
@@ -80,7 +80,7 @@ async function apply(client: TransformationClient, id: string, lastSequence: num
 async function payloads(client: TransformationClient): Promise<string[]> {
   const texts: string[] = []
   await client.read(EVENTS, message => {
-    const { payload } = decodeMessage(Event, embeddedMessage(message, 2)!)
+    const { payload } = decodeMessage(Event, readEmbeddedMessage(message, 2)!)
     texts.push(String(payload?.data ?? ''))
   })
   return texts

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { literalFields } from '../../../src/wire/http2/hpack/peer-table.js'
+import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
 import {
   type ConnectionOptions,
   type EndReason,
   type Http2Stream,
-  Occupancy,
+  MemoryBudget,
   type RefusalReason
 } from '../../../src/wire/http2/index.js'
 import { bodyHandler, connectionOptions } from './support/body-server.js'
@@ -17,7 +17,7 @@ const many = (count: number, make: (index: number) => Buffer): Buffer =>
   Buffer.concat(Array.from({ length: count }, (_, index) => make(index)))
 const streamId = (index: number): number => index * 2 + 1
 /** Wrong, because they do not end their request. */
-const trailers = literalFields([['a', 'b']])
+const trailers = encodeLiteralFields([['a', 'b']])
 const open = (index: number): Buffer => frame(1, 4, streamId(index), postRequest)
 
 interface Attack {
@@ -154,9 +154,9 @@ t.test('header lists that the compression table makes very large are refused (CV
 t.test(
   'open requests share a limited amount of memory, and every connection gets some of it (CVE-2026-49975)',
   t => {
-    const occupancy = new Occupancy(1024 * 1024)
+    const occupancy = new MemoryBudget(1024 * 1024)
     const shared = { ...options(), occupancy }
-    const headers = Buffer.concat([postRequest, literalFields([['a', 'b'.repeat(8000)]])])
+    const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
     const hoarder = new Line({ onRequest: () => {} }, shared).greet()
     for (let index = 0; index < 200; index++) hoarder.give(frame(1, 4, streamId(index), headers))
     t.ok(hoarder.connection.openStreams < 120)
@@ -174,7 +174,7 @@ t.test(
 t.test(
   'unread answers pause their writers, and do not use up the memory of other connections (CVE-2019-9517)',
   t => {
-    const shared = { ...options(), occupancy: new Occupancy(1024 * 1024) }
+    const shared = { ...options(), occupancy: new MemoryBudget(1024 * 1024) }
     const answers: boolean[] = []
     const handler = {
       onRequest(stream: Http2Stream) {
@@ -199,7 +199,7 @@ t.test(
 )
 
 t.test('a request that was opened earlier is refused for lack of memory when it is answered', t => {
-  const occupancy = new Occupancy(1024 * 1024)
+  const occupancy = new MemoryBudget(1024 * 1024)
   const shared = { ...options(), occupancy }
   let answers = 0
   const handler = {
@@ -211,7 +211,7 @@ t.test('a request that was opened earlier is refused for lack of memory when it 
           stream.respond(Buffer.of(0x88))
           stream.write(Buffer.alloc(0), Buffer.alloc(100_000))
         },
-        onGone: () => false,
+        onAbort: () => false,
         onDrain() {}
       }
     }
@@ -231,7 +231,7 @@ t.test('work that continues after a reset counts as an open request', t => {
   const handler = {
     onRequest(stream: Http2Stream) {
       streams.push(stream)
-      stream.listener = { onData() {}, onEnd() {}, onGone: () => true, onDrain() {} }
+      stream.listener = { onData() {}, onEnd() {}, onAbort: () => true, onDrain() {} }
     }
   }
   const shared = { ...connectionOptions({ streamsMax: 10 }), nowMs: () => 0 }
@@ -249,7 +249,7 @@ t.test('work that continues after a reset counts as an open request', t => {
 t.test(
   'the connection that holds most is ended when answers outgrow the memory, or keep it full',
   async t => {
-    const occupancy = new Occupancy(1024 * 1024)
+    const occupancy = new MemoryBudget(1024 * 1024)
     const shared = { ...options(), occupancy }
     const holding = (bytes: number) => {
       const streams: Http2Stream[] = []
@@ -268,6 +268,6 @@ t.test(
     occupancy.tick(2000)
     t.same([lasting.isEnded, modest.isEnded, shared.counters.ended.memory], [true, false, 2])
     for (const line of [large, modest, lasting]) line.connection.lost()
-    t.same([occupancy.bytes, occupancy.occupants.size], [0, 0])
+    t.same([occupancy.bytes, occupancy.consumers.size], [0, 0])
   }
 )

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import fc from 'fast-check'
 import t from 'tap'
-import { literalFields } from '../../../src/wire/http2/hpack/peer-table.js'
+import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table.js'
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
@@ -27,7 +27,7 @@ class Echo implements RequestHandler {
         stream.write(nothing, body)
         stream.end()
       },
-      onGone() {
+      onAbort() {
         note(`gone after ${Buffer.concat(parts).toString('hex')}`)
         return false
       },
@@ -53,7 +53,7 @@ const conversation = Buffer.concat([
   frame(8, 0, 1, uint32(1000)),
   frame(1, 4, 5, postRequest),
   frame(0, 0, 5, Buffer.of(1)),
-  frame(1, 5, 5, literalFields([['grpc-note', 'done']])),
+  frame(1, 5, 5, encodeLiteralFields([['grpc-note', 'done']])),
   frame(8, 0, 0, uint32(1000)),
   frame(1, 5, 7, Buffer.concat([postRequest, Buffer.of(0xbe)])),
   frame(7, 0, 0, Buffer.alloc(8))
@@ -213,7 +213,7 @@ t.test('a paused listener gets at most the window of its stream, which it return
       begun.listener = {
         onData: (_bytes, from, to) => begun.hold(begun.heldBytes + to - from),
         onEnd: () => {},
-        onGone: () => false,
+        onAbort: () => false,
         onDrain: () => {}
       }
     }
@@ -253,7 +253,7 @@ class Holder implements RequestHandler {
     stream.listener = {
       onData: (_bytes, from, to) => stream.hold(stream.heldBytes + to - from),
       onEnd: () => {},
-      onGone: () => false,
+      onAbort: () => false,
       onDrain: () => void this.drains++
     }
   }
@@ -316,7 +316,7 @@ t.test('the end of an answer is sent even if the data of other streams has used 
   line.frames()
   line.isTaking = false
   holder.streams[0]?.write(nothing, Buffer.alloc(300_000))
-  holder.streams[1]?.end(literalFields([['grpc-status', '5']]))
+  holder.streams[1]?.end(encodeLiteralFields([['grpc-status', '5']]))
   line.take()
   t.strictSame(
     line

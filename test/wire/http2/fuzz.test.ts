@@ -3,10 +3,10 @@ import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import t from 'tap'
 import {
-  AwaitedBytes,
   type CallListener,
   type GrpcCall,
-  GrpcConnection
+  GrpcConnection,
+  ReassemblyBudget
 } from '../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
@@ -51,8 +51,8 @@ class RandomService {
         write()
         if (random.chance(80)) finish()
       },
-      onFault: finish,
-      onGone() {
+      onError: finish,
+      onAbort() {
         assert(open.delete(call), 'a call was told twice about its end')
         const isWorking = random.chance(10)
         if (isWorking) working.add(call)
@@ -62,7 +62,7 @@ class RandomService {
     }
     open.add(call)
     call.metadata.get('te')
-    assert(call.peer === 'test' && !call.isGone)
+    assert(call.peer === 'test' && !call.isAborted)
     if (random.chance(5)) finish()
     else call.start(listener, random.pick(['unary', 'clientStream', 'bidiStream']))
   }
@@ -73,7 +73,7 @@ function attack(seed: number): void {
   const random = new Random(seed)
   const client = new RandomClient(random)
   const service = new RandomService(random)
-  const awaited = new AwaitedBytes(1_000_000)
+  const awaited = new ReassemblyBudget(1_000_000)
   let nowMs = 0
   let underWay = 0
   const sink = {
@@ -92,7 +92,7 @@ function attack(seed: number): void {
   }
   const connection = new GrpcConnection(sink, 'test', options)
   connection.http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0)]))
-  for (let round = random.below(60); round > 0 && !connection.http2.isOver; round--) {
+  for (let round = random.below(60); round > 0 && !connection.http2.isClosed; round--) {
     const bytes = Buffer.concat(Array.from({ length: 1 + random.below(8) }, () => client.frame()))
     const cut = random.below(bytes.length)
     connection.http2.receive(bytes.subarray(0, cut))
@@ -106,7 +106,7 @@ function attack(seed: number): void {
   connection.http2.lost()
   for (const call of service.working) call.release()
   assert.equal(service.open.size, 0, 'a call was not told about its end')
-  assert.equal(options.occupancy.bytes, 0, 'the memory of open calls was not released')
+  assert.equal(options.memory.bytes, 0, 'the memory of open calls was not released')
   assert.equal(awaited.bytes, 0, 'the memory of unfinished messages was not released')
 }
 

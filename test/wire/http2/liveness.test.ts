@@ -1,7 +1,7 @@
 import t from 'tap'
 import { Liveness } from '../../../src/wire/http2/liveness.js'
 
-const options = { keepAliveMs: 1000, keepAliveTimeoutMs: 2000, greetingMs: 500 }
+const options = { keepAliveMs: 1000, keepAliveTimeoutMs: 2000, prefaceTimeoutMs: 500 }
 
 /** The results of a check every 100 ms, with their times, until the connection has to end. */
 function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[] {
@@ -16,33 +16,33 @@ function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[]
 
 t.test('a silent client gets a ping, and is disconnected if it does not answer', t => {
   const liveness = new Liveness(options, 0)
-  liveness.hasGreeted = true
+  liveness.hasPreface = true
   t.strictSame(verdicts(liveness, 0, 10_000), ['1000 ping', '3100 silence'])
   t.end()
 })
 
 t.test('any data from the client counts as an answer', t => {
   const liveness = new Liveness(options, 0)
-  liveness.hasGreeted = true
+  liveness.hasPreface = true
   t.strictSame(verdicts(liveness, 0, 2900), ['1000 ping'])
-  liveness.isHeard = true
+  liveness.hasReceived = true
   t.strictSame(verdicts(liveness, 2900, 6000), ['4000 ping'])
   t.end()
 })
 
 t.test('a client that does not begin with HTTP/2 is disconnected, even if it sends other data', t => {
   const liveness = new Liveness(options, 0)
-  liveness.isHeard = true
+  liveness.hasReceived = true
   t.strictSame(verdicts(liveness, 0, 10_000), ['600 greeting'])
   t.end()
 })
 
 t.test('time during which the server process was paused does not count as silence of a client', t => {
-  const liveness = new Liveness({ ...options, greetingMs: 100 }, 0)
+  const liveness = new Liveness({ ...options, prefaceTimeoutMs: 100 }, 0)
   t.equal(liveness.check(60_000), undefined)
   t.equal(liveness.check(60_001), undefined)
-  liveness.isHeard = true
-  liveness.hasGreeted = true
+  liveness.hasReceived = true
+  liveness.hasPreface = true
   t.equal(liveness.check(120_000), undefined)
   t.end()
 })

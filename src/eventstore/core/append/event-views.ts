@@ -1,7 +1,7 @@
 import {
-  type AggregateName,
-  aggregateFields,
-  aggregateOf,
+  type AggregateKey,
+  encodeAggregateFields,
+  readAggregateKey,
   toClassicEvent,
   toDcbEvent,
   withInt64
@@ -19,15 +19,15 @@ export function asClassicEvent(stored: Buffer, token: number): Buffer {
   if (isClassic(stored)) return stored
   const event = withoutMark(stored)
   if (isTagged(stored)) return toClassicEvent(event, token)
-  return aggregateOf(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
+  return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
 }
 
 /** Like `asClassicEvent`, for an event that was found by the tag of this aggregate. It may have the tags of others too. */
-export function asEventOf(aggregate: AggregateName, stored: Buffer, token: number): Buffer {
+export function asEventOf(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
   const event = withoutMark(stored)
   if (isTagged(stored)) return toClassicEvent(event, token, aggregate)
-  if (aggregateOf(event)?.id.equals(aggregate.id)) return asClassicEvent(stored, token)
-  return Buffer.concat([event, aggregateFields(aggregate, token)])
+  if (readAggregateKey(event)?.id.equals(aggregate.id)) return asClassicEvent(stored, token)
+  return Buffer.concat([event, encodeAggregateFields(aggregate, token)])
 }
 
 /** Any stored event as an `Event` of dcb.proto. */

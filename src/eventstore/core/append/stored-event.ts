@@ -1,7 +1,7 @@
 import {
   type EventHead,
-  embeddedMessage,
   FieldReader,
+  readEmbeddedMessage,
   scanEvent,
   withEmbeddedMessage,
   withInt64,
@@ -58,7 +58,7 @@ export function storeWithoutTags(event: Buffer): Buffer {
 
 /** The `Event` of dcb.proto within a stored event with tags, in the bytes that the client sent. */
 export function withoutTags(stored: Buffer): Buffer {
-  return embeddedMessage(stored.subarray(1), EVENT_FIELD) ?? NOTHING
+  return readEmbeddedMessage(stored.subarray(1), EVENT_FIELD) ?? NOTHING
 }
 
 /** A stored event with the same tags, and this `Event` of dcb.proto. */

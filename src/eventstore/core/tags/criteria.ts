@@ -1,4 +1,4 @@
-import { encodePair, FieldReader, int64Fields, ServerError, wrapMessage } from '../../../wire/index.js'
+import { encodeInt64Fields, encodePair, FieldReader, ServerError, wrapMessage } from '../../../wire/index.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
 /** An event meets a criterion when it has all of the tags, and one of the names if there are any. */
@@ -54,7 +54,7 @@ export function encodeAnyTag(from: number, tags: readonly { key: Buffer; value: 
     const tag = wrapMessage(CriterionField.tag >>> 3, encodePair(key, value))
     return wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag))
   })
-  return Buffer.concat([int64Fields([from], SelectionField.from >>> 3), ...criteria])
+  return Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...criteria])
 }
 
 /** An estimate of the most memory that a message and its criteria take, without reading it. */

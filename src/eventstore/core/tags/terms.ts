@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { aggregateOf, FieldReader, payloadTypeOf } from '../../../wire/index.js'
+import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/index.js'
 import { isTagged, withoutMark } from '../append/stored-event.js'
 
 /**
@@ -82,8 +82,8 @@ export function tagBytes(tag: FieldReader): number {
 
 /** The terms of an `Event` of event.proto. */
 function aggregateTerms(event: Buffer): Term[] {
-  const name = termOf(payloadTypeOf(event))
-  const aggregate = aggregateOf(event)
+  const name = termOf(readPayloadType(event))
+  const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return [name]
   return [name, termOf(aggregate.id, aggregate.type), termOf(aggregate.id, AGGREGATE_KEY)]
 }

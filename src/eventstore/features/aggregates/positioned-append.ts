@@ -1,4 +1,4 @@
-import { aggregateOf, ServerError } from '../../../wire/index.js'
+import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkSize } from '../../core/append/append-limits.js'
 import { storePositioned } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
@@ -39,7 +39,7 @@ export class PositionedAppend {
     const { events, scan } = transaction
     for (const id of scan.ranges.keys()) this.#types.set(id, [])
     scan.aggregateIds.forEach((id, i) => {
-      if (id !== undefined) this.#types.get(id)!.push(aggregateOf(events[i]!)!.type)
+      if (id !== undefined) this.#types.get(id)!.push(readAggregateKey(events[i]!)!.type)
     })
   }
 

@@ -1,4 +1,4 @@
-import { aggregateOf, isAggregateType } from '../../../wire/index.js'
+import { isAggregateType, readAggregateKey } from '../../../wire/index.js'
 import { asEventOf } from '../../core/append/event-views.js'
 import { withoutMark } from '../../core/append/stored-event.js'
 import type { ContextState } from '../../core/context-state.js'
@@ -113,7 +113,7 @@ export class TaggedAggregate {
   /** The types of its last classic event, of the first one that an aggregate call has appended since, and of the last deleted one. */
   async statedTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
-    const types = events.map(event => event && aggregateOf(withoutMark(event))?.type)
+    const types = events.map(event => event && readAggregateKey(withoutMark(event))?.type)
     if (this.#tombstones.areInForce) types.push(await this.#tombstones.aggregateType(this.id))
     return distinct(types.filter(type => type !== undefined))
   }

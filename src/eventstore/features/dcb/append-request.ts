@@ -1,4 +1,4 @@
-import { FieldReader, GrpcStatus, int64Fields, ServerError } from '../../../wire/index.js'
+import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
 import { type AppendLimits, checkSize } from '../../core/append/append-limits.js'
 import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
@@ -75,5 +75,5 @@ export class AppendRequest {
 
 /** The message that marks an append as repeated. `head` is a token that the context had reached before the first attempt. */
 export function repeatMark(head: number): Buffer {
-  return int64Fields([head], RequestField.repeatedFrom >>> 3)
+  return encodeInt64Fields([head], RequestField.repeatedFrom >>> 3)
 }

@@ -1,4 +1,4 @@
-import { aggregateOf, encodePair, FieldReader, wrapMessage } from '../../../wire/index.js'
+import { encodePair, FieldReader, readAggregateKey, wrapMessage } from '../../../wire/index.js'
 import { isTagged, withoutMark } from '../../core/append/stored-event.js'
 import {
   AGGREGATE_KEY,
@@ -51,7 +51,7 @@ export function decodeEventTags(bytes: Buffer): EventTags {
 }
 
 function aggregateTags(event: Buffer): Map<Term, Buffer> {
-  const aggregate = aggregateOf(event)
+  const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return new Map()
   const { type, id } = aggregate
   return new Map([type, AGGREGATE_KEY].map(key => [termOf(id, key), encodePair(key, id)]))

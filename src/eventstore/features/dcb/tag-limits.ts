@@ -1,4 +1,4 @@
-import { checkMessage, DCB_EVENT, FieldReader, ServerError } from '../../../wire/index.js'
+import { checkMessage, DCB_EVENT_SHAPE, FieldReader, ServerError } from '../../../wire/index.js'
 import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
 import type { DcbOptions } from './dcb-options.js'
 
@@ -13,7 +13,7 @@ export function checkTagged(message: Buffer, { eventTagsMax, tagBytesMax }: DcbO
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === TaggedEventField.event) {
       if (++events > 1) throw reader.malformed('a tagged event holds two events')
-      checkMessage(reader.message(), DCB_EVENT)
+      checkMessage(reader.message(), DCB_EVENT_SHAPE)
     } else if (field === TaggedEventField.tag) {
       if (++tags > eventTagsMax) throw tooManyTags(eventTagsMax)
       if (tagBytes(reader.message()) > tagBytesMax)

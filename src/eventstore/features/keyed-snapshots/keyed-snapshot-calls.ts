@@ -1,4 +1,4 @@
-import { checkMessage, DCB_SNAPSHOT, FieldReader } from '../../../wire/index.js'
+import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
 import { checkSize } from '../../core/append/append-limits.js'
 import { requireDcb } from '../../core/context-kind.js'
 import type { ContextStore } from '../../core/context-store.js'
@@ -17,7 +17,7 @@ export class KeyedSnapshotCalls {
 
   /** Add: replaces a snapshot with the same key and sequence. With `prune`, those with a lower sequence are deleted. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
-    checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT)
+    checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
     throwIfRefused(checkSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
     const isDone = await this.#propose(kind, idOf(key), encodeSequence(sequence), snapshot)

@@ -1,7 +1,7 @@
 import {
   checkEvents,
   checkMessage,
-  DCB_EVENT,
+  DCB_EVENT_SHAPE,
   FieldReader,
   ServerError,
   scanEvent
@@ -34,7 +34,7 @@ export class ScheduleCalls {
   /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
   async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     requireDcb(this.store)
-    checkMessage(new FieldReader(event), DCB_EVENT)
+    checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
   }

@@ -1,17 +1,22 @@
 import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
 import { GrpcStatus } from '../../grpc-status.js'
 import type { Http2Stream, StreamListener } from '../stream.js'
-import { answerHeaders, failureFields, okTrailers } from './answer-fields.js'
-import type { AwaitedBytes } from './awaited-bytes.js'
-import type { CallFault } from './call-fault.js'
-import type { CallHead } from './call-head.js'
-import { type CutterOptions, keepable, MessageCutter, type MessageSink } from './message-cutter.js'
+import type { GrpcHeaders } from './grpc-headers.js'
+import type { GrpcStatusError } from './grpc-status-error.js'
+import {
+  type DeframerOptions,
+  MessageDeframer,
+  type MessageSink,
+  retainableSlice
+} from './message-deframer.js'
+import type { ReassemblyBudget } from './reassembly-budget.js'
+import { errorTrailers, okTrailers, responseHeaders } from './response-headers.js'
 import type { CallListener, TransportCall } from './transport-call.js'
 
 /** What a call needs from its connection. */
 export interface CallOwner {
   readonly peer: string
-  readonly options: CutterOptions
+  readonly options: DeframerOptions
   afterRoundTrip(task: () => void): void
   /** Called when the call has ended. */
   ended(call: GrpcCall): void
@@ -22,17 +27,17 @@ const PREFIX = Buffer.alloc(5)
 
 /** One gRPC call on an HTTP/2 stream. */
 export class GrpcCall implements TransportCall, StreamListener, MessageSink {
-  readonly #cutter: MessageCutter
+  readonly #deframer: MessageDeframer
   #listener: CallListener | undefined
   #kind: GrpcMethod['kind'] = 'unary'
   #hasResponded = false
 
   constructor(
     private readonly stream: Http2Stream,
-    private readonly head: CallHead,
+    private readonly head: GrpcHeaders,
     private readonly owner: CallOwner
   ) {
-    this.#cutter = new MessageCutter(this, owner.options, head.encoding)
+    this.#deframer = new MessageDeframer(this, owner.options, head.encoding)
     stream.listener = this
   }
 
@@ -44,11 +49,11 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     return this.owner.peer
   }
 
-  get awaited(): AwaitedBytes | undefined {
-    return this.owner.options.awaited
+  get reassembly(): ReassemblyBudget | undefined {
+    return this.owner.options.reassembly
   }
 
-  get isGone(): boolean {
+  get isAborted(): boolean {
     return this.stream.isClosed
   }
 
@@ -57,7 +62,7 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   }
 
   limitMessages(bytesMax: number): void {
-    this.#cutter.limit(bytesMax)
+    this.#deframer.limit(bytesMax)
   }
 
   start(listener: CallListener, kind: GrpcMethod['kind']): void {
@@ -65,13 +70,13 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     this.#kind = kind
   }
 
-  pause(isStranger?: boolean): void {
-    this.#cutter.pause(isStranger)
+  pause(isUnauthenticated?: boolean): void {
+    this.#deframer.pause(isUnauthenticated)
   }
 
   resume(): void {
-    this.#cutter.resume()
-    this.stream.hold(this.#cutter.heldBytes)
+    this.#deframer.resume()
+    this.stream.hold(this.#deframer.heldBytes)
   }
 
   write(message: Buffer): boolean {
@@ -85,7 +90,7 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
     if (status === GrpcStatus.OK) {
       this.#respond()
       this.stream.end(okTrailers)
-    } else this.stream.end(failureFields(status, description, errorCode, !this.#hasResponded))
+    } else this.stream.end(errorTrailers(status, description, errorCode, !this.#hasResponded))
   }
 
   occupy(bytes: number): void {
@@ -100,22 +105,22 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   expire(): void {
     const listener = this.#listener
     this.finish(GrpcStatus.DEADLINE_EXCEEDED, 'The call exceeded its deadline')
-    if (listener?.onGone()) this.stream.abandon()
+    if (listener?.onAbort()) this.stream.abandon()
   }
 
   onData(bytes: Buffer, from: number, to: number): void {
     // These messages may wait a long time for the half-close, and a small view would pin the entire read buffer in memory.
     const isWaiting = !this.stream.hasEnded && (this.#kind === 'unary' || this.#kind === 'clientStream')
     if (isWaiting) {
-      const own = keepable(bytes, from, to)
-      this.#cutter.take(own, 0, own.length)
-    } else this.#cutter.take(bytes, from, to)
-    const { heldBytes } = this.#cutter
+      const own = retainableSlice(bytes, from, to)
+      this.#deframer.push(own, 0, own.length)
+    } else this.#deframer.push(bytes, from, to)
+    const { heldBytes } = this.#deframer
     if (heldBytes !== this.stream.heldBytes) this.stream.hold(heldBytes)
   }
 
   onEnd(): void {
-    this.#cutter.end()
+    this.#deframer.end()
   }
 
   onMessage(message: Buffer): void {
@@ -125,21 +130,21 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   }
 
   /** Called when END_STREAM has arrived and all messages have been delivered. */
-  onWhole(): void {
+  onComplete(): void {
     // This half-close commits the call. A Node.js client also half-closes when it cancels, so wait for a possible RST_STREAM.
-    if (this.#kind === 'clientStream' && this.head.mayBeOnNode)
+    if (this.#kind === 'clientStream' && this.head.mayBeNodeJsClient)
       this.owner.afterRoundTrip(() => this.#listener?.onEnd())
     else this.#listener?.onEnd()
   }
 
-  onFault(fault: CallFault): void {
-    this.#listener?.onFault(fault)
+  onError(error: GrpcStatusError): void {
+    this.#listener?.onError(error)
   }
 
-  onGone(): boolean {
+  onAbort(): boolean {
     const listener = this.#listener
     this.#close()
-    return listener?.onGone() ?? false
+    return listener?.onAbort() ?? false
   }
 
   onDrain(): void {
@@ -149,12 +154,12 @@ export class GrpcCall implements TransportCall, StreamListener, MessageSink {
   #respond(): void {
     if (this.#hasResponded) return
     this.#hasResponded = true
-    this.stream.respond(answerHeaders)
+    this.stream.respond(responseHeaders)
   }
 
   #close(): void {
     this.#listener = undefined
-    this.#cutter.close()
+    this.#deframer.close()
     this.owner.ended(this)
   }
 }

@@ -1,14 +1,14 @@
 import { GrpcStatus } from '../../grpc-status.js'
 import { type ConnectionOptions, Http2Connection, type RequestHandler } from '../connection.js'
-import type { ByteSink } from '../output.js'
+import type { ByteSink } from '../frame-writer.js'
 import type { RequestHead } from '../request-head.js'
 import type { Http2Stream } from '../stream.js'
-import { httpStatus } from './answer-fields.js'
-import { CallHead } from './call-head.js'
 import { type CallOwner, GrpcCall } from './grpc-call.js'
-import type { CutterOptions } from './message-cutter.js'
+import { GrpcHeaders } from './grpc-headers.js'
+import type { DeframerOptions } from './message-deframer.js'
+import { httpStatusHeaders } from './response-headers.js'
 
-export interface GrpcOptions extends CutterOptions, ConnectionOptions {
+export interface GrpcOptions extends DeframerOptions, ConnectionOptions {
   /** Called for each new call. Invoke `start` on the call to serve it, or `finish` to reject it. */
   readonly onCall: (call: GrpcCall, path: string) => void
 }
@@ -20,14 +20,14 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   /** Deadlines of the calls that have one, on the `nowMs` clock. */
   readonly #deadlines = new Map<GrpcCall, number>()
   /** `afterRoundTrip` tasks whose PING has been acknowledged. */
-  #answered: (() => void)[] = []
+  #ackedTasks: (() => void)[] = []
 
   constructor(
     sink: ByteSink,
     readonly peer: string,
     options: GrpcOptions
   ) {
-    this.options = { ...options, awaited: options.awaited?.ofConnection() }
+    this.options = { ...options, reassembly: options.reassembly?.forConnection() }
     this.http2 = new Http2Connection(sink, this, options)
   }
 
@@ -38,10 +38,10 @@ export class GrpcConnection implements RequestHandler, CallOwner {
   }
 
   onRequest(stream: Http2Stream, request: RequestHead): void {
-    request.note ??= new CallHead(request)
-    const head = request.note as CallHead
+    request.derived ??= new GrpcHeaders(request)
+    const head = request.derived as GrpcHeaders
     if (head.httpStatus !== 200) {
-      stream.end(httpStatus(head.httpStatus))
+      stream.end(httpStatusHeaders(head.httpStatus))
       return
     }
     const call = new GrpcCall(stream, head, this)
@@ -59,7 +59,7 @@ export class GrpcConnection implements RequestHandler, CallOwner {
    */
   afterRoundTrip(task: () => void): void {
     this.http2.afterRoundTrip(() => {
-      if (this.#answered.push(task) === 1) setImmediate(() => this.#runAnswered())
+      if (this.#ackedTasks.push(task) === 1) setImmediate(() => this.#runAckedTasks())
     })
   }
 
@@ -67,9 +67,9 @@ export class GrpcConnection implements RequestHandler, CallOwner {
     if (this.#deadlines.size > 0) this.#deadlines.delete(call)
   }
 
-  #runAnswered(): void {
-    const tasks = this.#answered
-    this.#answered = []
+  #runAckedTasks(): void {
+    const tasks = this.#ackedTasks
+    this.#ackedTasks = []
     for (const task of tasks) task()
   }
 }

@@ -1,7 +1,7 @@
 import type { CallMetadata, GrpcMethod } from '../../grpc/index.js'
 import type { GrpcStatus } from '../../grpc-status.js'
-import type { AwaitedBytes } from './awaited-bytes.js'
-import type { CallFault } from './call-fault.js'
+import type { GrpcStatusError } from './grpc-status-error.js'
+import type { ReassemblyBudget } from './reassembly-budget.js'
 
 /** Receives the events of a call from its transport, in order. No event follows `onError`, `onAbort` or a call to `finish`. */
 export interface CallListener {
@@ -10,9 +10,9 @@ export interface CallListener {
   /** Called when the client half-closes. If that commits the call, the transport has first verified that no cancellation follows. */
   onEnd(): void
   /** Called when the client violates the gRPC protocol or exceeds a limit. The listener must finish the call. */
-  onFault(fault: CallFault): void
+  onError(error: GrpcStatusError): void
   /** Called on cancellation, connection loss or deadline expiry. Return true if work continues, and call `release` once it is done. */
-  onGone(): boolean
+  onAbort(): boolean
   /** Called when the listener may write again after `write` returned false. */
   onDrain(): void
 }
@@ -22,9 +22,9 @@ export interface TransportCall {
   readonly metadata: CallMetadata
   readonly peer: string
   /** The budget for messages that are waiting for their half-close, or undefined if there is no limit. */
-  readonly awaited: AwaitedBytes | undefined
+  readonly reassembly: ReassemblyBudget | undefined
   /** Whether the stream has closed, so that further writes are discarded. */
-  readonly isGone: boolean
+  readonly isAborted: boolean
   /** Lowers the maximum message size for this call, both compressed and decompressed. Must be called before `start`. */
   limitMessages(bytesMax: number): void
   /** Starts delivering messages. */
@@ -33,7 +33,7 @@ export interface TransportCall {
    * Stops delivering messages until `resume`, so that flow control applies backpressure to the client. Set `isUnauthenticated` while the
    * client is still being authenticated: the call then also fails if it buffers data beyond the reassembly budget.
    */
-  pause(isStranger?: boolean): void
+  pause(isUnauthenticated?: boolean): void
   resume(): void
   /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
   write(message: Buffer): boolean

@@ -4,14 +4,14 @@ import { HeaderField } from './header-field.js'
 import { decodeHuffman } from './huffman.js'
 import { STATIC_TABLE } from './static-table.js'
 
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 /** Maximum number of continuation bytes in an integer. Anything longer exceeds every index, length and table size that we accept. */
-const NUMBER_BYTES_MAX = 4
+const INTEGER_BYTES_MAX = 4
 
 /** Decodes the HPACK header blocks of one connection, which must be passed in order (RFC 7541 §3 and §6). */
 export class FieldDecoder {
   readonly table: DynamicTable
-  #bytes: Buffer = NOTHING
+  #bytes: Buffer = EMPTY
   #at = 0
   #to = 0
 
@@ -41,14 +41,14 @@ export class FieldDecoder {
       if (!isTooLarge) fields.push(field)
     }
     // Drop the reference to the large read buffer, because the connection may now be idle for a long time.
-    this.#bytes = NOTHING
+    this.#bytes = EMPTY
     return isTooLarge ? undefined : fields
   }
 
   /** Reads dynamic table size updates. At most two are allowed, and only at the start of a block (RFC 7541 §4.2). */
   #takeTableSizes(): void {
     for (let count = 0; this.#at < this.#to && this.#bytes[this.#at]! >> 5 === 1; count++) {
-      const size = this.#number(5)
+      const size = this.#integer(5)
       if (count === 2 || size > this.table.sizeLimit)
         throw compressionError('an invalid dynamic table size update')
       this.table.resize(size)
@@ -57,13 +57,13 @@ export class FieldDecoder {
 
   #field(): HeaderField {
     const first = this.#bytes[this.#at]!
-    if (first >= 0x80) return this.#entry(this.#number(7))
+    if (first >= 0x80) return this.#entry(this.#integer(7))
     if (first >> 5 === 1) throw compressionError('a dynamic table size update after a field')
-    const isRemembered = first >= 0x40
-    const index = this.#number(isRemembered ? 6 : 4)
+    const isIndexed = first >= 0x40
+    const index = this.#integer(isIndexed ? 6 : 4)
     const name = index === 0 ? this.#string() : this.#entry(index).name
     const field = new HeaderField(name, this.#string())
-    if (isRemembered) this.table.add(field)
+    if (isIndexed) this.table.add(field)
     return field
   }
 
@@ -75,11 +75,11 @@ export class FieldDecoder {
   }
 
   /** Reads an integer with a prefix of `bits` bits (RFC 7541 §5.1). */
-  #number(bits: number): number {
+  #integer(bits: number): number {
     const mask = (1 << bits) - 1
     let value = this.#byte() & mask
     if (value < mask) return value
-    for (let count = 0; count < NUMBER_BYTES_MAX; count++) {
+    for (let count = 0; count < INTEGER_BYTES_MAX; count++) {
       const byte = this.#byte()
       value += (byte & 0x7f) << (7 * count)
       if (byte < 0x80) return value
@@ -90,7 +90,7 @@ export class FieldDecoder {
   /** Reads a string literal (RFC 7541 §5.2). */
   #string(): string {
     const isHuffman = this.#at < this.#to && this.#bytes[this.#at]! >= 0x80
-    const length = this.#number(7)
+    const length = this.#integer(7)
     const from = this.#at
     const end = from + length
     if (end > this.#to) throw compressionError('a truncated string literal')

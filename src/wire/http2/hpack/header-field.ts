@@ -5,7 +5,7 @@ const OVERHEAD_BYTES = 32
 const WELL_FORMED_NAME = /^[!-9;-@[-~]+$/
 const WELL_FORMED_VALUE = /^(?![ \t])[^\0\r\n]*(?<![ \t])$/
 /** Connection-specific header fields, which HTTP/2 forbids (RFC 9113 §8.2.2). */
-const OF_CONNECTION = new Set([
+const CONNECTION_SPECIFIC = new Set([
   'connection',
   'keep-alive',
   'proxy-connection',
@@ -26,7 +26,7 @@ export class HeaderField {
     this.isWellFormed =
       WELL_FORMED_NAME.test(this.isPseudo ? name.slice(1) : name) &&
       WELL_FORMED_VALUE.test(value) &&
-      !OF_CONNECTION.has(name) &&
+      !CONNECTION_SPECIFIC.has(name) &&
       (name !== 'te' || value === 'trailers')
   }
 

@@ -26,7 +26,7 @@ const CHARACTERS_BY_BITS: Readonly<Record<number, string>> = {
   30: '\x0a\x0d\x16'
 }
 /** Length of the longest code. It belongs to EOS, which must not appear in a string (RFC 7541 §5.2). */
-const END_BITS = 30
+const EOS_BITS = 30
 
 /**
  * The decoder is a table-driven state machine whose states are the internal nodes of the code tree. For each state and the next four bits,
@@ -79,7 +79,7 @@ type Node = number | string | undefined
 function buildTree(): [Node, Node][] {
   const tree: [Node, Node][] = [[undefined, undefined]]
   let code = 0
-  for (let bits = 1; bits <= END_BITS; bits++, code *= 2) {
+  for (let bits = 1; bits <= EOS_BITS; bits++, code *= 2) {
     for (const character of CHARACTERS_BY_BITS[bits] ?? '') {
       let node = 0
       for (let bit = bits - 1; bit > 0; bit--) {

@@ -7,7 +7,6 @@ import type {
 import { silentLogger } from '../../../../src/kernel/index.js'
 import {
   FrameReader,
-  type Greeting,
   InboundCalls,
   type NodeCallListener,
   type NodeCallRequest,
@@ -16,10 +15,11 @@ import {
   type OutgoingCall,
   openFrame,
   type PeerAddress,
+  type PeerHandshake,
   type PeerInfo,
   type PeerLink,
   type PeerTarget,
-  RefusedCall,
+  RejectedCall,
   ServedMethods
 } from '../../../../src/peers/index.js'
 import { ServerError } from '../../../../src/wire/index.js'
@@ -53,13 +53,13 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   readonly methods: ServedMethods
   #receiver: TransportReceiver | undefined
   #cluster: string | undefined
-  #lastFromMember: Greeting | undefined
+  #lastFromMember: PeerHandshake | undefined
   #known: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #greeted = new Set<string>()
   readonly #peers = new Map<string, Peer>()
   /** The cluster that each caller has named in its handshake. */
   readonly #inbound = new Map<Connection, string | undefined>()
-  readonly #greetingListeners: ((greeting: Greeting) => void)[] = []
+  readonly #greetingListeners: ((greeting: PeerHandshake) => void)[] = []
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
 
   constructor(private readonly process: NodeProcess) {
@@ -67,14 +67,14 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     this.methods.serveNodes(() => undefined)
   }
 
-  know(nodes: ReadonlyMap<string, PeerAddress>): void {
+  setMembers(nodes: ReadonlyMap<string, PeerAddress>): void {
     const before = this.#known
     this.#known = nodes
     for (const node of before.keys()) if (!nodes.has(node)) this.#forget(node)
     for (const node of nodes.keys()) this.#peer(node)
   }
 
-  belongTo(cluster: string | undefined): void {
+  setCluster(cluster: string | undefined): void {
     this.#cluster = cluster
     for (const [connection, other] of this.#inbound) if (this.#refuses(other)) connection.close()
   }
@@ -83,7 +83,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     return [...this.#peers].map(([node, { open }]) => ({ node, isConnected: open !== undefined }))
   }
 
-  onGreeting(listener: (greeting: Greeting) => void): void {
+  onHandshake(listener: (greeting: PeerHandshake) => void): void {
     this.#greetingListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
   }
@@ -129,7 +129,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
       const refusal = () => new ServerError('AXONIQ-1500', `Node ${target} is not connected`)
       return (
         this.#peer(target)?.calls?.open(request, listener) ??
-        new RefusedCall(listener, refusal(), this.process.clock)
+        new RejectedCall(listener, refusal(), this.process.clock)
       )
     }
     let connection: Connection | undefined
@@ -146,9 +146,9 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
         connection?.close()
         listener.onEnd()
       },
-      onFail: (error, isCertain) => {
+      onFail: (error, isUnprocessed) => {
         connection?.close()
-        listener.onFail(error, isCertain)
+        listener.onFail(error, isUnprocessed)
       }
     })
   }

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { literalFields } from '../../../../src/wire/http2/hpack/peer-table.js'
+import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../../src/wire/http2/protocol.js'
 import { connectionOptions } from '../support/body-server.js'
@@ -7,7 +7,7 @@ import { frame } from '../support/line.js'
 
 const request = Buffer.concat([
   Buffer.of(0x83, 0x86),
-  literalFields([
+  encodeLiteralFields([
     [':path', '/test/Call'],
     ['content-type', 'application/grpc']
   ])
@@ -20,8 +20,8 @@ for (const kind of ['unary', 'clientStream'] as const) {
     const listener = {
       onMessage: (message: Buffer) => void messages.push(message),
       onEnd() {},
-      onFault() {},
-      onGone: () => false,
+      onError() {},
+      onAbort: () => false,
       onDrain() {}
     }
     const options = {
@@ -46,8 +46,8 @@ t.test('a half-close does not commit when the client cancels in the write that a
     const listener = {
       onMessage: () => void events.push('message'),
       onEnd: () => void events.push('end'),
-      onFault() {},
-      onGone: () => {
+      onError() {},
+      onAbort: () => {
         events.push('gone')
         return false
       },

@@ -8,7 +8,7 @@ import {
   Http2Counters,
   type Http2Limits,
   type Http2Stream,
-  Occupancy,
+  MemoryBudget,
   type RequestHandler
 } from '../../../../src/wire/http2/index.js'
 
@@ -17,11 +17,11 @@ export function connectionOptions(limits: Partial<Http2Limits> = {}): Connection
     limits: { ...DEFAULT_LIMITS, ...limits },
     counters: new Http2Counters(),
     buffers: new BufferPool(),
-    occupancy: new Occupancy(),
+    memory: new MemoryBudget(),
     nowMs: () => performance.now(),
     keepAliveMs: 0,
     keepAliveTimeoutMs: 0,
-    greetingMs: 10_000
+    prefaceTimeoutMs: 10_000
   }
 }
 
@@ -40,7 +40,7 @@ export const bodyHandler: RequestHandler = {
         stream.write(nothing, body)
         stream.end()
       },
-      onGone: () => false,
+      onAbort: () => false,
       onDrain: () => {}
     }
   }

@@ -1,4 +1,4 @@
-import { literalFields } from '../../../../src/wire/http2/hpack/peer-table.js'
+import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { frame, setting, uint32 } from './line.js'
 
 /** Random numbers that are the same for the same seed (mulberry32). */
@@ -26,13 +26,13 @@ export class Random {
   }
 }
 
-const grpcFields = literalFields([
+const grpcFields = encodeLiteralFields([
   [':path', '/test/Call'],
   ['content-type', 'application/grpc'],
   ['te', 'trailers']
 ])
 
-const trailers = literalFields([['a-note', 'x']])
+const trailers = encodeLiteralFields([['a-note', 'x']])
 
 /** A client that sends mostly valid HTTP/2 and gRPC. Most clients break a rule now and then, and any rule may be broken. */
 export class RandomClient {
@@ -110,14 +110,15 @@ export class RandomClient {
     const { random } = this
     const parts = [Buffer.of(0x83, 0x86), grpcFields]
     if (random.chance(5)) parts.unshift(Buffer.from(random.pick(['20', '3fe11f', '3f01', '2020']), 'hex'))
-    if (random.chance(20)) parts.push(literalFields([['user-agent', 'grpc-node']]))
+    if (random.chance(20)) parts.push(encodeLiteralFields([['user-agent', 'grpc-node']]))
     while (random.chance(this.#wrongPercent * 4))
       parts.push(
         random.pick([
           () => Buffer.of(0x80 | random.below(128)),
           () =>
             Buffer.concat([Buffer.of(0x40, 1, 97, 10), random.bytes(10), Buffer.alloc(10)]).subarray(0, 14),
-          () => literalFields([['grpc-timeout', `${random.below(2000)}${random.pick(['m', 'u', 'x'])}`]]),
+          () =>
+            encodeLiteralFields([['grpc-timeout', `${random.below(2000)}${random.pick(['m', 'u', 'x'])}`]]),
           () =>
             Buffer.concat([Buffer.of(0, 1, 98, 0x80 | 5), random.bytes(5), Buffer.alloc(5, 255)]).subarray(
               0,

@@ -1,5 +1,5 @@
 import type { EventCursor, EventRun } from '../../../../storage/index.js'
-import { eventSignal } from '../../../../wire/index.js'
+import { encodeEventSignal } from '../../../../wire/index.js'
 import { asClassicEvent } from '../../../core/append/event-views.js'
 import type { ContextState } from '../../../core/context-state.js'
 import type { ContextStore } from '../../../core/context-store.js'
@@ -137,7 +137,7 @@ export class Feed {
         takers[segment] = undefined
         return
       }
-      const signal = eventSignal(asClassicEvent(events[i]!, token), {
+      const signal = encodeEventSignal(asClassicEvent(events[i]!, token), {
         segment,
         token,
         isReplay: treatment === 'replay'

@@ -1,0 +1,26 @@
+import assert from 'node:assert'
+import type { ServerHttp2Stream } from 'node:http2'
+import type { ServerInterceptingCallInterface } from '@grpc/grpc-js'
+
+/**
+ * A grpc-js call with its underlying HTTP/2 stream exposed. grpc-js delivers messages one at a time, with a promise and a stream pause for
+ * each; reading and writing the stream directly is several times cheaper (measurements in docs/adr/0003). grpc-js still handles headers,
+ * trailers, deadlines and cancellation. Because `stream` is private to grpc-js, `takeOverStream` checks for it and package.json pins the
+ * minor version.
+ */
+export interface RawCall extends ServerInterceptingCallInterface {
+  readonly stream: ServerHttp2Stream
+  readonly incomingEncoding: string
+}
+
+/** Detaches grpc-js from the call's HTTP/2 stream, so that messages can be read from it directly. */
+export function takeOverStream(call: ServerInterceptingCallInterface): RawCall {
+  const raw = call as RawCall
+  assert(
+    typeof raw.stream?.respond === 'function' && typeof raw.incomingEncoding === 'string',
+    'cannot access the HTTP/2 stream in this version of @grpc/grpc-js; version 1.14 is required'
+  )
+  raw.stream.removeAllListeners('data')
+  raw.stream.removeAllListeners('end')
+  return raw
+}

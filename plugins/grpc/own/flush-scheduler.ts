@@ -1,0 +1,24 @@
+/** A connection with buffered output. */
+export interface Flushable {
+  flush(): void
+}
+
+/**
+ * Defers flushing until all input of the current event loop iteration has been processed. If calls from many clients produce messages for
+ * the same connection, those messages are sent in a single write.
+ */
+export class FlushScheduler {
+  #waiting: Flushable[] = []
+  readonly #flush = () => this.#flushAll()
+
+  add(connection: Flushable): void {
+    if (this.#waiting.length === 0) setImmediate(this.#flush)
+    this.#waiting.push(connection)
+  }
+
+  #flushAll(): void {
+    const waiting = this.#waiting
+    this.#waiting = []
+    for (const connection of waiting) connection.flush()
+  }
+}

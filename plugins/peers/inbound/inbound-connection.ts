@@ -1,0 +1,175 @@
+import type { Socket } from 'node:net'
+import type { TLSSocket } from 'node:tls'
+import type { Timer } from '../../../src/kernel/index.js'
+import {
+  computeProof,
+  decodeHello,
+  decodeProofs,
+  decodeRefusal,
+  encodeChallenge,
+  FrameKind,
+  findProvenToken,
+  type HandshakeTranscript,
+  type Hello,
+  newNonce,
+  type OpenedFrame
+} from '../../../src/peers/index.js'
+import { FrameSocket } from '../sockets/frame-socket.js'
+import type { LaneHandler } from './inbound-stream.js'
+import type { PeerListener } from './peer-listener.js'
+
+const HANDSHAKE_TIMEOUT_MS = 5000
+
+/** A connection opened by a peer. It performs the handshake, then passes frames to the handler for its lane. */
+export class InboundConnection {
+  readonly #frames: FrameSocket
+  readonly #handshakeTimer: Timer
+  #caller: Pick<Hello, 'node' | 'cluster'> | undefined
+  #handler: LaneHandler | undefined
+  /** Set after the caller's hello, until it has proved that it knows the internal token. */
+  #transcript: HandshakeTranscript | undefined
+
+  constructor(
+    private readonly socket: Socket,
+    private readonly listener: PeerListener
+  ) {
+    this.#frames = new FrameSocket(socket, {
+      onFrame: frame => this.#onFrame(frame),
+      onDrain: () => this.#handler?.onDrain?.(),
+      onMalformed: error => this.refuse(error),
+      onEnd: () => this.#onEnd()
+    })
+    this.#handshakeTimer = listener.options.clock.after(HANDSHAKE_TIMEOUT_MS, () =>
+      this.refuse(new Error('The handshake was not completed in time'))
+    )
+  }
+
+  /** The caller's address and port. */
+  get peer(): string {
+    return this.#frames.peer
+  }
+
+  /** The node and cluster that the caller claimed, or undefined before the handshake. */
+  get caller(): Pick<Hello, 'node' | 'cluster'> | undefined {
+    return this.#caller
+  }
+
+  /** The caller's IP address. */
+  get host(): string | undefined {
+    return this.socket.remoteAddress
+  }
+
+  get bytesRead(): number {
+    return this.#frames.bytesRead
+  }
+
+  /** Sends a frame. Returns false on backpressure: the frame is still sent, but wait for `onDrain` before the next. */
+  write(frame: Buffer): boolean {
+    return this.#frames.write(frame)
+  }
+
+  /** Sends frames that already have their length prefixes, in one system call. */
+  writeAll(buffers: readonly Buffer[]): boolean {
+    return this.#frames.writeAll(buffers)
+  }
+
+  pause(): void {
+    this.#frames.pause()
+  }
+
+  resume(): void {
+    this.#frames.resume()
+  }
+
+  /** Closes the connection after all written data has been sent. */
+  finish(): void {
+    const goodbye = this.#handler?.goodbye?.()
+    if (goodbye === undefined) this.#frames.finish()
+    else this.endWith(goodbye)
+  }
+
+  endWith(frame: Buffer): void {
+    this.#frames.endWith(frame)
+  }
+
+  /** Closes the connection, reporting the reason to the caller and in the log. */
+  refuse(error: Error): void {
+    this.listener.refused(this.#caller?.node, this.#frames.peer, error)
+    if (this.listener.isNearLimit) this.destroy()
+    else this.abort(error)
+  }
+
+  /** Closes the connection and sends the reason to the caller. */
+  abort(error: Error): void {
+    this.#frames.refuse(error)
+  }
+
+  /** Closes the connection without sending a reason. */
+  destroy(): void {
+    this.#frames.destroy()
+  }
+
+  #onFrame(frame: OpenedFrame): void {
+    if (frame.kind === FrameKind.refusal) this.refuse(new Error(decodeRefusal(frame.body)))
+    else if (this.#transcript !== undefined) this.#onProof(frame, this.#transcript)
+    else if (this.#handler === undefined) this.#onHello(frame)
+    else this.#handler.onFrame(frame)
+  }
+
+  #onHello({ kind, body }: OpenedFrame): void {
+    if (kind !== FrameKind.hello) body.fail('the first frame is not a hello')
+    const hello = decodeHello(body)
+    const mismatch = this.#checkCertificate(hello)
+    if (mismatch !== undefined) {
+      this.#caller = { node: hello.node, cluster: hello.cluster }
+      this.refuse(new Error(mismatch))
+      return
+    }
+    if (this.listener.options.identity.tokens.length === 0) {
+      this.#welcome(hello)
+      return
+    }
+    const challenge = newNonce()
+    this.#transcript = { hello: ownCopy(hello), challenge, binding: this.#frames.binding }
+    this.write(encodeChallenge(challenge))
+  }
+
+  #onProof({ kind, body }: OpenedFrame, transcript: HandshakeTranscript): void {
+    if (kind !== FrameKind.proof) body.fail('expected a proof of the internal token')
+    const { hello } = transcript
+    const { tokens } = this.listener.options.identity
+    const token = findProvenToken(tokens, decodeProofs(body), 'caller', transcript)
+    this.#transcript = undefined
+    if (token !== undefined) this.#welcome(hello, computeProof(token, 'listener', transcript))
+    else
+      this.refuse(
+        new Error(
+          `Node ${hello.node} does not have this node's internal token; set the same accesscontrol.internal-token on all nodes`
+        )
+      )
+  }
+
+  #welcome(hello: Hello, proof?: string): void {
+    this.#handshakeTimer.cancel()
+    this.#caller = { node: hello.node, cluster: hello.cluster }
+    this.#handler = this.listener.completeHandshake(this, hello, proof)
+  }
+
+  /** Returns why the certificate does not match the node that the caller claims to be, or undefined if it does. */
+  #checkCertificate({ node, address }: Hello): string | undefined {
+    const { tls, hostOf } = this.listener.options
+    if (tls === undefined) return undefined
+    return tls.refusalOf(this.socket as TLSSocket, hostOf(node) ?? address.host)
+  }
+
+  #onEnd(): void {
+    this.#handshakeTimer.cancel()
+    this.listener.ended(this)
+    this.#handler?.onEnd()
+  }
+}
+
+/** Copies the header, which is a view of the read buffer, because it is retained until the proof arrives. */
+function ownCopy(hello: Hello): Hello {
+  return { ...hello, header: Buffer.from(hello.header) }
+}

@@ -1,0 +1,71 @@
+import { FrameAssembler, type GroupMessage, type TransportReceiver } from '../../../src/consensus/index.js'
+import { FrameKind, type GroupMember, type OpenedFrame } from '../../../src/peers/index.js'
+import type { InboundStats, LaneHandler } from './inbound-stream.js'
+
+export interface InboundRaftLaneOptions {
+  readonly receiver: () => TransportReceiver | undefined
+  /** Maximum size of a message that arrives in chunks. */
+  readonly messageBytesMax: number
+}
+
+interface Replies {
+  readonly stats: InboundStats
+  refuse(members: readonly GroupMember[]): void
+}
+
+/** Number of rejected members to remember, so that the sender is notified only once for each. The set is cleared when it is full. */
+const REFUSED_MAX = 1024
+
+/** Passes the Raft messages that a peer sends on one lane to the Raft driver. */
+export class InboundRaftLane implements LaneHandler {
+  readonly #assembler: FrameAssembler
+  readonly #refused = new Set<string>()
+
+  constructor(
+    private readonly node: string,
+    private readonly options: InboundRaftLaneOptions,
+    private readonly replies: Replies
+  ) {
+    this.#assembler = new FrameAssembler(options)
+  }
+
+  onFrame(frame: OpenedFrame): void {
+    const { stats } = this.replies
+    stats.frames++
+    stats.bytes += frame.length
+    const messages = this.#addressed(this.#read(frame))
+    if (messages.length === 0) return
+    stats.messages += messages.length
+    this.options.receiver()?.received(this.node, messages)
+  }
+
+  onEnd(): void {}
+
+  #read({ kind, body, bytes }: OpenedFrame): readonly GroupMessage[] {
+    if (kind === FrameKind.messages) return this.#assembler.messages(body, bytes)
+    if (kind !== FrameKind.chunk) return []
+    const message = this.#assembler.chunk(body)
+    return message === undefined ? [] : [message]
+  }
+
+  /** Drops messages addressed to a former member on this node, which the current member must not receive, and notifies the sender. */
+  #addressed(messages: readonly GroupMessage[]): readonly GroupMessage[] {
+    const receiver = this.options.receiver()
+    const isMember = ({ group, message }: GroupMessage) => receiver?.isMember?.(group, message.to) ?? true
+    if (messages.every(isMember)) return messages
+    const misaddressed = messages.filter(message => !isMember(message))
+    const members = misaddressed
+      .map(({ group, message }) => ({ group, id: message.to }))
+      .filter(member => this.#isNew(member))
+    if (members.length > 0) this.replies.refuse(members)
+    return messages.filter(isMember)
+  }
+
+  #isNew({ group, id }: GroupMember): boolean {
+    const key = `${group}/${id}`
+    if (this.#refused.has(key)) return false
+    if (this.#refused.size >= REFUSED_MAX) this.#refused.clear()
+    this.#refused.add(key)
+    return true
+  }
+}

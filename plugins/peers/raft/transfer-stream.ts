@@ -1,0 +1,148 @@
+import type { PeerStream } from '../../../src/consensus/index.js'
+import { Mutex } from '../../../src/kernel/index.js'
+import {
+  encodeEnd,
+  encodeStreamChunk,
+  FRAME_BYTES_MAX,
+  FrameKind,
+  type OpenedFrame
+} from '../../../src/peers/index.js'
+
+/** The connection that carries a `TransferStream`. */
+export interface FrameLink {
+  /** Sends a frame. Returns false if the writer must wait for `onDrain`. */
+  write(frame: Buffer): boolean
+  pause(): void
+  resume(): void
+  /** Closes the connection gracefully, once both sides have sent their end frames. */
+  finish(): void
+  abort(error: Error): void
+}
+
+const RECEIVED_BYTES_MAX = 2 * 1024 * 1024
+
+/** A bidirectional stream of chunks over one connection. Each side sends an end frame to distinguish completion from a lost connection. */
+export class TransferStream implements PeerStream {
+  #link: FrameLink | undefined
+  #isBackpressured = true
+  #failure: Error | undefined
+  #hasEnded = false
+  #hasSentEnd = false
+  #hasRemoteEnded = false
+  #received: Buffer[] = []
+  #receivedBytes = 0
+  #isPaused = false
+  /** Serializes writes in call order. */
+  readonly #writes = new Mutex()
+  #writer: (() => void) | undefined
+  #reader: (() => void) | undefined
+
+  /** `onClosed` runs once, when the stream has completed or failed. */
+  constructor(private readonly onClosed: () => void) {}
+
+  /** Attaches the connection. Writes wait for the first `onDrain`, which signals that the peer has accepted the stream. */
+  attach(link: FrameLink): void {
+    this.#link = link
+  }
+
+  write(chunk: Buffer): Promise<void> {
+    if (chunk.length > FRAME_BYTES_MAX)
+      return Promise.reject(new RangeError(`a chunk of ${chunk.length} bytes is too large`))
+    if (this.#hasEnded) return Promise.reject(new Error('cannot write after the stream has ended'))
+    return this.#enqueue(encodeStreamChunk(chunk))
+  }
+
+  end(): void {
+    if (this.#hasEnded) return
+    this.#hasEnded = true
+    this.#enqueue(encodeEnd()).then(
+      () => {
+        this.#hasSentEnd = true
+        this.#closeIfDone()
+      },
+      () => {} // The stream failed; its readers and writers receive the error.
+    )
+  }
+
+  abort(error: Error): void {
+    this.onBroken(error)
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
+    for (;;) {
+      const chunk = this.#received.shift()
+      if (chunk !== undefined) {
+        this.#onConsumed(chunk.length)
+        yield chunk
+      } else if (this.#failure !== undefined) throw this.#failure
+      else if (this.#hasRemoteEnded) return
+      else await new Promise<void>(resolve => (this.#reader = resolve))
+    }
+  }
+
+  onFrame({ kind, body }: OpenedFrame): void {
+    if (kind === FrameKind.streamChunk && !this.#hasRemoteEnded) {
+      const chunk = body.bytes(body.remaining)
+      this.#received.push(chunk)
+      this.#receivedBytes += chunk.length
+      if (this.#receivedBytes > RECEIVED_BYTES_MAX && !this.#isPaused) {
+        this.#isPaused = true
+        this.#link?.pause()
+      }
+    } else if (kind === FrameKind.end) {
+      this.#hasRemoteEnded = true
+      this.#closeIfDone()
+    }
+    this.#wakeReader()
+  }
+
+  onDrain(): void {
+    this.#isBackpressured = false
+    this.#wakeWriter()
+  }
+
+  onBroken(error: Error): void {
+    if (this.#failure !== undefined || (this.#hasSentEnd && this.#hasRemoteEnded)) return
+    this.#failure = error
+    this.#link?.abort(error)
+    this.#wakeWriter()
+    this.#wakeReader()
+    this.onClosed()
+  }
+
+  #enqueue(frame: Buffer): Promise<void> {
+    return this.#writes.run(() => this.#send(frame))
+  }
+
+  async #send(frame: Buffer): Promise<void> {
+    if (this.#isBackpressured && this.#failure === undefined)
+      await new Promise<void>(resolve => (this.#writer = resolve))
+    if (this.#failure !== undefined) throw this.#failure
+    this.#isBackpressured = !(this.#link as FrameLink).write(frame)
+  }
+
+  #wakeWriter(): void {
+    const wake = this.#writer
+    this.#writer = undefined
+    wake?.()
+  }
+
+  #wakeReader(): void {
+    const wake = this.#reader
+    this.#reader = undefined
+    wake?.()
+  }
+
+  #onConsumed(bytes: number): void {
+    this.#receivedBytes -= bytes
+    if (!this.#isPaused || this.#receivedBytes > RECEIVED_BYTES_MAX / 2) return
+    this.#isPaused = false
+    this.#link?.resume()
+  }
+
+  #closeIfDone(): void {
+    if (!this.#hasSentEnd || !this.#hasRemoteEnded) return
+    this.#link?.finish()
+    this.onClosed()
+  }
+}

@@ -1,0 +1,163 @@
+import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
+import { type CallRights, MalformedMessageError, ServerError } from '../../wire/index.js'
+import type { ChannelCall } from './call-channel.js'
+import type { InboundCalls } from './inbound-calls.js'
+import { MessageReceiver } from './message-receiver.js'
+import { MessageSender } from './message-sender.js'
+
+export interface InboundCallHeader {
+  readonly id: number
+  readonly path: string
+  readonly context: string
+  /** Decodes the rights of the client on whose behalf the peer is calling. Lazy, because most services never need them. */
+  readonly readRights: () => CallRights
+  /** Name of the calling node. */
+  readonly peer: string
+}
+
+/** A call from a peer. To a service, it looks the same as a call from a client. */
+export abstract class InboundCall implements ServerCall, ChannelCall, CallMetadata {
+  readonly path: string
+  readonly context: string
+  readonly peer: string
+  readonly sender: MessageSender
+  readonly receiver: MessageReceiver
+  protected isEnded = false
+  #isCancelled = false
+  #rights: CallRights | undefined
+
+  constructor(
+    protected readonly channel: InboundCalls,
+    protected readonly head: InboundCallHeader
+  ) {
+    this.path = head.path
+    this.context = head.context
+    this.peer = head.peer
+    this.sender = new MessageSender(channel, head.id, this)
+    this.receiver = new MessageReceiver(channel, head.id, this)
+  }
+
+  get metadata(): CallMetadata {
+    return this
+  }
+
+  get(name: string): string | undefined {
+    return name === 'axoniq-context' ? this.context : undefined
+  }
+
+  get rights(): CallRights {
+    this.#rights ??= this.head.readRights()
+    return this.#rights
+  }
+
+  get cancelled(): boolean {
+    return this.#isCancelled
+  }
+
+  /** Whether the caller expects a single response rather than a stream. */
+  protected abstract readonly hasSingleResponse: boolean
+  abstract open(): void
+  abstract onMessage(message: Buffer): void
+  abstract onWritable(): void
+  protected abstract onHalfClose(): void
+  /** Notifies the service, once, that the caller is no longer waiting for responses. */
+  protected abstract release(): void
+
+  fail(error: unknown): void {
+    if (this.isEnded) return
+    const { id } = this.head
+    this.#end(() => this.channel.sendFailure(id, this.#toServerError(error), false))
+  }
+
+  onRemoteEnd(): void {
+    if (this.receiver.isIdle) this.guarded(() => this.onHalfClose())
+    else this.receiver.whenDrained(() => this.guarded(() => this.onHalfClose()))
+  }
+
+  onRemoteFail(): void {
+    this.#cancel()
+  }
+
+  onBroken(): void {
+    this.#cancel()
+  }
+
+  onSendOverflow(): void {
+    // Discard this call's queued messages, which would block the responses of other calls.
+    this.sender.close()
+    // AXONIQ-1900 implies that nothing was executed, but a single-response call may have been executed and only lost its response.
+    const code = this.hasSingleResponse ? 'AXONIQ-1500' : 'AXONIQ-1900'
+    const { waitingBytesMax } = this.channel.limits
+    this.#abortAsync(
+      new ServerError(code, `More than ${waitingBytesMax} bytes are queued for node ${this.peer}`)
+    )
+  }
+
+  onReceiveOverflow(reason: string): void {
+    this.#abortAsync(new ServerError('AXONIQ-1900', reason))
+  }
+
+  protected succeed(): void {
+    if (this.isEnded) return
+    const { id } = this.head
+    this.#end(() => this.channel.sendEnd(id))
+  }
+
+  /** Runs service code, so that an exception fails only this call. */
+  protected guarded(run: () => void): void {
+    if (this.isEnded) return
+    try {
+      run()
+    } catch (error) {
+      this.abort(error)
+    }
+  }
+
+  /** Fails the call for a reason that did not originate in the service, then notifies the service. */
+  protected abort(error: unknown): void {
+    if (this.isEnded) return
+    this.fail(error)
+    this.#release()
+  }
+
+  /** Like `abort`, but notifies the service asynchronously, because it may be inside `write`. */
+  #abortAsync(error: ServerError): void {
+    if (this.isEnded) return
+    this.fail(error)
+    this.channel.clock.defer(() => this.#release())
+  }
+
+  /** Ends the call, running `sendLastFrame` after all previously written messages have been sent. */
+  #end(sendLastFrame: () => void): void {
+    this.isEnded = true
+    this.receiver.close()
+    this.sender.whenDrained(() => {
+      sendLastFrame()
+      this.channel.forget(this.head.id)
+    })
+  }
+
+  #cancel(): void {
+    const wasEnded = this.isEnded
+    this.#isCancelled = true
+    this.isEnded = true
+    this.sender.close()
+    this.receiver.close()
+    this.channel.forget(this.head.id)
+    if (!wasEnded) this.#release()
+  }
+
+  #release(): void {
+    try {
+      this.release()
+    } catch (error) {
+      this.channel.report(error, this)
+    }
+  }
+
+  #toServerError(error: unknown): ServerError {
+    if (error instanceof ServerError) return error
+    if (!(error instanceof MalformedMessageError)) this.channel.report(error, this)
+    return new ServerError('AXONIQ-0001', error instanceof Error ? error.message : String(error))
+  }
+}

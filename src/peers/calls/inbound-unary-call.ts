@@ -1,0 +1,64 @@
+import type { UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
+import { GrpcStatus, ServerError } from '../../wire/index.js'
+import { InboundCall, type InboundCallHeader } from './inbound-call.js'
+import type { InboundCalls } from './inbound-calls.js'
+
+export class InboundUnaryCall extends InboundCall implements UnaryCall {
+  protected readonly hasSingleResponse = true
+  #request: Buffer | undefined
+  #cancelListener: (() => void) | undefined
+
+  constructor(
+    channel: InboundCalls,
+    head: InboundCallHeader,
+    private readonly method: UnaryMethod
+  ) {
+    super(channel, head)
+  }
+
+  open(): void {}
+
+  onMessage(message: Buffer): void {
+    if (this.#request !== undefined) this.abort(messageCountError('more than one'))
+    else {
+      this.#request = message
+      this.receiver.hold(message.length)
+    }
+  }
+
+  onWritable(): void {}
+
+  reply(message: Buffer): void {
+    if (this.isEnded) return
+    this.sender.write(message)
+    this.succeed()
+  }
+
+  onCancel(listener: () => void): void {
+    if (this.cancelled) listener()
+    else this.#cancelListener = listener
+  }
+
+  protected override onHalfClose(): void {
+    const request = this.#request
+    this.#request = undefined
+    if (request === undefined) this.fail(messageCountError('none'))
+    else {
+      this.receiver.hold(-request.length)
+      this.method.handle(request, this)
+    }
+  }
+
+  protected override release(): void {
+    const listener = this.#cancelListener
+    this.#cancelListener = undefined
+    this.#request = undefined
+    listener?.()
+  }
+}
+
+function messageCountError(what: string): ServerError {
+  return new ServerError('AXONIQ-0001', `The method expects one request message but received ${what}`, {
+    status: GrpcStatus.INTERNAL
+  })
+}

@@ -1,0 +1,37 @@
+import type { FinalResponses, StreamCall } from '../../wire/grpc/index.js'
+import { CallDecorator } from './call-decorator.js'
+
+/** Decorates a stream to run `onEnded` when the service ends or fails it, and to send any final responses before a failure. */
+export class ObservedStream extends CallDecorator<StreamCall> implements StreamCall {
+  constructor(
+    call: StreamCall,
+    private readonly onEnded: () => void,
+    private readonly finalResponses?: FinalResponses
+  ) {
+    super(call)
+  }
+
+  write(message: Buffer): boolean {
+    this.finalResponses?.note(message)
+    return this.call.write(message)
+  }
+
+  end(): void {
+    this.onEnded()
+    this.call.end()
+  }
+
+  fail(error: unknown): void {
+    this.onEnded()
+    for (const response of this.finalResponses?.due() ?? []) this.write(response)
+    this.call.fail(error)
+  }
+
+  pause(): void {
+    this.call.pause()
+  }
+
+  resume(): void {
+    this.call.resume()
+  }
+}

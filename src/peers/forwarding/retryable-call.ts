@@ -1,0 +1,177 @@
+import type { ServerCall } from '../../wire/grpc/index.js'
+import { encodeCaller, ServerError } from '../../wire/index.js'
+import type { OutgoingCall } from '../node-calls.js'
+import { CallDecorator } from './call-decorator.js'
+import type { ForwardingContext } from './forwarding.js'
+import {
+  isConnectionFailure,
+  isLeadershipError,
+  isNoLeader,
+  isOutcomeUnknown,
+  isSafeToRetry,
+  noNodeError,
+  outcomeUnknownError
+} from './forwarding-errors.js'
+import type { NodeSearch } from './node-search.js'
+
+/** Larger calls use the data lane, so that they do not delay small messages. */
+const SMALL_BYTES = 64 * 1024
+
+/**
+ * A call with a single response. Its messages are retained until the response arrives, so that they can be sent to the next leader if the
+ * previous one is known not to have executed them. If the call is served locally, the service receives this object in place of the client's
+ * call.
+ */
+export abstract class RetryableCall<Call extends ServerCall> extends CallDecorator<Call> {
+  #remote: OutgoingCall | undefined
+  #retainedBytes = 0
+  #isEnded = false
+
+  constructor(
+    call: Call,
+    protected readonly search: NodeSearch,
+    private readonly forwarding: ForwardingContext
+  ) {
+    super(call)
+  }
+
+  protected get isEnded(): boolean {
+    return this.#isEnded
+  }
+
+  protected abstract readonly messages: readonly Buffer[]
+  /** Passes the complete call to the local service. */
+  protected abstract serve(): void
+  protected abstract respond(message: Buffer): void
+
+  /** Called when the outcome is unknown. Returns whether the call can be retried anyway. */
+  protected prepareRetry(_unknown: unknown): boolean {
+    return false
+  }
+
+  /** Handles a rejection or failure from the local service. */
+  fail(error: unknown): void {
+    if (isLeadershipError(error)) this.#onRejected(this.forwarding.routes.node, error)
+    else this.#retryOrFinish(this.forwarding.routes.node, error)
+  }
+
+  /** Sends the complete call to the node that currently serves it. */
+  protected deliver(): void {
+    const { node } = this.search
+    if (node === undefined) this.#scheduleRetry(undefined, noNodeError(this.context, this.search.route))
+    else if (node === this.forwarding.routes.node) this.#serve()
+    else this.#send(node)
+  }
+
+  /** Charges messages to the retry buffer. If it is full, fails the call and returns false. */
+  protected retain(messages: readonly Buffer[]): boolean {
+    const taken = this.forwarding.retryBuffer.reserve(this.peer, messages)
+    if (typeof taken === 'number') this.#retainedBytes += taken
+    else this.finish(taken)
+    return typeof taken === 'number'
+  }
+
+  protected finish(error: unknown): void {
+    if (this.#isEnded) return
+    this.release()
+    this.call.fail(error)
+  }
+
+  /** Releases the call's resources. Call it when the call has ended or was cancelled. */
+  protected release(): void {
+    this.#isEnded = true
+    this.#remote?.cancel()
+    this.#remote = undefined
+    this.forwarding.retryBuffer.release(this.peer, this.#retainedBytes)
+    this.#retainedBytes = 0
+  }
+
+  #serve(): void {
+    try {
+      this.serve()
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  #send(node: string): void {
+    if (!this.#ensureRetained()) return
+    const { calls, counts } = this.forwarding
+    const { path, context, messages } = this
+    const lane = this.#retainedBytes > SMALL_BYTES ? 'data' : 'messages'
+    let written = 0
+    const isCurrent = () => this.#remote === remote
+    const write = () => {
+      while (written < messages.length) if (!remote.write(messages[written++]!)) return
+      if (isCurrent()) remote.end()
+    }
+    const remote = calls.open(
+      node,
+      { path, context, lane, caller: encodeCaller(this) },
+      {
+        onMessage: response => {
+          if (isCurrent()) this.#onResponse(response)
+        },
+        onEnd: () => {
+          if (isCurrent()) this.#onResponse(undefined)
+        },
+        onFail: (error, isUnprocessed) => {
+          if (isCurrent()) this.#failed(node, error, isUnprocessed)
+        },
+        onDrain: write
+      }
+    )
+    counts.sent++
+    this.#remote = remote
+    write()
+  }
+
+  #onResponse(response: Buffer | undefined): void {
+    this.#remote = undefined
+    if (response === undefined) {
+      this.finish(
+        new ServerError(
+          'AXONIQ-0001',
+          `${this.path} ended without a response on the node that it was forwarded to`
+        )
+      )
+      return
+    }
+    this.release()
+    this.respond(response)
+  }
+
+  #failed(node: string, error: ServerError, isUnprocessed: boolean): void {
+    this.#remote = undefined
+    // Calls that any replica can serve are read-only, so they are safe to retry.
+    const isReadOnly = isConnectionFailure(error) && this.search.route === 'store'
+    if (isReadOnly || isSafeToRetry(error, isUnprocessed)) this.#onRejected(node, error)
+    else this.#retryOrFinish(node, isConnectionFailure(error) ? outcomeUnknownError(node, error) : error)
+  }
+
+  #retryOrFinish(node: string, error: unknown): void {
+    if (isOutcomeUnknown(error) && this.prepareRetry(error)) this.#scheduleRetry(node, error)
+    else this.finish(error)
+  }
+
+  /** Handles a failure after which the call is known not to have been executed, so that the next leader can execute it. */
+  #onRejected(node: string, error: unknown): void {
+    if (isNoLeader(error) && !this.search.hasMovedFrom(node)) this.finish(error)
+    else this.#scheduleRetry(node, error)
+  }
+
+  /** Charges the whole call to the retry buffer, unless its messages were charged as they arrived. Returns false if it is full. */
+  #ensureRetained(): boolean {
+    return this.#retainedBytes > 0 || this.retain(this.messages)
+  }
+
+  #scheduleRetry(rejectedBy: string | undefined, reason: unknown): void {
+    if (this.#isEnded || !this.#ensureRetained()) return
+    const isScheduled = this.search.scheduleRetry(rejectedBy, () => {
+      if (!this.#isEnded) this.deliver()
+    })
+    // The search timed out. If it started with a lost connection, report that no node is available.
+    if (!isScheduled)
+      this.finish(isConnectionFailure(reason) ? noNodeError(this.context, this.search.route) : reason)
+  }
+}

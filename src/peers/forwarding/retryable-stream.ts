@@ -1,0 +1,130 @@
+import type {
+  CallRoute,
+  IdempotentRetry,
+  StreamCall,
+  StreamListener,
+  StreamMethod
+} from '../../wire/grpc/index.js'
+import type { ForwardingContext } from './forwarding.js'
+import { NodeSearch } from './node-search.js'
+import { RetryableCall } from './retryable-call.js'
+
+/** Wraps a client-streaming method so that its calls are routed to the serving node and retried where that is safe. */
+export function retryableClientStream(
+  method: StreamMethod,
+  route: CallRoute,
+  forwarding: ForwardingContext
+): StreamMethod {
+  return { ...method, open: call => new RetryableStream(method, call, { route, forwarding }) }
+}
+
+interface RetryableStreamOptions {
+  readonly route: CallRoute
+  readonly forwarding: ForwardingContext
+}
+
+/**
+ * A client stream whose half-close commits it, so a peer receives either the whole stream or nothing. If the call is served locally, the
+ * service receives each message immediately.
+ */
+class RetryableStream extends RetryableCall<StreamCall> implements StreamCall, StreamListener {
+  protected readonly messages: Buffer[] = []
+  #bytes = 0
+  #isComplete = false
+  #service: StreamListener | undefined
+  readonly #repeatable: IdempotentRetry | undefined
+  /** The error of the first attempt with an unknown outcome. */
+  #unknown: unknown
+
+  constructor(
+    private readonly method: StreamMethod,
+    call: StreamCall,
+    { route, forwarding }: RetryableStreamOptions
+  ) {
+    super(call, new NodeSearch(call.context, route, forwarding), forwarding)
+    this.#repeatable = method.repeatable?.(call)
+    if (this.search.isLocal) this.#service = method.open(this)
+  }
+
+  onMessage(message: Buffer): void {
+    if (this.isEnded) return
+    this.messages.push(message)
+    if (this.#service !== undefined) {
+      this.#service.onMessage(message)
+      return
+    }
+    this.#bytes += message.length
+    const refusal = this.method.refuseSize?.(this.messages.length, this.#bytes)
+    if (refusal === undefined) this.retain([message])
+    else this.finish(refusal)
+  }
+
+  onHalfClose(): void {
+    if (this.isEnded) return
+    this.#isComplete = true
+    if (this.#service === undefined) this.deliver()
+    else this.#service.onHalfClose()
+  }
+
+  onCancel(): void {
+    this.release()
+    this.#service?.onCancel()
+  }
+
+  onDrain(): void {
+    this.#service?.onDrain?.()
+  }
+
+  write(message: Buffer): boolean {
+    return this.call.write(message)
+  }
+
+  end(): void {
+    this.release()
+    this.call.end()
+  }
+
+  override fail(error: unknown): void {
+    if (this.#isComplete) super.fail(error)
+    else this.finish(error)
+  }
+
+  pause(): void {
+    this.call.pause()
+  }
+
+  resume(): void {
+    this.call.resume()
+  }
+
+  protected override prepareRetry(unknown: unknown): boolean {
+    if (this.#repeatable === undefined) return false
+    if (this.#unknown === undefined) this.messages.push(this.#repeatable.mark())
+    this.#unknown ??= unknown
+    return true
+  }
+
+  /** Reports the original unknown outcome, because a retry's error such as "no leader" would wrongly imply that nothing was stored. */
+  protected override finish(error: unknown): void {
+    super.finish(this.#unknown === undefined || this.#repeatable?.isVerdict(error) ? error : this.#unknown)
+  }
+
+  protected serve(): void {
+    const service = this.method.open(this)
+    this.#service = service
+    try {
+      for (const message of this.messages) service.onMessage(message)
+      if (!this.isEnded) service.onHalfClose()
+    } catch (error) {
+      // Let the service release its resources, as it would after throwing in an unwrapped call.
+      this.#service = undefined
+      service.onCancel()
+      throw error
+    }
+  }
+
+  protected respond(message: Buffer): void {
+    this.call.write(message)
+    this.call.end()
+  }
+}

@@ -1,0 +1,46 @@
+import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
+import type { ServerError } from '../../wire/index.js'
+import type { NodeCallListener, OutgoingCall } from '../node-calls.js'
+
+export interface StreamProxyOptions {
+  readonly call: StreamCall
+  open(listener: NodeCallListener): OutgoingCall
+  failed(error: ServerError, isUnprocessed: boolean): void
+}
+
+/** Proxies a stream to another node, propagating backpressure in both directions. */
+export class StreamProxy implements StreamListener {
+  readonly #remote: OutgoingCall
+  readonly #call: StreamCall
+  /** Whether the peer has sent at least one response. */
+  hasResponded = false
+
+  constructor({ call, open, failed }: StreamProxyOptions) {
+    this.#call = call
+    this.#remote = open({
+      onMessage: message => {
+        this.hasResponded = true
+        if (!call.write(message)) this.#remote.pause()
+      },
+      onEnd: () => call.end(),
+      onFail: failed,
+      onDrain: () => call.resume()
+    })
+  }
+
+  onMessage(message: Buffer): void {
+    if (!this.#remote.write(message)) this.#call.pause()
+  }
+
+  onHalfClose(): void {
+    this.#remote.end()
+  }
+
+  onCancel(): void {
+    this.#remote.cancel()
+  }
+
+  onDrain(): void {
+    this.#remote.resume()
+  }
+}

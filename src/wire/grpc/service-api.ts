@@ -1,0 +1,127 @@
+import { token } from '../../kernel/index.js'
+import type { CallRights } from '../access/call-rights.js'
+import type { Operation } from '../access/operation.js'
+import type { ServerError } from '../server-error.js'
+import type { CallRoute } from './route-resolver.js'
+
+/** The request headers of a call. */
+export interface CallMetadata {
+  /** Returns the first value of an ASCII header. `name` must be lowercase. */
+  get(name: string): string | undefined
+}
+
+/**
+ * A gRPC call as a service sees it, independent of the HTTP/2 implementation. Each message is one encoded protobuf message, without the
+ * five-byte gRPC prefix.
+ */
+export interface ServerCall {
+  readonly path: string
+  readonly metadata: CallMetadata
+  /** The `axoniq-context` header, else the `context` header, else `default`. Known to exist unless the method sets `anyContext`. */
+  readonly context: string
+  /** The caller's permissions, which are preserved when the call is forwarded. Unrestricted if access control is disabled. */
+  readonly rights: CallRights
+  /** Network address of the caller, for logging. */
+  readonly peer: string
+  /** Whether the caller has cancelled or the connection was lost. Later writes are discarded. */
+  readonly cancelled: boolean
+  /** Fails the call with the code of a `ServerError`, or with AXONIQ-0001 for any other error. No effect after `end` or `fail`. */
+  fail(error: unknown): void
+}
+
+export interface UnaryCall extends ServerCall {
+  reply(message: Buffer): void
+  /** Registers a listener that runs once if the call is cancelled before the reply. */
+  onCancel(listener: () => void): void
+}
+
+export interface StreamCall extends ServerCall {
+  /** Sends one message. Returns false if the send buffer is full: the message is still sent, but wait for `onDrain` before the next. */
+  write(message: Buffer): boolean
+  /** Bytes written but not yet sent, if known. For a forwarded call, this covers all calls on the same peer connection. */
+  readonly unsentBytes?: number | undefined
+  /** Charges memory that the service retains for this call to the connection's budget. A negative value releases it. */
+  occupy?(bytes: number): void
+  /** Completes the call with status OK. */
+  end(): void
+  /** Stops delivering messages until `resume`, so that HTTP/2 flow control applies backpressure to the caller. */
+  pause(): void
+  resume(): void
+}
+
+/**
+ * Receives the events of a streaming call, in order. The inbound side ends with either `onHalfClose` or `onCancel`; `onCancel` can also
+ * follow `onHalfClose` while the call is still open. Once the service has ended the call, the listener is not called again.
+ */
+export interface StreamListener {
+  onMessage(message: Buffer): void
+  /** Called when the caller has finished sending and the transport has ruled out a cancellation. */
+  onHalfClose(): void
+  onCancel(): void
+  onDrain?(): void
+}
+
+interface MethodBase {
+  /** The method path, as `/package.Service/Method`. */
+  readonly path: string
+  /** Skips the check of the call's context because the request names its own contexts. The service must check `rights` for each. */
+  readonly anyContext?: boolean
+  /** Which node of the cluster serves the method. Defaults to the node that received the call. */
+  readonly place?: CallRoute
+  /** The operation that the caller must be authorized for. The server refuses to start if a client-facing method has none. */
+  readonly operation?: Operation
+}
+
+export interface UnaryMethod extends MethodBase {
+  readonly kind: 'unary'
+  handle(request: Buffer, call: UnaryCall): void
+}
+
+/** A streaming method. A server-streaming call receives its request as the only message, followed by `onHalfClose`. */
+export interface StreamMethod extends MethodBase {
+  readonly kind: 'clientStream' | 'serverStream' | 'bidiStream'
+  /** Returns the context named in the first message. If non-empty, it overrides the headers, including for authorization. */
+  contextOf?(first: Buffer): string
+  /** Returns the route for a call based on its first message. Takes precedence over `place`. */
+  placeOf?(first: Buffer): CallRoute
+  /** Returns an error if a client stream has grown too large. Also called on a node that buffers the stream in order to forward it. */
+  refuseSize?(messages: number, bytes: number): ServerError | undefined
+  /** Makes a client stream retryable when its outcome is unknown. Called when the client's call arrives. */
+  repeatable?(call: ServerCall): IdempotentRetry
+  /** Whether the response stream is unbounded. Such a stream fails when its route changes, so that the client reopens it. */
+  readonly isEndless?: boolean
+  /** Tracks the responses that an unbounded stream owes its client. Called once per call, on the node that the client is connected to. */
+  finalAnswers?(): FinalResponses
+  open(call: StreamCall): StreamListener
+}
+
+/** The responses that a client must receive before its stream fails, even if the node that was serving the stream is lost. */
+export interface FinalResponses {
+  /** Observes each response that is sent to the client. */
+  note(response: Buffer): void
+  due(): Buffer[]
+}
+
+/** Describes how to retry a call that may already have been executed. The service must make the retry idempotent. */
+export interface IdempotentRetry {
+  /** Returns a message that is appended to the call to tell the service that this is a retry. */
+  mark(): Buffer
+  /** Returns whether an error from the retry also applies to the first attempt. After any other error, the outcome remains unknown. */
+  isVerdict(error: unknown): boolean
+}
+
+export type GrpcMethod = UnaryMethod | StreamMethod
+
+/** A gRPC service that a plugin contributes and the `grpc` plugin serves. */
+export interface GrpcService {
+  readonly methods: readonly GrpcMethod[]
+  /**
+   * Starts a graceful shutdown while clients are still connected. The service stops accepting new work and resolves once its in-flight work
+   * has completed, or after `timeoutMs` at the latest.
+   */
+  leave?(timeoutMs: number): Promise<void>
+  /** Ends the service's unbounded streams during shutdown, so that their clients reconnect to another node. */
+  drain?(): void
+}
+
+export const GrpcService = token<GrpcService>('wire/GrpcService@1')

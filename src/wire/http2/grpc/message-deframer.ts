@@ -1,0 +1,270 @@
+import { GrpcStatus } from '../../grpc-status.js'
+import { decompress } from './decompress.js'
+import { GrpcStatusError } from './grpc-status-error.js'
+import type { ReassemblyBudget } from './reassembly-budget.js'
+
+/** Receives the output of a `MessageDeframer`. Nothing follows `onComplete` or `onError`. */
+export interface MessageSink {
+  onMessage(message: Buffer): void
+  /** Called when the stream has ended and all messages have been delivered. */
+  onComplete(): void
+  onError(error: GrpcStatusError): void
+}
+
+export interface DeframerOptions {
+  readonly messageBytesMax: number
+  /** The budget that incomplete messages are charged to, shared with other calls. */
+  readonly reassembly?: ReassemblyBudget | undefined
+}
+
+const PREFIX_BYTES = 5
+const COMPRESSED_FLAG = 1
+/** Small chunks are coalesced up to this size, because each Buffer object has hundreds of bytes of overhead. */
+const JOINED_BYTES_MAX = 8 * 1024
+
+/**
+ * Splits a request body into messages ("Length-Prefixed-Message" in gRPC over HTTP2), which are views of the input where possible. Input is
+ * buffered while the deframer is paused.
+ */
+export class MessageDeframer {
+  /** The start of an incomplete message, or everything that arrived while paused. */
+  readonly #chunks: Buffer[] = []
+  /** Backing buffer of the last chunk, if that chunk was coalesced. It may have spare capacity at the end. */
+  #joined: Buffer | undefined
+  #bufferedBytes = 0
+  /** Number of buffered bytes that are charged to the reassembly budget. */
+  #countedBytes = 0
+  #neededBytes = PREFIX_BYTES
+  #isPaused = false
+  #isUnauthenticated = false
+  #hasEnded = false
+  #isDone = false
+  #isDelivering = false
+  #messageBytesMax: number
+
+  constructor(
+    private readonly sink: MessageSink,
+    private readonly options: DeframerOptions,
+    /** Value of the `grpc-encoding` header. */
+    private readonly encoding: string
+  ) {
+    this.#messageBytesMax = options.messageBytesMax
+  }
+
+  /** Lowers the maximum message size. */
+  limit(bytesMax: number): void {
+    this.#messageBytesMax = Math.min(this.#messageBytesMax, bytesMax)
+  }
+
+  /** Number of bytes that are buffered because the deframer is paused. */
+  get heldBytes(): number {
+    return this.#isPaused ? this.#bufferedBytes : 0
+  }
+
+  /** Consumes the range [`from`, `to`) of `bytes` and delivers any complete messages. */
+  push(bytes: Buffer, from: number, to: number): void {
+    if (this.#isDone) return
+    let at = from
+    if (this.#bufferedBytes === 0 && !this.#isPaused && !this.#isDelivering) {
+      this.#isDelivering = true
+      try {
+        at = this.#deframe(bytes, from, to)
+      } finally {
+        this.#isDelivering = false
+      }
+      if (at === to || this.#isDone) return
+    }
+    this.#buffer(bytes, at, to)
+    this.#bufferedBytes += to - at
+    this.#deliver()
+  }
+
+  /** Signals the end of the input. */
+  end(): void {
+    this.#hasEnded = true
+    this.#deliver()
+  }
+
+  /** Stops delivering messages until `resume`. See `TransportCall.pause`. */
+  pause(isUnauthenticated = false): void {
+    this.#isUnauthenticated = isUnauthenticated
+    this.#isPaused = true
+  }
+
+  resume(): void {
+    if (!this.#isPaused) return
+    this.#isPaused = false
+    this.#deliver()
+  }
+
+  /** Discards the buffered bytes and all further input. */
+  close(): void {
+    if (this.#isDone) return
+    this.#isDone = true
+    this.#chunks.length = 0
+    this.#joined = undefined
+    this.#bufferedBytes = 0
+    this.#updateBudget()
+  }
+
+  #buffer(bytes: Buffer, from: number, to: number): void {
+    const chunks = this.#chunks
+    const last = chunks.at(-1)
+    const length = (last?.length ?? 0) + to - from
+    if (last === undefined || length > JOINED_BYTES_MAX) {
+      chunks.push(retainableSlice(bytes, from, to))
+      return
+    }
+    let joined = this.#joined
+    let start = last.byteOffset
+    if (joined?.buffer !== last.buffer || start + length > joined.length) {
+      joined = Buffer.allocUnsafeSlow(length * 2)
+      start = 0
+      last.copy(joined)
+      this.#joined = joined
+    }
+    bytes.copy(joined, start + last.length, from, to)
+    chunks[chunks.length - 1] = joined.subarray(start, start + length)
+  }
+
+  /** Updates the budget, and fails the call if it adds bytes over the limit. While paused, flow control bounds the data instead. */
+  #updateBudget(): void {
+    const { reassembly } = this.options
+    const change = this.#bufferedBytes - this.#countedBytes
+    if (reassembly === undefined || change === 0) return
+    this.#countedBytes = this.#bufferedBytes
+    reassembly.change(change)
+    if (change > 0 && reassembly.isExceeded && (!this.#isPaused || this.#isUnauthenticated))
+      this.#fail(reassemblyLimitError(reassembly))
+  }
+
+  /** Releases the bytes of a complete message from the budget. The sink may charge them again. */
+  #releaseBudget(bytes: number): void {
+    const counted = Math.min(bytes, this.#countedBytes)
+    this.#countedBytes -= counted
+    this.options.reassembly?.change(-counted)
+  }
+
+  /** Delivers buffered messages. Not reentrant: if the sink calls `resume` from `onMessage`, the outer invocation continues. */
+  #deliver(): void {
+    if (this.#isDelivering) return
+    this.#isDelivering = true
+    try {
+      this.#deliverMessages()
+    } finally {
+      this.#isDelivering = false
+    }
+    this.#updateBudget()
+    if (this.#hasEnded && !this.#isPaused && !this.#isDone) this.#finish()
+  }
+
+  #deliverMessages(): void {
+    while (!this.#isPaused && !this.#isDone && this.#bufferedBytes >= this.#neededBytes) {
+      const bytes = this.#front()
+      this.#releaseBudget(this.#neededBytes)
+      const end = this.#deframe(bytes, 0, bytes.length)
+      if (this.#isDone) return
+      this.#bufferedBytes -= end
+      if (end === bytes.length) this.#chunks.shift()
+      else this.#chunks[0] = bytes.subarray(end)
+    }
+    if (this.#chunks.length === 0) this.#joined = undefined
+  }
+
+  /** Returns the next message, or its prefix, as one buffer. Copies only if the bytes span several chunks. */
+  #front(): Buffer {
+    const first = this.#chunks[0]!
+    if (first.length >= this.#neededBytes) return first
+    const joined = Buffer.allocUnsafeSlow(this.#neededBytes)
+    for (let length = 0; length < joined.length; ) {
+      const chunk = this.#chunks[0]!
+      const copied = chunk.copy(joined, length)
+      length += copied
+      if (copied === chunk.length) this.#chunks.shift()
+      else this.#chunks[0] = chunk.subarray(copied)
+    }
+    this.#chunks.unshift(joined)
+    return joined
+  }
+
+  /** Delivers the complete messages in the range and returns the offset of the remainder. */
+  #deframe(bytes: Buffer, from: number, to: number): number {
+    let offset = from
+    this.#neededBytes = PREFIX_BYTES
+    while (!this.#isPaused && !this.#isDone && to - offset >= PREFIX_BYTES) {
+      const length = bytes.readUInt32BE(offset + 1)
+      if (length > this.#messageBytesMax) {
+        this.#fail(this.#tooLarge(length))
+        return offset
+      }
+      const end = offset + PREFIX_BYTES + length
+      if (end > to) {
+        this.#neededBytes = PREFIX_BYTES + length
+        return offset
+      }
+      this.#emit(bytes[offset]!, bytes.subarray(offset + PREFIX_BYTES, end))
+      offset = end
+    }
+    return offset
+  }
+
+  #emit(flag: number, body: Buffer): void {
+    let message = body
+    try {
+      if (flag === COMPRESSED_FLAG) message = decompress(body, this.encoding, this.#messageBytesMax)
+      else if (flag !== 0)
+        throw new GrpcStatusError(GrpcStatus.INTERNAL, `The message has an invalid compressed flag: ${flag}`)
+    } catch (error) {
+      if (!(error instanceof GrpcStatusError)) throw error
+      this.#fail(error)
+      return
+    }
+    this.sink.onMessage(message)
+  }
+
+  #finish(): void {
+    const isComplete = this.#bufferedBytes === 0
+    this.close()
+    if (isComplete) this.sink.onComplete()
+    else
+      this.sink.onError(
+        new GrpcStatusError(GrpcStatus.INTERNAL, 'The stream ended in the middle of a message')
+      )
+  }
+
+  #tooLarge(length: number): GrpcStatusError {
+    const advice =
+      this.#messageBytesMax < this.options.messageBytesMax
+        ? ' for this method'
+        : '; raise axoniq.axonserver.max-message-size to allow it'
+    return new GrpcStatusError(
+      GrpcStatus.RESOURCE_EXHAUSTED,
+      `The message size of ${length} bytes exceeds the maximum of ${this.#messageBytesMax}${advice}`
+    )
+  }
+
+  #fail(error: GrpcStatusError): void {
+    this.close()
+    this.sink.onError(error)
+  }
+}
+
+/** Buffers up to this size are never copied, because a copy would save too little memory. */
+const SMALL_BUFFER_BYTES = 4096
+
+/** Returns a slice that is safe to retain. A small slice of a large buffer is copied, because a view would pin the whole buffer. */
+export function retainableSlice(bytes: Buffer, from = 0, to = bytes.length): Buffer {
+  const { byteLength } = bytes.buffer
+  if (byteLength <= SMALL_BUFFER_BYTES || (to - from) * 4 >= byteLength) return bytes.subarray(from, to)
+  // `allocUnsafe` carves small buffers out of a shared 8 KiB pool, which is much cheaper than allocating each separately.
+  const copy = Buffer.allocUnsafe(to - from)
+  bytes.copy(copy, 0, from, to)
+  return copy
+}
+
+export function reassemblyLimitError({ totalBytes }: ReassemblyBudget): GrpcStatusError {
+  return new GrpcStatusError(
+    GrpcStatus.RESOURCE_EXHAUSTED,
+    `The server is buffering ${totalBytes} bytes of incomplete messages and has reached its limit; retry later`
+  )
+}

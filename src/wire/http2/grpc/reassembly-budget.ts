@@ -1,0 +1,40 @@
+/** Each connection may buffer this much even when the global limit is exceeded, so that one client cannot starve the others. */
+const GUARANTEED_BYTES = 64 * 1024
+
+/**
+ * Accounts for received bytes that cannot be processed yet: incomplete messages, and unary requests that are waiting for their half-close.
+ * A call buffers at most one message; this class limits the total across calls.
+ */
+export class ReassemblyBudget {
+  #bytes = 0
+
+  constructor(
+    readonly bytesMax: number,
+    /** The server-wide budget, if this one belongs to a single connection. */
+    private readonly parent?: ReassemblyBudget
+  ) {}
+
+  /** Creates a budget for one connection, whose bytes also count toward this one. */
+  forConnection(): ReassemblyBudget {
+    return new ReassemblyBudget(GUARANTEED_BYTES, this)
+  }
+
+  get bytes(): number {
+    return this.#bytes
+  }
+
+  /** Bytes buffered by all connections, even if this budget belongs to a single one. */
+  get totalBytes(): number {
+    return this.parent?.totalBytes ?? this.#bytes
+  }
+
+  get isExceeded(): boolean {
+    return this.#bytes > this.bytesMax && (this.parent?.isExceeded ?? true)
+  }
+
+  /** Adjusts the number of buffered bytes. A negative value releases them. */
+  change(bytes: number): void {
+    this.#bytes += bytes
+    this.parent?.change(bytes)
+  }
+}

@@ -1,0 +1,303 @@
+import type { ConnectionOptions, RequestHandler } from './connection.js'
+import type { RefusalReason } from './counters.js'
+import type { FloodGuard } from './flood-guard.js'
+import type { Frame } from './frame-reader.js'
+import { HeaderBlockAssembler } from './header-block-assembler.js'
+import { checkPriority } from './priority.js'
+import { ConnectionError, ErrorCode, Flag, FrameType, protocolError } from './protocol.js'
+import { ReceiveWindow } from './receive-window.js'
+import type { RequestHead } from './request-head.js'
+import { type DecodedHeaders, RequestReader } from './request-reader.js'
+import type { SendScheduler } from './send-scheduler.js'
+import { Http2Stream, type StreamOwner } from './stream.js'
+
+/** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
+const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
+/** How many client-closed streams to remember. A frame on one of them is an error; on any other closed stream it may just be late. */
+const ENDED_MAX = 32
+
+/** Manages the streams of one connection, and dispatches HEADERS, CONTINUATION, DATA and RST_STREAM frames to their listeners. */
+export class StreamManager implements StreamOwner {
+  readonly streams = new Map<number, Http2Stream>()
+  /** After GOAWAY, streams with a higher identifier are refused (RFC 9113 §6.8). */
+  lastIdMax = 2 ** 31 - 1
+  lastId = 0
+  /** Bytes that this connection has charged to the `MemoryBudget`. */
+  memoryBytes = 0
+  readonly #received: ReceiveWindow
+  #heldBytes = 0
+  /** Number of closed streams whose work is still running. */
+  #abandoned = 0
+  readonly #blocks: HeaderBlockAssembler
+  readonly #reader: RequestReader
+  readonly #ended: number[] = []
+  #endedCount = 0
+  #from = 0
+  #to = 0
+
+  constructor(
+    private readonly handler: RequestHandler,
+    private readonly options: ConnectionOptions,
+    readonly scheduler: SendScheduler,
+    private readonly floodGuard: FloodGuard
+  ) {
+    const { limits } = options
+    this.#received = new ReceiveWindow(limits.connectionWindowBytes)
+    this.#blocks = new HeaderBlockAssembler(limits.headerBytesMax)
+    this.#reader = new RequestReader(limits)
+  }
+
+  /** Whether a header block is incomplete, in which case only a CONTINUATION frame may follow. */
+  get isInHeaders(): boolean {
+    return this.#blocks.isOpen
+  }
+
+  headers(frame: Frame): void {
+    const { streamId, flags, bytes } = frame
+    if (streamId % 2 === 0) throw protocolError(`a client cannot open even-numbered stream ${streamId}`)
+    this.#stripPadding(frame)
+    if (flags & Flag.PRIORITY) {
+      checkPriority(frame, this.#from, this.#to)
+      this.#from += 5
+    }
+    if (flags & Flag.END_HEADERS)
+      this.#complete(streamId, flags, this.#reader.read(bytes, this.#from, this.#to))
+    else this.#blocks.begin(streamId, flags, bytes.subarray(this.#from, this.#to))
+  }
+
+  continuation({ streamId, flags, bytes, from, to }: Frame): void {
+    const block = this.#blocks.continue(streamId, flags, bytes.subarray(from, to))
+    if (block !== undefined)
+      this.#complete(streamId, this.#blocks.flags, this.#reader.read(block, 0, block.length))
+  }
+
+  data(frame: Frame): void {
+    const { streamId, flags, bytes, from, to } = frame
+    const hasEnded = (flags & Flag.END_STREAM) !== 0
+    if (!this.#received.consume(to - from))
+      throw new ConnectionError(
+        ErrorCode.FLOW_CONTROL_ERROR,
+        'the client exceeded the connection flow-control window'
+      )
+    this.#stripPadding(frame)
+    const stream = this.streams.get(streamId)
+    if (stream === undefined) this.#onClosedStream(streamId)
+    else if (stream.hasEnded) this.#streamError(stream, ErrorCode.STREAM_CLOSED)
+    else if (!stream.received.consume(to - from)) this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR)
+    else if (!stream.hasReceivedData && this.options.memory.isExhausted(this.memoryBytes))
+      this.#refuseForMemory(stream)
+    else {
+      stream.hasReceivedData = true
+      stream.hasEnded = hasEnded
+      if (this.#to > this.#from) this.#deliver(stream, bytes)
+      else if (!hasEnded) this.floodGuard.charge('idleFrames')
+      if (hasEnded) this.#end(stream)
+      else if (!stream.isClosed) this.#sendWindowUpdate(streamId, stream.received, stream.heldBytes)
+    }
+    this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
+  }
+
+  /** Handles a RST_STREAM frame (RFC 9113 §6.4). */
+  resetByClient({ streamId, from, to }: Frame): void {
+    if (to - from !== 4)
+      throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'a RST_STREAM frame must be 4 bytes long')
+    this.checkNotIdle(streamId)
+    const stream = this.streams.get(streamId)
+    if (stream === undefined) return
+    this.#remember(streamId)
+    stream.hasEnded = true
+    if (!stream.hasResponded) this.floodGuard.charge('resets')
+    stream.abort()
+  }
+
+  /** Handles a WINDOW_UPDATE frame for a stream (RFC 9113 §6.9). */
+  growWindow(streamId: number, bytes: number): void {
+    this.checkNotIdle(streamId)
+    const stream = this.streams.get(streamId)
+    if (stream === undefined) return
+    if (bytes === 0) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+    else if (!stream.adjustWindow(bytes)) this.#streamError(stream, ErrorCode.FLOW_CONTROL_ERROR)
+  }
+
+  /** Applies a change of SETTINGS_INITIAL_WINDOW_SIZE to all stream windows, which may become negative (RFC 9113 §6.9.2). */
+  adjustAllWindows(bytes: number): void {
+    for (const stream of this.streams.values())
+      if (!stream.adjustWindow(bytes))
+        throw new ConnectionError(ErrorCode.FLOW_CONTROL_ERROR, 'the flow-control window exceeds 2^31-1')
+  }
+
+  /** Throws if the stream is idle. Only HEADERS and PRIORITY frames are allowed on an idle stream (RFC 9113 §5.1). */
+  checkNotIdle(streamId: number): void {
+    if (streamId === 0 || streamId > this.lastId || streamId % 2 === 0)
+      throw protocolError(`received a frame for idle stream ${streamId}`)
+  }
+
+  /** Aborts all streams because the connection has closed. */
+  end(): void {
+    for (const stream of this.streams.values()) stream.abort()
+  }
+
+  closed(stream: Http2Stream): void {
+    this.streams.delete(stream.id)
+    this.#heldBytes -= stream.heldBytes
+    this.memoryBytes -= stream.memoryBytes
+    this.options.memory.change(-stream.memoryBytes)
+    // The stream's buffered bytes may have exhausted the connection window, and then no frame would arrive to trigger an update.
+    if (stream.heldBytes > 0) this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
+  }
+
+  queued(stream: Http2Stream, changeBytes: number): boolean {
+    const { memory } = this.options
+    stream.memoryBytes += changeBytes
+    this.memoryBytes += changeBytes
+    memory.change(changeBytes)
+    return !memory.isExhausted(this.memoryBytes)
+  }
+
+  held(stream: Http2Stream, changeBytes: number): void {
+    this.#heldBytes += changeBytes
+    if (changeBytes > 0) return
+    if (!stream.hasEnded) this.#sendWindowUpdate(stream.id, stream.received, stream.heldBytes)
+    this.#sendWindowUpdate(0, this.#received, this.#heldBytes)
+  }
+
+  reset(streamId: number, code: ErrorCode): undefined {
+    const { output } = this.scheduler
+    const at = output.begin(4, FrameType.RST_STREAM, 0, streamId)
+    output.bytes.writeUInt32BE(code, at)
+  }
+
+  abandoned(change: 1 | -1): void {
+    this.#abandoned += change
+  }
+
+  #complete(streamId: number, flags: number, headers: DecodedHeaders): void {
+    const hasEnded = (flags & Flag.END_STREAM) !== 0
+    const stream = this.streams.get(streamId)
+    if (stream !== undefined) this.#trailers(stream, headers, hasEnded)
+    else if (streamId > this.lastId) this.#open(streamId, headers, hasEnded)
+    else if (headers === 'trailers') this.#onClosedStream(streamId)
+    else {
+      const code = this.#ended.includes(streamId) ? ErrorCode.STREAM_CLOSED : ErrorCode.PROTOCOL_ERROR
+      throw new ConnectionError(code, `received request headers on closed stream ${streamId}`)
+    }
+  }
+
+  /** Handles trailers, which must end the request (RFC 9113 §8.1). */
+  #trailers(stream: Http2Stream, headers: DecodedHeaders, hasEnded: boolean): void {
+    if (stream.hasEnded) this.#streamError(stream, ErrorCode.STREAM_CLOSED)
+    else if (headers !== 'trailers' || !hasEnded) this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+    else {
+      stream.hasEnded = true
+      this.#end(stream)
+    }
+  }
+
+  #open(streamId: number, headers: DecodedHeaders, hasEnded: boolean): void {
+    this.lastId = streamId
+    const stream = this.#admit(streamId, headers, hasEnded)
+    if (stream === undefined) {
+      if (hasEnded) this.#remember(streamId)
+      return
+    }
+    stream.hasEnded = hasEnded
+    this.handler.onRequest(stream, headers as RequestHead)
+    if (hasEnded) this.#end(stream)
+  }
+
+  #admit(streamId: number, headers: DecodedHeaders, hasEnded: boolean): Http2Stream | undefined {
+    const { limits, memory } = this.options
+    if (headers === 'tooLarge') {
+      this.#reject(streamId, 'headers')
+      this.scheduler.headers(streamId, Flag.END_HEADERS | Flag.END_STREAM, HEADERS_TOO_LARGE)
+      if (!hasEnded) this.reset(streamId, ErrorCode.NO_ERROR)
+      return undefined
+    }
+    if (typeof headers === 'string') return this.#reject(streamId, 'malformed', ErrorCode.PROTOCOL_ERROR)
+    if (streamId > this.lastIdMax) return this.reset(streamId, ErrorCode.REFUSED_STREAM)
+    if (this.streams.size + this.#abandoned >= limits.streamsMax)
+      return this.#reject(streamId, 'tooMany', ErrorCode.REFUSED_STREAM)
+    const memoryBytes = memory.admit(headers.bytes, this.memoryBytes)
+    if (memoryBytes === 0) return this.#reject(streamId, 'memory', ErrorCode.REFUSED_STREAM)
+    this.memoryBytes += memoryBytes
+    const stream = new Http2Stream(streamId, this, limits.streamWindowBytes)
+    stream.expectedBytes = headers.contentLength
+    stream.memoryBytes = memoryBytes
+    this.streams.set(streamId, stream)
+    return stream
+  }
+
+  #deliver(stream: Http2Stream, bytes: Buffer): void {
+    const length = this.#to - this.#from
+    if (stream.expectedBytes >= 0) {
+      // A body that is longer than its `content-length` is malformed (RFC 9113 §8.1.1).
+      if (length > stream.expectedBytes) {
+        this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+        return
+      }
+      stream.expectedBytes -= length
+    }
+    stream.listener?.onData(bytes, this.#from, this.#to)
+  }
+
+  #end(stream: Http2Stream): void {
+    if (stream.isClosed) return
+    if (stream.expectedBytes > 0) {
+      this.#streamError(stream, ErrorCode.PROTOCOL_ERROR)
+      return
+    }
+    this.#remember(stream.id)
+    stream.listener?.onEnd()
+  }
+
+  /** Handles a stream error (RFC 9113 §5.4.2). */
+  #streamError(stream: Http2Stream, code: ErrorCode): void {
+    this.floodGuard.charge('resets')
+    this.reset(stream.id, code)
+    stream.abort()
+  }
+
+  /** Refuses a stream because memory ran out between its headers and its body. No body was processed, so the client can safely retry. */
+  #refuseForMemory(stream: Http2Stream): void {
+    this.#reject(stream.id, 'memory', ErrorCode.REFUSED_STREAM)
+    stream.abort()
+  }
+
+  #reject(streamId: number, reason: RefusalReason, code?: ErrorCode): undefined {
+    this.options.counters.refused[reason]++
+    this.floodGuard.charge('resets')
+    if (code !== undefined) this.reset(streamId, code)
+  }
+
+  /**
+   * Handles a frame on a closed stream, which is either still in flight or invalid. RFC 9113 §5.1 requires a connection error in some
+   * invalid cases, but grpc-java sends pending data after cancelling a call, so only the stream is reset.
+   */
+  #onClosedStream(streamId: number): void {
+    this.checkNotIdle(streamId)
+    if (this.#ended.includes(streamId)) this.#reject(streamId, 'malformed', ErrorCode.STREAM_CLOSED)
+    else this.floodGuard.charge('idleFrames')
+  }
+
+  #remember(streamId: number): void {
+    this.#ended[this.#endedCount++ % ENDED_MAX] = streamId
+  }
+
+  #sendWindowUpdate(streamId: number, window: ReceiveWindow, heldBytes: number): void {
+    const bytes = window.replenish(heldBytes)
+    if (bytes === 0) return
+    const { output } = this.scheduler
+    const at = output.begin(4, FrameType.WINDOW_UPDATE, 0, streamId)
+    output.bytes.writeUInt32BE(bytes, at)
+  }
+
+  /** Sets `#from` and `#to` to the payload without its padding (RFC 9113 §6.1). */
+  #stripPadding({ flags, bytes, from, to }: Frame): void {
+    this.#from = from
+    this.#to = to
+    if ((flags & Flag.PADDED) === 0) return
+    this.#from++
+    this.#to -= from < to ? bytes[from]! : 0
+    if (this.#to < this.#from) throw protocolError('the padding is longer than the frame payload')
+  }
+}

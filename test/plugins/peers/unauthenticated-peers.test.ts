@@ -1,0 +1,141 @@
+import { once } from 'node:events'
+import { connect } from 'node:net'
+import t from 'tap'
+import { PeerConnection } from '../../../plugins/peers/sockets/peer-connection.js'
+import { ManualClock, systemClock } from '../../../src/kernel/index.js'
+import {
+  encodeHello,
+  encodePing,
+  encodeStreamChunk,
+  encodeWelcome,
+  Lane,
+  lengthPrefix
+} from '../../../src/peers/index.js'
+import { type Addresses, append, startNode, until, vote } from './transports.js'
+
+const greeting = {
+  lane: Lane.bulk,
+  node: 'x',
+  incarnation: 1,
+  target: 'b',
+  targetIncarnation: 0,
+  header: Buffer.alloc(0),
+  address: { host: '127.0.0.1', port: 1 }
+}
+
+/** A caller that can send any frames. */
+function callerOf(t: Parameters<typeof startNode>[0], port: number) {
+  const options = { clock: systemClock, connectTimeoutMs: 1000, keepAliveMs: 0, keepAliveTimeoutMs: 1000 }
+  const heard: { kinds: number[]; reason: string | undefined; ended: boolean } = {
+    kinds: [],
+    reason: undefined,
+    ended: false
+  }
+  const connection = new PeerConnection({ host: '127.0.0.1', port }, options, {
+    onFrame: ({ kind }) => void heard.kinds.push(kind),
+    onDrain: () => {},
+    onLost: (_, reason) => Object.assign(heard, { reason, ended: true })
+  })
+  t.teardown(() => connection.abort())
+  return { heard, connection }
+}
+
+t.test('a connection that does not begin with a greeting is refused with a reason', async t => {
+  const b = await startNode(t, 'b', new Map())
+  const cases: [Buffer, RegExp][] = [
+    [Buffer.from('nonsense'), /malformed/],
+    [Buffer.alloc(0), /unexpected end of frame/],
+    [encodeWelcome({ node: 'x', incarnation: 1 }), /not a hello/],
+    [Buffer.alloc(1100 * 1024), /not a cluster node/]
+  ]
+  for (const [frame, words] of cases) {
+    const { heard, connection } = callerOf(t, b.network.port)
+    connection.write(frame)
+    await until(`refused: ${words}`, () => heard.ended)
+    t.match(heard.reason, words)
+  }
+  t.equal(b.network.inbound.refused, cases.length)
+})
+
+t.test('a malformed frame ends its own connection only', async t => {
+  const addresses: Addresses = new Map()
+  const a = await startNode(t, 'a', addresses)
+  const b = await startNode(t, 'b', addresses)
+  a.transport.send('b', [vote(1, 1)])
+  await until('a is connected', () => b.recorder.messages.length === 1)
+  const { heard, connection } = callerOf(t, b.network.port)
+  connection.write(encodeHello(greeting))
+  connection.write(Buffer.from([0x10, 4, 3, 0, 0, 0, 9, 9]))
+  await until('refused', () => heard.ended)
+  t.match(heard.reason, /malformed at byte/)
+  a.transport.send('b', [append(1, 1)])
+  await until('other nodes are served', () => b.recorder.messages.length === 2)
+  t.equal(a.transport.peers[0]!.losses, 0)
+})
+
+t.test('frames of a later version are ignored', async t => {
+  const b = await startNode(t, 'b', new Map())
+  const { heard, connection } = callerOf(t, b.network.port)
+  connection.write(encodeHello(greeting))
+  connection.write(Buffer.from([0x1f, 99, 1, 2, 3]))
+  connection.write(encodeStreamChunk(Buffer.from('not for this lane')))
+  await until('welcome', () => heard.kinds.length === 1)
+  t.equal(heard.ended, false)
+  t.equal(b.network.inbound.refused, 0)
+})
+
+t.test('a second connection of the same node and lane replaces the first', async t => {
+  const b = await startNode(t, 'b', new Map())
+  const first = callerOf(t, b.network.port)
+  first.connection.write(encodeHello(greeting))
+  await until('the first is accepted', () => first.heard.kinds.length === 1)
+  const second = callerOf(t, b.network.port)
+  second.connection.write(encodeHello(greeting))
+  await until('the first is closed', () => first.heard.ended)
+  t.equal(second.heard.ended, false)
+})
+
+t.test('a connection without a greeting is closed after five seconds', async t => {
+  const clock = new ManualClock()
+  const b = await startNode(t, 'b', new Map(), { clock })
+  const { heard } = callerOf(t, b.network.port)
+  const other = callerOf(t, b.network.port)
+  other.connection.write(encodeHello(greeting))
+  await until('the other is accepted', () => other.heard.kinds.length === 1)
+  clock.advance(5000)
+  await until('ended', () => heard.ended)
+  t.match(heard.reason, /handshake was not completed in time/)
+  t.equal(other.heard.ended, false)
+})
+
+t.test('a caller that looks for another node is told, and disconnected if it stays', async t => {
+  const b = await startNode(t, 'b', new Map())
+  const socket = connect({ port: b.network.port, host: '127.0.0.1', allowHalfOpen: true })
+  t.teardown(() => socket.destroy())
+  socket.on('error', () => {}).resume()
+  const send = (frame: Buffer) => socket.write(Buffer.concat([lengthPrefix(frame), frame]))
+  send(encodeHello({ ...greeting, target: 'c' }))
+  await until('the caller is disconnected', () => {
+    if (!socket.destroyed) send(encodePing())
+    return socket.destroyed
+  })
+  t.equal(b.network.inbound.refused, 1)
+})
+
+t.test('silent connections from one address do not displace those from another', async t => {
+  const b = await startNode(t, 'b', new Map(), { host: '0.0.0.0' })
+  const dial = (localAddress: string) => {
+    const socket = connect({ host: '127.0.0.1', port: b.network.port, localAddress })
+    socket.on('error', () => {})
+    t.teardown(() => socket.destroy())
+    return socket
+  }
+  const node = dial('127.0.0.1')
+  await until('the node is connected', () => b.network.openConnections === 1)
+  for (let i = 0; i < 100; i++) dial('127.0.0.2')
+  await until('the surplus connections are refused', () => b.network.inbound.refused === 37)
+  t.notOk(node.closed)
+  node.write(Buffer.concat([lengthPrefix(encodeHello(greeting)), encodeHello(greeting)]))
+  const [answer] = await once(node, 'data')
+  t.ok(answer.length > 0, 'the node greets, and gets an answer')
+})

@@ -1,0 +1,100 @@
+import assert from 'node:assert'
+import fc from 'fast-check'
+import t from 'tap'
+import { type GrpcStatusError, MessageDeframer } from '../../../../src/wire/http2/index.js'
+
+class Sink {
+  readonly messages: Buffer[] = []
+  readonly faults: GrpcStatusError[] = []
+  ends = 0
+  onMessageHook: () => void = () => {}
+
+  onMessage(message: Buffer): void {
+    this.messages.push(message)
+    this.onMessageHook()
+  }
+
+  onComplete(): void {
+    this.ends++
+  }
+
+  onError(fault: GrpcStatusError): void {
+    this.faults.push(fault)
+  }
+}
+
+function frame(message: Buffer): Buffer {
+  const prefix = Buffer.alloc(5)
+  prefix.writeUInt32BE(message.length, 1)
+  return Buffer.concat([prefix, message])
+}
+
+function give(cutter: MessageDeframer, bytes: Buffer, sizes: readonly number[]): void {
+  for (let at = 0, index = 0; at < bytes.length; index++) {
+    const size = sizes.length === 0 ? bytes.length : sizes[index % sizes.length]!
+    const end = Math.min(at + size, bytes.length)
+    cutter.push(bytes, at, end)
+    at = end
+  }
+  cutter.end()
+}
+
+const messages = fc.array(
+  fc.uint8Array({ maxLength: 300 }).map(bytes => Buffer.from(bytes)),
+  { maxLength: 30 }
+)
+
+t.test('the same messages are read, however the bytes are split and whenever reading is paused', async t => {
+  await fc.assert(
+    fc.asyncProperty(
+      messages,
+      fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 5 }),
+      fc.nat(3),
+      async (sent, sizes, pauseEvery) => {
+        const sink = new Sink()
+        const cutter = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
+        sink.onMessageHook = () => {
+          if (pauseEvery === 0 || sink.messages.length % pauseEvery !== 0) return
+          cutter.pause()
+          setImmediate(() => cutter.resume())
+        }
+        give(cutter, Buffer.concat(sent.map(frame)), sizes)
+        for (let turn = 0; sink.ends === 0 && turn < 2000; turn++)
+          await new Promise(resolve => setImmediate(resolve))
+        assert.deepStrictEqual(sink.messages, sent)
+        assert.equal(sink.ends, 1)
+        assert.equal(sink.faults.length, 0)
+      }
+    ),
+    { numRuns: 300 }
+  )
+  t.pass('for all messages and cuts')
+})
+
+t.test('a message that arrives byte by byte needs no long work at its end', t => {
+  const sink = new Sink()
+  const cutter = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity')
+  const message = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
+  const bytes = frame(message)
+  const last = bytes.length - 1
+  const startMs = performance.now()
+  for (let at = 0; at < last; at++) cutter.push(bytes, at, at + 1)
+  const takenMs = performance.now()
+  cutter.push(bytes, last, last + 1)
+  t.ok(performance.now() - takenMs < takenMs - startMs)
+  t.strictSame(sink.messages, [message])
+  t.end()
+})
+
+t.test('random bytes give messages and then exactly one error or end', t => {
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
+      const sink = new Sink()
+      give(new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip'), Buffer.from(bytes), [size])
+      assert.equal(sink.ends + sink.faults.length, 1)
+    }),
+    { numRuns: 1000 }
+  )
+  t.pass('for all bytes')
+  t.end()
+})
