@@ -51,6 +51,37 @@ module.exports = {
       from: { path: area('eventstore') },
       to: { path: area('consensus'), dependencyTypesNot: ['type-only'] }
     },
+    {
+      name: 'eventstore-core-not-features',
+      comment:
+        'the core receives the list of features from assemble.ts, and imports none of them, not even a type',
+      severity: 'error',
+      from: { path: '^src/eventstore/core/' },
+      to: { path: '^src/eventstore/', pathNot: '^src/eventstore/core/' }
+    },
+    {
+      name: 'eventstore-features-not-each-other',
+      comment: 'a feature declares what it needs from another in an interface, and assemble.ts wires the two',
+      severity: 'error',
+      from: { path: '^src/eventstore/features/([^/]+)/' },
+      to: { path: '^src/eventstore/', pathNot: '^src/eventstore/(core|features/$1)/' }
+    },
+    {
+      name: 'eventstore-features-not-the-whole',
+      comment: 'a feature picks what it needs from StateCore and StoreCore, and takes no whole context',
+      severity: 'error',
+      from: { path: '^src/eventstore/features/' },
+      to: {
+        path: '^src/eventstore/core/(context-state|context-store|running-context|event-store|feature-set)\\.ts$'
+      }
+    },
+    {
+      name: 'eventstore-without-cycles',
+      comment: 'of two files of the event store, at most one imports the other, even as a type',
+      severity: 'error',
+      from: { path: '^(src|plugins)/eventstore/' },
+      to: { circular: true }
+    },
     mayNot('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'routing keeps nothing'),
     mayNot('consensus', [...upper, 'eventstore', 'messaging'], 'consensus moves bytes'),
     mayNot(

@@ -1,4 +1,5 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
+import { aggregateFeature, dcbFeature } from '../../src/eventstore/index.js'
 import { readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
@@ -22,14 +23,15 @@ export interface PageRequest {
 /** Reads events with their payloads as bytes. `/v1/events` and `/v1/search` give them as text, which damages binary ones. */
 export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
   const { aggregate, count } = request
-  if (aggregate !== undefined && store.isDcb) return readTaggedPage(store, aggregate, request)
+  if (aggregate !== undefined && store.feature(dcbFeature).isActive)
+    return readTaggedPage(store, aggregate, request)
   const firstPosition =
     aggregate === undefined
       ? store.firstToken()
-      : await store.parts.aggregates.firstRemainingSequence(aggregate)
+      : await store.feature(aggregateFeature).firstRemainingSequence(aggregate)
   const lastPosition = await (aggregate === undefined
     ? store.currentLastToken()
-    : store.parts.aggregates.highestSequence(aggregate))
+    : store.feature(aggregateFeature).highestSequence(aggregate))
   const wanted = (await startOf(store, request)) ?? lastPosition - count + 1
   const from = Math.max(firstPosition, wanted)
   const to = Math.min(lastPosition, wanted + count - 1)
@@ -37,7 +39,7 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
   const pieces =
     aggregate === undefined
       ? byToken(store, from, to)
-      : store.parts.aggregates.events({
+      : store.feature(aggregateFeature).events({
           aggregateId: aggregate,
           initialSequence: from,
           maxSequence: Math.max(1, to),
@@ -63,7 +65,7 @@ async function readTaggedPage(
   const after: typeof before = []
   let firstPosition: number | undefined
   let lastPosition = -1
-  for await (const found of store.parts.aggregates.eventsWithTokens(aggregate, 0)) {
+  for await (const found of store.feature(aggregateFeature).eventsWithTokens(aggregate, 0)) {
     for (const { token, event } of found) {
       const position = scanEvent(event).sequenceNumber
       firstPosition ??= position
@@ -133,7 +135,9 @@ async function describe(
     timestampMs: event.timestamp,
     type,
     revision,
-    tags: store.isDcb ? ((await store.parts.dcb.tags.changed(token)) ?? tags) : [],
+    tags: store.feature(dcbFeature).isActive
+      ? ((await store.feature(dcbFeature).tags.changed(token)) ?? tags)
+      : [],
     metaData: isWhole ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
     payloadBytes: data.length,
     payloadBase64: Buffer.from(data.subarray(0, isWhole ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)).toString(

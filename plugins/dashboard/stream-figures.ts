@@ -1,4 +1,5 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
+import { streamFeature } from '../../src/eventstore/index.js'
 import type { PersistentStream } from './state.js'
 
 /** Figures travel every second, so their size is bounded. */
@@ -10,13 +11,14 @@ const TEXT_LENGTH_MAX = 300
 export function streamFigures(stores: readonly ContextStore[]): PersistentStream[] {
   const streams: PersistentStream[] = []
   let room = SEGMENTS_MAX
-  for (const { name: context, parts } of stores) {
-    if (!parts.streams.deliveries.isLeader) continue
-    for (const { id, name, policy, parameters, filter, clients, segments } of parts.streams.statuses()) {
+  for (const store of stores) {
+    const calls = store.feature(streamFeature)
+    if (!calls.isLeader) continue
+    for (const { id, name, policy, parameters, filter, clients, segments } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
       room -= segments.length
       streams.push({
-        context,
+        context: store.name,
         id,
         name,
         policy: brief([policy, ...parameters].join(' ')),

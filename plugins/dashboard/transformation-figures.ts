@@ -1,4 +1,5 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
+import { transformationFeature } from '../../src/eventstore/index.js'
 import type { NodeFigures } from './node-figures.js'
 import type { TransformationRow, Transformations, TransformationWork } from './state.js'
 
@@ -13,11 +14,12 @@ const ROWS_MAX = 10
 /** Leaves out the contexts that never had a transformation. */
 export async function readTransformations(stores: readonly ContextStore[]): Promise<TransformationFigures[]> {
   const figures: TransformationFigures[] = []
-  for (const { name: context, state } of stores) {
-    const { saved, backlog, obstacle, oldContent } = state.parts.transformations
-    if (saved.newest === undefined) continue
-    const newest = await state.parts.transformations.list(ROWS_MAX)
-    figures.push({ context, newest, eventsLeft: backlog.eventsLeft, oldContent, obstacle })
+  for (const store of stores) {
+    const { progress } = store.feature(transformationFeature)
+    if (progress.newest === undefined) continue
+    const { oldContent, obstacle } = progress
+    const newest = await progress.list(ROWS_MAX)
+    figures.push({ context: store.name, newest, eventsLeft: progress.eventsLeft, oldContent, obstacle })
   }
   return figures
 }

@@ -1,8 +1,8 @@
-import { type ContextStore, checkSize } from '../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
-import type { EventServiceOptions } from './event-service.js'
-import { checkReadable } from './event-size.js'
+import type { EventServiceOptions } from './service-options.js'
+import { checkReadable } from './service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */
@@ -32,8 +32,11 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
   }
 
   commit(): Promise<number | undefined> {
-    const { stats, parts } = this.store
-    return stats.appends.watch(() => parts.aggregates.append(this.#events, this.call), this.#events.length)
+    const { store } = this
+    return store.stats.appends.watch(
+      () => store.feature(aggregateFeature).append(this.#events, this.call),
+      this.#events.length
+    )
   }
 
   answer(marker: number | undefined): Buffer {

@@ -1,10 +1,10 @@
 import {
-  type AppendLimits,
+  aggregateFeature,
   type ContextStore,
   checkSize,
-  type EventStore
+  type EventStore,
+  snapshotFeature
 } from '../../src/eventstore/index.js'
-import type { Clock } from '../../src/kernel/index.js'
 import {
   GetAggregateEventsRequest,
   GetAggregateSnapshotsRequest,
@@ -13,39 +13,20 @@ import {
   ReadHighestSequenceNrResponse,
   TrackingToken
 } from '../../src/wire/generated/event.js'
-import {
-  type GrpcMethod,
-  type GrpcService,
-  type MemoryQuota,
-  type ServerCall,
-  unaryMethod
-} from '../../src/wire/grpc/index.js'
+import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
 import {
   decodeMessage,
   encodeMessage,
-  type Interception,
   type Operation,
   scanEvent,
   scanReadFromLeader
 } from '../../src/wire/index.js'
 import { AggregateTransaction, CONFIRMED } from './append-event.js'
-import { checkReadable } from './event-size.js'
 import { ListEventsCall } from './list-events.js'
 import { PacedStream } from './paced-stream.js'
-import type { ReadLimits } from './read-limits.js'
+import type { EventServiceOptions } from './service-options.js'
+import { checkReadable } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
-
-export interface EventServiceOptions {
-  readonly clock: Clock
-  /** axoniq.axonserver.event.aggregate.timeout */
-  readonly stallTimeoutMs: number
-  readonly budget: MemoryQuota
-  readonly readLimits: ReadLimits
-  readonly limits: AppendLimits
-  /** axoniq.axonserver.max-message-size */
-  readonly messageBytesMax: number
-  readonly interception?: Interception
-}
 
 const SNAPSHOTS_PER_READ = 16
 /** After a larger snapshot, the next one is read alone. */
@@ -71,7 +52,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
         const snapshot = options.interception?.snapshot?.(request, call) ?? request
         checkReadable(snapshot, options.messageBytesMax)
         const { stats } = store(call)
-        await stats.snapshotAppends.watch(() => store(call).parts.snapshots.append(snapshot))
+        await stats.snapshotAppends.watch(() => store(call).feature(snapshotFeature).append(snapshot))
         return CONFIRMED
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }
@@ -104,7 +85,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
     storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
       const beganMs = options.clock.monotonicMs()
-      const toSequenceNr = await store(call).parts.aggregates.highestSequence(aggregateId, call)
+      const toSequenceNr = await store(call).feature(aggregateFeature).highestSequence(aggregateId, call)
       store(call).stats.sequenceReads.record(options.clock.monotonicMs() - beganMs)
       return encodeMessage(ReadHighestSequenceNrResponse, { toSequenceNr })
     }),
@@ -131,7 +112,9 @@ function storedMethod(
 }
 
 function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall): AsyncIterable<Buffer[]> {
-  const events = store.parts.aggregates.events(decodeMessage(GetAggregateEventsRequest, request), call)
+  const events = store
+    .feature(aggregateFeature)
+    .events(decodeMessage(GetAggregateEventsRequest, request), call)
   return store.stats.aggregateReads.watchPieces(events)
 }
 
@@ -146,7 +129,7 @@ async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncI
   let count = 1
   while (left > 0) {
     const limit = Math.min(left, count)
-    const snapshots = await store.parts.snapshots.list(aggregateId, initialSequence, to, limit)
+    const snapshots = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, limit)
     if (snapshots.length > 0) yield snapshots
     const oldest = snapshots.at(-1)
     if (oldest === undefined || snapshots.length < limit) return

@@ -1,4 +1,5 @@
 import type { EventStore } from '../../src/eventstore/index.js'
+import { snapshotFeature } from '../../src/eventstore/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /** Component `localEventStore` of /actuator/health. */
@@ -10,7 +11,7 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
       const damages = new Map(eventStore.refused)
       for (const store of eventStore.stores()) {
         details[`${store.name}.lastEvent`] = store.lastToken()
-        details[`${store.name}.lastSnapshot`] = store.state.parts.snapshots.stored.count - 1
+        details[`${store.name}.lastSnapshot`] = store.feature(snapshotFeature).count - 1
         details[`${store.name}.waitingEventTransactions`] = store.stats.appends.active
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
         const ahead = store.readersAhead.list()

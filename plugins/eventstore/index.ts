@@ -2,8 +2,8 @@ import { randomUUID } from 'node:crypto'
 import { join } from 'node:path'
 import {
   type AppendLimits,
+  assembleEventStore,
   EventSelector,
-  EventStore,
   type EventStoreOptions,
   EventStoreToken,
   Sequencer,
@@ -50,10 +50,11 @@ export default definePlugin({
   register: ({ services, settings }) => {
     const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
-    services.bind(
-      EventStoreToken,
-      bound =>
-        new EventStore({ ...optionsOf(settings), streams: streamOptionsOf(settings, bound) }, portsOf(bound))
+    services.bind(EventStoreToken, bound =>
+      assembleEventStore(
+        { ...optionsOf(settings), streams: streamOptionsOf(settings, bound) },
+        portsOf(bound)
+      )
     )
     for (const service of [eventService, dcbService])
       services.add(GrpcService, bound =>

@@ -1,4 +1,5 @@
 import type { ContextStore, EventStore, OperationStats } from '../../src/eventstore/index.js'
+import { scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import {
   counter,
   gauge,
@@ -13,7 +14,7 @@ import { dcbMetrics } from './dcb/dcb-metrics.js'
 import { streamMetrics } from './streams/stream-metrics.js'
 import { transformationMetrics } from './transformations/transformation-metrics.js'
 
-/** Metrics of each context, and of the parts that all contexts share. */
+/** Metrics of each context, and of the components that all contexts share. */
 export function eventStoreMetrics(
   eventStore: EventStore,
   budget: MemoryQuota,
@@ -107,12 +108,17 @@ function* indexes({ indexMemory: { cache, known, stats } }: EventStore): Iterabl
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {
-  const { parts, segments, overlay } = store.state
+  const { segments, overlay } = store.state
   const { stats } = segments
   yield gauge('axon.event.lastToken', 'Token of the last event', store.lastToken(), tags)
-  yield gauge('axon.snapshot.lastToken', 'Token of the last snapshot', parts.snapshots.stored.count - 1, tags)
+  yield gauge(
+    'axon.snapshot.lastToken',
+    'Token of the last snapshot',
+    store.feature(snapshotFeature).count - 1,
+    tags
+  )
   yield gauge('myelin.event.trackers', 'Open event streams', store.trackers.size, tags)
-  yield gauge('myelin.event.schedule.waiting', 'Scheduled events', parts.schedules.stored.count, tags)
+  yield gauge('myelin.event.schedule.waiting', 'Scheduled events', store.feature(scheduleFeature).count, tags)
   yield gauge('myelin.event.segments', 'Segment files', stats.segments, tags)
   yield gauge('myelin.event.bytes', 'Bytes in segment files', stats.bytes, tags, 'bytes')
   const unwritten = 'Applied bytes not yet in the segment file'

@@ -1,4 +1,5 @@
 import type { EventStore } from '../../src/eventstore/index.js'
+import { scheduleFeature } from '../../src/eventstore/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
 import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'
@@ -11,7 +12,7 @@ import {
   readEmbeddedMessage,
   ServerError
 } from '../../src/wire/index.js'
-import { checkReadable } from './event-size.js'
+import { checkReadable } from './service-options.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 /** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
@@ -35,7 +36,7 @@ export function schedulerService(
   eventStore: EventStore,
   { messageBytesMax, interception }: SchedulerOptions
 ): GrpcService {
-  const schedules = (call: ServerCall) => eventStore.get(call.context).parts.schedules
+  const schedules = (call: ServerCall) => eventStore.get(call.context).feature(scheduleFeature)
   const accepted = (received: Buffer | undefined, kind: 'event' | 'dcbEvent', call: ServerCall): Buffer => {
     if (received === undefined)
       throw new ServerError(

@@ -1,4 +1,5 @@
 import type { ContextStore } from '../../src/eventstore/index.js'
+import { aggregateFeature, dcbFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import type { Scope } from '../../src/search/index.js'
 import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 
@@ -23,7 +24,7 @@ const NEW_SNAPSHOTS_MAX = 10_000
 
 export function eventSource(store: ContextStore, scope: Scope): Source {
   if (scope.aggregateId === undefined) return byToken(store, scope)
-  return (store.isDcb ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
+  return (store.feature(dcbFeature).isActive ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
 }
 
 async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newest }: Scope): Source {
@@ -46,18 +47,18 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
     })
     for await (const batch of batches) {
       next = batch.firstToken + batch.events.length
-      if (batch.firstToken >= store.state.parts.dcb.changes.unchangedFrom) yield batch
-      else yield* withTags(batch, token => store.parts.dcb.tags.changed(token))
+      if (!store.feature(dcbFeature).tags.hasChangesFrom(batch.firstToken)) yield batch
+      else yield* withTags(batch, token => store.feature(dcbFeature).tags.changed(token))
     }
     yield 'caughtUp'
   } while (next <= toToken)
 }
 
 async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
-  for (let next = await store.parts.aggregates.firstRemainingSequence(aggregateId); ; ) {
+  for (let next = await store.feature(aggregateFeature).firstRemainingSequence(aggregateId); ; ) {
     const seenToken = store.lastToken()
     const request = { aggregateId, initialSequence: next, maxSequence: 0, allowSnapshots: false }
-    for await (const events of store.parts.aggregates.events(request)) {
+    for await (const events of store.feature(aggregateFeature).events(request)) {
       yield* batchesOf(events, next)
       if (events.length > 0) next = scanEvent(events.at(-1)!).sequenceNumber + 1
     }
@@ -69,10 +70,11 @@ async function* ofAggregate(store: ContextStore, aggregateId: string): Source {
 async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Source {
   for (let next = 0; ; ) {
     const seenToken = store.lastToken()
-    for await (const found of store.parts.aggregates.eventsWithTokens(aggregateId, next)) {
+    for await (const found of store.feature(aggregateFeature).eventsWithTokens(aggregateId, next)) {
       const events = found.map(({ event }) => event)
       const tagsAt = async (i: number) =>
-        (await store.parts.dcb.tags.changed(found[i]!.token)) ?? readEventContent(found[i]!.stored).tags
+        (await store.feature(dcbFeature).tags.changed(found[i]!.token)) ??
+        readEventContent(found[i]!.stored).tags
       yield* withTags({ firstToken: 0, events }, tagsAt)
       next = found.at(-1)!.token + 1
     }
@@ -88,14 +90,14 @@ export async function* snapshotSource(
   addedMax = NEW_SNAPSHOTS_MAX
 ): Source {
   await store.caughtUp()
-  const watched = store.state.parts.snapshots.stored
-  if (store.isDcb && watched.count === 0)
+  const stored = store.feature(snapshotFeature)
+  if (store.feature(dcbFeature).isActive && stored.count === 0)
     throw new ServerError(
       'AXONIQ-2311',
       `The DCB context ${store.name} has no snapshots of aggregates, and snapshots by key cannot be searched. Search its events`
     )
   const added = new Map<string, { id: string; sequence: number }>()
-  const unwatch = watched.watch((id, sequence) => {
+  const watch = stored.watch((id, sequence) => {
     if ((aggregateId ?? id) === id && added.size <= addedMax) added.set(`${sequence} ${id}`, { id, sequence })
   })
   let count = 0
@@ -119,9 +121,9 @@ export async function* snapshotSource(
       for (const { id, sequence } of news)
         for await (const events of snapshotsOf(store, id, { from: sequence, to: sequence }))
           yield { firstToken: count++, events }
-    } while (watched === store.state.parts.snapshots.stored)
+    } while (watch.isCurrent())
   } finally {
-    unwatch()
+    watch.stop()
   }
 }
 
@@ -129,7 +131,7 @@ async function* aggregatesWithSnapshots(store: ContextStore): AsyncGenerator<str
   let ids: string[] = []
   do {
     const after = ids.at(-1)
-    ids = await store.read(state => state.parts.snapshots.stored.aggregates(after, AGGREGATES_PER_READ))
+    ids = await store.feature(snapshotFeature).aggregateIds(after, AGGREGATES_PER_READ)
     yield* ids
   } while (ids.length === AGGREGATES_PER_READ)
 }
@@ -141,7 +143,7 @@ async function* snapshotsOf(
 ): AsyncGenerator<Buffer[]> {
   for (;;) {
     const range = { from, to, limit: SNAPSHOTS_PER_READ }
-    const found = await store.read(state => state.parts.snapshots.stored.range(id, range))
+    const found = await store.feature(snapshotFeature).range(id, range)
     yield found.map(({ event }) => event)
     if (found.length < range.limit) return
     to = found.at(-1)!.sequenceNumber - 1

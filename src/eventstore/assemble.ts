@@ -1,66 +1,46 @@
-import assert from 'node:assert'
-import type { Feature, FeatureState } from './core/feature.js'
-import { KeyKind } from './core/state/keys.js'
-import { aggregateFeature } from './features/aggregates/aggregate-feature.js'
-import { dcbFeature } from './features/dcb/dcb-feature.js'
-import { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
-import { retentionFeature } from './features/retention/retention-feature.js'
-import { scheduleFeature } from './features/schedules/schedule-feature.js'
-import { snapshotFeature } from './features/snapshots/snapshot-feature.js'
-import { streamFeature } from './features/streams/stream-feature.js'
-import { transformationFeature } from './features/transformations/transformation-feature.js'
+import { EventStore } from './core/event-store.js'
+import type { CoreOptions, EventStorePorts } from './core/event-store-options.js'
+import { FeatureSet, type WiredFeature, wire } from './core/feature-set.js'
+import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
+import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
+import type { DcbOptions } from './features/dcb/dcb-options.js'
+import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapshots/keyed-snapshot-feature.js'
+import { retentionFeature as retention } from './features/retention/retention-feature.js'
+import { scheduleFeature as schedules } from './features/schedules/schedule-feature.js'
+import { snapshotFeature as snapshots } from './features/snapshots/snapshot-feature.js'
+import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
+import { streamFeature as streams } from './features/streams/stream-feature.js'
+import type { StreamOptions } from './features/streams/stream-options.js'
+import { DEFAULT_STREAM_OPTIONS } from './features/streams/stream-options.js'
+import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
 
-/** The features of a context, in the order in which they are opened. The names are fields of checkpoints, so they never change. */
-const FEATURES_BY_NAME = {
-  aggregates: aggregateFeature,
-  snapshots: snapshotFeature,
-  schedules: scheduleFeature,
-  streams: streamFeature,
-  transformations: transformationFeature,
-  dcb: dcbFeature,
-  retention: retentionFeature,
-  keyedSnapshots: keyedSnapshotFeature
+/** The options of the features. */
+export interface FeatureOptions extends SnapshotOptions {
+  readonly tags: DcbOptions
+  readonly streams?: StreamOptions
 }
 
-type Features = typeof FEATURES_BY_NAME
-export type FeatureName = keyof Features
-export type FeatureStates = { readonly [Name in FeatureName]: Awaited<ReturnType<Features[Name]['open']>> }
-export type FeatureCalls = { readonly [Name in FeatureName]: ReturnType<Features[Name]['serve']> }
-export type SavedFeatures = { readonly [Name in FeatureName]?: unknown }
+export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
 
-interface NamedFeature extends Feature<FeatureState<unknown>, unknown, unknown> {
-  readonly name: FeatureName
+/** The only list of features: the order in which they are opened, and which others each one uses. */
+export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
+  return [
+    wire(aggregates, { snapshots, dcb, retention }),
+    wire(snapshots, { aggregates, dcb, options }),
+    wire(schedules, { aggregates, dcb }),
+    wire(streams, { options: options.streams ?? DEFAULT_STREAM_OPTIONS }),
+    wire(transformations, { dcb }),
+    wire(dcb, { aggregates, transformations, retention, options: options.tags }),
+    wire(retention, { transformations, dcb }),
+    wire(keyedSnapshots, { dcb })
+  ]
 }
 
-export const FEATURES: readonly NamedFeature[] = Object.entries(FEATURES_BY_NAME).map(([name, part]) => ({
-  ...part,
-  name: name as FeatureName
-}))
-
-/** The newest version of the rules of `apply` that this build knows. */
-export const FEATURE_VERSION_MAX = Math.max(...FEATURES.map(part => part.featureVersion ?? 1))
-
-const KEY_KINDS = [KeyKind, ...FEATURES.map(part => part.keyKinds ?? {})].flatMap(kinds =>
-  Object.values<number>(kinds)
-)
-const ENTRY_KINDS = FEATURES.flatMap(part => Object.values(part.entryKinds))
-assert(new Set(KEY_KINDS).size === KEY_KINDS.length, 'two parts use the same kind of key')
-assert(new Set(ENTRY_KINDS).size === ENTRY_KINDS.length, 'two parts use the same kind of entry')
-
-const NODE_KEY_KINDS: readonly number[] = [
-  KeyKind.checkpoint,
-  KeyKind.log,
-  KeyKind.erasure,
-  KeyKind.scrub,
-  KeyKind.manifest
-]
-
-/** Every kind whose keys carry a key space and belong to the replicated state, ascending. */
-export const CONTEXT_KEY_KINDS: readonly number[] = KEY_KINDS.filter(
-  kind => !NODE_KEY_KINDS.includes(kind)
-).sort((a, b) => a - b)
-
-/** The values of all parts in a checkpoint or a manifest, without its other fields. */
-export function savedFeatures(from: SavedFeatures | undefined): SavedFeatures {
-  return Object.fromEntries(FEATURES.map(({ name, initial }) => [name, from?.[name] ?? initial]))
+/** Creates the event store of a node. All members of a group must have the same features, so only tests pass their own. */
+export function assembleEventStore(
+  options: EventStoreOptions,
+  ports: EventStorePorts,
+  features = builtInFeatures(options)
+): EventStore {
+  return new EventStore(options, ports, new FeatureSet(features))
 }

@@ -1,25 +1,21 @@
+export { assembleEventStore, type EventStoreOptions } from './assemble.js'
 export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkSize } from './core/append/append-limits.js'
 export { asClassicEvent, asDcbEvent } from './core/append/event-views.js'
 export { withEvent, withoutTags } from './core/append/stored-event.js'
 export { BACKUP_SUFFIX } from './core/backup/event-file-names.js'
-export type {
-  PinnedContext,
-  PinnedSegment,
-  PinnedState,
-  PortableCheckpoint
-} from './core/backup/pinned-state.js'
+export type { PinnedContext, PinnedSegment, PinnedState } from './core/backup/pinned-state.js'
 export { StateImport } from './core/backup/state-import.js'
 export type {
   CheckpointCut,
   GroupCheckpoint
 } from './core/checkpoint/checkpointer.js'
 export { ContextDirectories } from './core/context-directories.js'
-export type { AppendResult, ContextCheckpoint } from './core/context-state.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
-export { EventStore, EventStoreToken } from './core/event-store.js'
-export type { ContextDefinition, EventStoreOptions } from './core/event-store-options.js'
+export { type EventStore, EventStoreToken } from './core/event-store.js'
+export type { ContextDefinition } from './core/event-store-options.js'
+export type { AppendResult } from './core/feature.js'
 export type { NamedFolder, Supply } from './core/integrity/named-folders.js'
 export { placeholdersIn } from './core/integrity/placeholders.js'
 export type { RepairSources } from './core/integrity/replica-files.js'
@@ -32,15 +28,30 @@ export { ReturnedSegments } from './core/preserved/returned-segments.js'
 export type { EventTracker } from './core/read/event-tracker.js'
 export type { QuarantineEntry, QuarantineReason } from './core/removal/quarantine.js'
 export type { QuarantinedEvents, TokenRange } from './core/removal/quarantined-events.js'
-export { selectionBytesMax } from './core/tags/criteria.js'
+export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.js'
+export { type FoundEvent, selectionBytesMax } from './core/tags/criteria.js'
 export { PayloadTransfer } from './core/transfer/payload-transfer.js'
+export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
 export { type AppendRequest, repeatMark } from './features/dcb/append-request.js'
 export { isConflict } from './features/dcb/conflicts.js'
-export type { FoundEvent } from './features/dcb/match-reader.js'
+export { dcbFeature } from './features/dcb/dcb-feature.js'
+export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
 export type { TimeMark } from './features/retention/retention-entries.js'
-export { firstTokenOf } from './features/retention/retention-state.js'
+export {
+  firstTokenOf,
+  type RetentionProgress,
+  retentionFeature
+} from './features/retention/retention-feature.js'
+export { scheduleFeature } from './features/schedules/schedule-feature.js'
+export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
+export type { StreamCalls } from './features/streams/stream-calls.js'
+export { streamFeature } from './features/streams/stream-feature.js'
 export { EventSelector, type StreamOptions } from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
-export type { ChangeRequest } from './features/transformations/transformation-calls.js'
+export type {
+  ChangeRequest,
+  TransformationProgress
+} from './features/transformations/transformation-calls.js'
+export { transformationFeature } from './features/transformations/transformation-feature.js'

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { decodeTransferHeader } from '../../src/consensus/transfer/index.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { Gate } from './memory/gate.js'
@@ -20,7 +21,7 @@ t.test('while a node fetches a large context, other large ones wait without fill
   await nodes.settled()
   for (const context of ['default', 'orders']) {
     await nodes.append(context)
-    const { aggregates } = a!.eventStore.get(context).parts
+    const aggregates = a!.eventStore.get(context).feature(aggregateFeature)
     for (let i = 0; i < 10; i++) await aggregates.append([event('large', i, 1000, 'x'.repeat(500_000))])
   }
   const groups = a!.cluster.admin.metadata.contexts.map(({ group }) => group)

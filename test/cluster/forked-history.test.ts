@@ -3,6 +3,7 @@ import { Passwords } from '../../src/access/index.js'
 import { ClusterAccess, type Finding } from '../../src/cluster/index.js'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
 import { MessageType } from '../../src/consensus/core/index.js'
+import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { coldCopy, copyOf } from './memory/cold-copy.js'
@@ -359,14 +360,17 @@ t.test('a replica whose apply decides differently is reported, in a context and 
   const nodes = nodesOf(t)
   await withBackup(nodes)
   const [a, b] = [nodes.node('a'), nodes.node('b')]
-  await a.eventStore.get('default').parts.aggregates.append([event('order', 0)])
+  await a.eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('order', 0)])
   await register(a, 'first')
   await until('b has compared both states', () => b.consensus.metrics.digestComparisons >= 2)
   await healthy(a, b)
 
   const refuse = () => new ServerError('AXONIQ-2000', 'planted')
-  b.eventStore.get('default').state.parts.snapshots.stored.put = () => {}
-  await a.eventStore.get('default').parts.snapshots.append(event('order', 0))
+  b.eventStore.get('default').state.stateOf(snapshotFeature).stored.put = () => {}
+  await a.eventStore.get('default').feature(snapshotFeature).append(event('order', 0))
   t.match(await findingOn(a, 'stateDiffers', 'default'), {
     severity: 'broken',
     meaning: /On b, default differs from a at log entry \d+/

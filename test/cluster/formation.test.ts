@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { join, nodesOf, rolesOf, until } from './memory/memory-nodes.js'
@@ -29,7 +30,10 @@ t.test('three nodes join one after the other, and each gets all contexts and eve
     )
   }
   const leader = await leaderOf(all)
-  await leader.eventStore.get('default').parts.aggregates.append([event('x', 0)])
+  await leader.eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('x', 0)])
   for (const node of all) {
     await until(`${node.name} has the event`, () => node.eventStore.get('default').lastToken() === 0)
   }
@@ -112,7 +116,11 @@ t.test('a cluster whose nodes were all killed recovers when they start in any or
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
-  for (let i = 0; i < 20; i++) await leader.eventStore.get('default').parts.aggregates.append([event('x', i)])
+  for (let i = 0; i < 20; i++)
+    await leader.eventStore
+      .get('default')
+      .feature(aggregateFeature)
+      .append([event('x', i)])
   const disks = ['a', 'b', 'c'].map(name => [name, nodes.crash(name)] as const)
   for (const [name, disk] of disks.reverse()) await nodes.start(name, disk)
   await nodes.settled()
@@ -127,7 +135,10 @@ t.test('a node without peers keeps its events when it is started under another n
   let node = await nodes.start('a')
   await node.administration.initialise(['default'])
   for (const [i, name] of ['b', 'c', 'd'].entries()) {
-    await node.eventStore.get('default').parts.aggregates.append([event('x', i)])
+    await node.eventStore
+      .get('default')
+      .feature(aggregateFeature)
+      .append([event('x', i)])
     node = await nodes.start(name, nodes.crash(node.name))
     t.equal(node.eventStore.get('default').lastToken(), i, `killed, and started as ${name}`)
   }
@@ -167,7 +178,10 @@ t.test('a node that left one cluster and began another keeps the new one after a
   // It crashes before the next checkpoint, which is seconds away on a real node.
   await b!.eventStore.checkpointer.stop()
   await b!.administration.initialise(['default'])
-  await b!.eventStore.get('default').parts.aggregates.append([event('x', 0)])
+  await b!.eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('x', 0)])
   const again = await nodes.restart('b')
   t.same(rolesOf(again.administration, 'default'), { b: 'PRIMARY' })
   t.equal(again.eventStore.get('default').lastToken(), 0)
@@ -193,7 +207,10 @@ t.test('a node that lost its disk joins again in its old roles, with new ids', a
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
-  await leader.eventStore.get('default').parts.aggregates.append([event('x', 0)])
+  await leader.eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('x', 0)])
   const lost = all.find(node => node !== leader)!
   const before = leader.cluster.admin.metadata.nodes.find(({ name }) => name === lost.name)!.member
   nodes.crash(lost.name)
@@ -211,7 +228,10 @@ t.test('a node that lost its disk joins again in its old roles, with new ids', a
 t.test('after each role change, exactly the members whose role stores events have them', async t => {
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
-  await (await leaderOf(all)).eventStore.get('default').parts.aggregates.append([event('x', 0)])
+  await (await leaderOf(all)).eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('x', 0)])
   const { administration } = all[0]!
   for (const role of ['PASSIVE_BACKUP', 'ACTIVE_BACKUP', 'MESSAGING_ONLY', 'PRIMARY']) {
     for (const node of ['c', 'a']) {
@@ -277,14 +297,20 @@ t.test('the last node can continue alone when the majority is lost for good', as
   const nodes = nodesOf(t)
   const all = await nodes.form('a', 'b', 'c')
   const leader = await leaderOf(all)
-  for (let i = 0; i < 10; i++) await leader.eventStore.get('default').parts.aggregates.append([event('x', i)])
+  for (let i = 0; i < 10; i++)
+    await leader.eventStore
+      .get('default')
+      .feature(aggregateFeature)
+      .append([event('x', i)])
   for (const node of all) await node.eventStore.checkpointer.run()
   const { cluster } = all[0]!.cluster.admin.metadata
   const disks = new Map(['a', 'b', 'c'].map(name => [name, nodes.crash(name)]))
   const survivor = await nodes.start('c', disks.get('c'), cluster)
   const store = () => survivor.eventStore.get('default')
   t.equal(store().lastToken(), 9)
-  await store().parts.aggregates.append([event('x', 10)])
+  await store()
+    .feature(aggregateFeature)
+    .append([event('x', 10)])
   t.same(rolesOf(survivor.administration, 'default'), { c: 'PRIMARY' })
   await nodes.settled()
   nodes.crash('c')

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import type { MemoryNode } from './memory/memory-node.js'
 import { join, nodesOf, until } from './memory/memory-nodes.js'
@@ -9,7 +10,10 @@ const statusOf = ({ cluster, consensus }: MemoryNode) =>
 t.test('a new member that is killed before its first snapshot arrives waits for it again', async t => {
   const nodes = nodesOf(t)
   const [a] = await nodes.form('a')
-  await a!.eventStore.get('default').parts.aggregates.append([event('x', 0)])
+  await a!.eventStore
+    .get('default')
+    .feature(aggregateFeature)
+    .append([event('x', 0)])
   const b = await nodes.start('b')
   await join(b, a!, [])
   await nodes.settled()

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
 import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
+import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { beginApplying, isFinished } from '../eventstore/transformations/transformation-fixture.js'
@@ -215,7 +216,7 @@ t.test('a power cut at any step of the deletion or the return loses nothing', as
     let [a] = (await nodes.form('a')) as [MemoryNode]
     await until('the node knows how to preserve', () => a.cluster.admin.featureVersion > 1)
     await fill(a, 4)
-    const { snapshots } = a.eventStore.get('default').parts
+    const snapshots = a.eventStore.get('default').feature(snapshotFeature)
     await snapshots.append(event('order-0', 0))
     await checkpointed(a, 1)
     await a.eventStore.checkpointer.stop()
@@ -232,7 +233,9 @@ t.test('a power cut at any step of the deletion or the return loses nothing', as
     await deleteAndCreate(a)
     await until(`the context is back after a cut at step ${step}`, () => isBack(a))
     const store = a.eventStore.get('default')
-    const found = await Promise.all(['order-0', 'order-7'].map(id => store.parts.snapshots.list(id, 0, 9, 0)))
+    const found = await Promise.all(
+      ['order-0', 'order-7'].map(id => store.feature(snapshotFeature).list(id, 0, 9, 0))
+    )
     t.same([store.lastToken(), found.flat().length], [7, 2], `step ${step}`)
     await nodes.remove()
   }
@@ -243,7 +246,7 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
   let [a] = (await nodes.form('a')) as [MemoryNode]
   await a.eventStore.checkpointer.stop()
   await fill(a, 2)
-  await a.eventStore.get('default').parts.snapshots.append(event('order-0', 0))
+  await a.eventStore.get('default').feature(snapshotFeature).append(event('order-0', 0))
   const { disk } = a
   const fillDisk = () =>
     disk.fs.injectFault((_, path) => (path.includes('/preserved/') ? new Error('ENOSPC') : undefined))
@@ -257,7 +260,7 @@ t.test('a store that cannot be preserved yet keeps its data, and is preserved la
   await preserved(a)
   await deleteAndCreate(a)
   await until('the events are back', () => lastToken(a) === 1)
-  const snapshots = await a.eventStore.get('default').parts.snapshots.list('order-0', 0, 9, 0)
+  const snapshots = await a.eventStore.get('default').feature(snapshotFeature).list('order-0', 0, 9, 0)
   t.equal(snapshots.length, 1, 'so is what only the log had')
 })
 
@@ -412,9 +415,9 @@ function isBack({ eventStore }: MemoryNode): boolean {
 async function fill(node: MemoryNode, count: number): Promise<void> {
   const store = node.eventStore.get('default')
   for (let i = 0; i < count; i++)
-    await store.parts.aggregates.append([
-      event(`order-${store.lastToken() + 1}`, 0, 1000, 'x'.repeat(20_000))
-    ])
+    await store
+      .feature(aggregateFeature)
+      .append([event(`order-${store.lastToken() + 1}`, 0, 1000, 'x'.repeat(20_000))])
 }
 
 function lastToken({ eventStore }: MemoryNode): number {

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage, ServerError } from '../../src/wire/index.js'
@@ -86,7 +87,7 @@ async function work(
       const text = 'x'.repeat(random.below(textLengths[profile] ?? 200))
       const events = Array.from({ length: count }, (_, k) => event(id, first + k, 1000, text))
       try {
-        await node.store.parts.aggregates.append(events)
+        await node.store.feature(aggregateFeature).append(events)
       } catch (error) {
         if (error instanceof ServerError && error.code === 'AXONIQ-2000') {
           throw new ContradictionError(`a free sequence number was refused: ${error.message}`)

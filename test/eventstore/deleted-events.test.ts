@@ -4,6 +4,12 @@ import { encodeOrdered } from '../../src/eventstore/core/state/keys.js'
 import { DcbEntry } from '../../src/eventstore/features/dcb/dcb-entries.js'
 import { RetentionEntry } from '../../src/eventstore/features/retention/retention-entries.js'
 import type { ContextStore } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  dcbFeature,
+  retentionFeature,
+  snapshotFeature
+} from '../../src/eventstore/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { scanEvent, wrapMessage } from '../../src/wire/index.js'
 import { type PlainSelection, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
@@ -26,7 +32,7 @@ async function open(options: MemberOptions): Promise<Member> {
 
 /** Resolves with the number of log entries. Without a token, it deletes all events. */
 async function deleteBefore(store: ContextStore, token?: number): Promise<number> {
-  const { retention } = store.parts
+  const retention = store.feature(retentionFeature)
   const before = token ?? (await retention.sealSegment())
   let steps = 0
   for (; store.firstToken() < before; steps++) await retention.delete(await retention.prepareDeletion(before))
@@ -36,7 +42,7 @@ async function deleteBefore(store: ContextStore, token?: number): Promise<number
 async function numbers(store: ContextStore, aggregateId: string, more = {}): Promise<number[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const found: number[] = []
-  for await (const piece of store.parts.aggregates.events(request))
+  for await (const piece of store.feature(aggregateFeature).events(request))
     found.push(...piece.map(bytes => scanEvent(bytes).sequenceNumber))
   return found
 }
@@ -45,23 +51,30 @@ t.test('a seal ends the active segment on every replica, unless it is empty', as
   const history = new GroupHistory()
   const { store } = await open(dcbDisk(history))
   const follower = await open(dcbDisk(history, { segmentBytesMax: 1024 * 1024 }))
-  t.equal(await store.parts.retention.sealSegment(), 0)
+  t.equal(await store.feature(retentionFeature).sealSegment(), 0)
   for (let n = 0; n < 5; n++) await append(store, [{ ...tagged('e'), payloadBytes: 3000 }])
-  t.same([await store.parts.retention.sealSegment(), await store.parts.retention.sealSegment()], [5, 5])
+  t.same(
+    [
+      await store.feature(retentionFeature).sealSegment(),
+      await store.feature(retentionFeature).sealSegment()
+    ],
+    [5, 5]
+  )
   await follower.sequencer.follow(history.lastIndex)
   t.same(
     [store, follower.store].map(({ state }) => state.segments.sealed().map(({ lastToken }) => lastToken)),
     [[1, 3, 4], [4]]
   )
   store.state.featureVersion = 3
-  await t.rejects(store.parts.retention.sealSegment(), /update and start all/)
+  await t.rejects(store.feature(retentionFeature).sealSegment(), /update and start all/)
 })
 
 for (const kind of ['classic', 'DCB', 'converted before', 'converted between', 'converted afterwards'])
   t.test(`an aggregate is read completely or not at all: ${kind}`, async t => {
     const options = { ...dcbDisk(), dcb: kind === 'DCB' }
     const { store, eventStore } = await open(options)
-    const { aggregates, snapshots } = store.parts
+    const aggregates = store.feature(aggregateFeature)
+    const snapshots = store.feature(snapshotFeature)
     const convert = (when: string) => kind === `converted ${when}` && eventStore.convertContext(store.options)
     await convert('before')
     // Sequence numbers equal tokens, so that they are the same in all kinds.
@@ -79,7 +92,7 @@ for (const kind of ['classic', 'DCB', 'converted before', 'converted between', '
     await snapshots.append(event('cut', 3))
     t.same(await numbers(store, 'cut', { allowSnapshots: true }), [3, 4, 5])
     t.equal((await numbers(store, 'whole')).length, 1)
-    if (store.isDcb) await t.rejects(source(store, withTag('Order=cut')), DELETED)
+    if (store.feature(dcbFeature).isActive) await t.rejects(source(store, withTag('Order=cut')), DELETED)
     else t.equal(await aggregates.firstRemainingSequence('cut'), 4)
 
     await deleteBefore(store)
@@ -89,7 +102,10 @@ for (const kind of ['classic', 'DCB', 'converted before', 'converted between', '
     for (const sequence of [0, 5]) await t.rejects(aggregates.append([event('cut', sequence)]), CONFLICT)
     await snapshots.append(event('cut', 5))
     await aggregates.append([event('cut', 6)])
-    t.same(await numbers(store, 'cut', { allowSnapshots: true }), [5, store.isDcb ? 7 : 6])
+    t.same(await numbers(store, 'cut', { allowSnapshots: true }), [
+      5,
+      store.feature(dcbFeature).isActive ? 7 : 6
+    ])
     t.same([await numbers(store, 'new'), await aggregates.highestSequence('new')], [[], -1])
     await aggregates.append([event('new', 0)])
     t.equal((await numbers(store, 'new')).length, 1)
@@ -97,7 +113,7 @@ for (const kind of ['classic', 'DCB', 'converted before', 'converted between', '
 
 t.test('an aggregate keeps its type when the events that stated it are deleted', async t => {
   const { store } = await open(dcbDisk())
-  const { aggregates } = store.parts
+  const aggregates = store.feature(aggregateFeature)
   await aggregates.append([event('stated', 0)])
   await append(store, [tagged('foreign', 'Customer=stated'), tagged('only by tag', 'Order=unstated')])
   await deleteBefore(store)
@@ -160,10 +176,10 @@ t.test('no source and no condition misses a deleted event, on any replica', asyn
     const remaining = () => store.firstToken() + random.below(store.lastToken() + 1 - store.firstToken())
     if (random.chance(0.1) && store.lastToken() >= store.firstToken()) {
       const token = remaining()
-      await store.parts.dcb.tags.add(tagsRequest(token, [tag()]))
-      await store.parts.dcb.tags.remove(
-        tagsRequest(token, [...(model.events[token]?.tags ?? [])].slice(0, 1))
-      )
+      await store.feature(dcbFeature).tags.add(tagsRequest(token, [tag()]))
+      await store
+        .feature(dcbFeature)
+        .tags.remove(tagsRequest(token, [...(model.events[token]?.tags ?? [])].slice(0, 1)))
     }
     if (round % 25 === 24) await deleteBefore(store, round % 100 === 99 ? undefined : remaining())
     for (const { data } of history.entries.slice(known))
@@ -199,7 +215,7 @@ t.test('a stream begins at the first remaining event, also with a large number o
   t.equal(await deleteBefore(store), 3, 'each entry has a bounded number of them')
   await append(store, [tagged('new', 'all=1')])
   for (const n of [0, 2045, 2046, 2047, 4999]) await t.rejects(source(store, withTag(`n=${n}`)), DELETED)
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const stream = reads.stream(reads.selectionOf(sourceRequest(withTag('all=1'))), new AbortController())
   t.same(
     ((await stream.next()).value as { event: Buffer }[]).map(({ event }) => idOf(event)),
@@ -215,7 +231,7 @@ t.test('a source fails if events that it has yet to deliver are deleted', async 
       store,
       Array.from({ length: 700 }, () => tagged('e', 'all=1'))
     )
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const pieces = reads.source(reads.selectionOf(sourceRequest(withTag('all=1'))), 2100, PATIENT)
   await pieces.next()
   await deleteBefore(store, 2099)
@@ -241,8 +257,9 @@ t.test(
 
 t.test('a deletion has no effect if its events have changed since their tombstones were derived', async t => {
   const { store } = await open(dcbDisk())
-  const { retention, dcb } = store.parts
-  await store.parts.aggregates.append([event('a', 0), event('b', 0), event('c', 0)])
+  const retention = store.feature(retentionFeature)
+  const dcb = store.feature(dcbFeature)
+  await store.feature(aggregateFeature).append([event('a', 0), event('b', 0), event('c', 0)])
   const retagged = await retention.prepareDeletion(1)
   await dcb.tags.add(tagsRequest(0, ['late=1']))
   t.equal(await retention.delete(retagged), false)
@@ -260,13 +277,13 @@ t.test('a context can ignore deleted events, and then leaves no tombstones', asy
   const { store } = await open(dcbDisk())
   await append(store, [tagged('0', 'n=0'), tagged('1', 'n=1'), tagged('2', 'n=0')])
   await deleteBefore(store, 1)
-  await store.parts.retention.ignoreDeleted(true)
+  await store.feature(retentionFeature).ignoreDeleted(true)
   await deleteBefore(store, 2)
   t.same(
     [await source(store, withTag('n=0')), await source(store, { from: 0, criteria: [] })],
     [['2'], ['2']]
   )
-  await store.parts.retention.ignoreDeleted(false)
+  await store.feature(retentionFeature).ignoreDeleted(false)
   await t.rejects(source(store, withTag('n=0')), DELETED)
   t.same(await source(store, withTag('n=1')), [])
 })

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { aggregateFeature, scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
@@ -19,19 +20,19 @@ const texts = (events: readonly Buffer[]) => events.map(bytes => decoded(bytes).
 
 t.test('appended events are read in order, by aggregate and as a stream', async t => {
   const node = await StoreFixture.open(disk(t))
-  await node.store.parts.aggregates.append([event('a', 0), event('b', 0), event('a', 1)])
-  await node.store.parts.aggregates.append([event('b', 1)])
+  await node.store.feature(aggregateFeature).append([event('a', 0), event('b', 0), event('a', 1)])
+  await node.store.feature(aggregateFeature).append([event('b', 1)])
   t.same(texts(await node.readAggregate('a')), ['a/0', 'a/1'])
   t.same(texts(await node.readStream()), ['a/0', 'b/0', 'a/1', 'b/1'])
   t.equal(node.store.lastToken(), 3)
-  t.equal(await node.store.parts.aggregates.highestSequence('b'), 1)
-  t.equal(await node.store.parts.aggregates.highestSequence('c'), -1)
+  t.equal(await node.store.feature(aggregateFeature).highestSequence('b'), 1)
+  t.equal(await node.store.feature(aggregateFeature).highestSequence('c'), -1)
   await node.eventStore.close()
 })
 
 t.test('a wrong sequence number is refused and changes nothing', async t => {
   const node = await StoreFixture.open(disk(t))
-  await node.store.parts.aggregates.append([event('a', 0)])
+  await node.store.feature(aggregateFeature).append([event('a', 0)])
   for (const wrong of [
     [event('a', 0)],
     [event('a', 2)],
@@ -39,17 +40,17 @@ t.test('a wrong sequence number is refused and changes nothing', async t => {
     [event('b', 0), event('b', 2)],
     [event('c', 0), event('a', 5)]
   ]) {
-    await t.rejects(node.store.parts.aggregates.append(wrong), { code: 'AXONIQ-2000' })
+    await t.rejects(node.store.feature(aggregateFeature).append(wrong), { code: 'AXONIQ-2000' })
   }
   t.same(texts(await node.readStream()), ['a/0'])
-  await node.store.parts.aggregates.append([event('b', 0), event('c', 0)])
+  await node.store.feature(aggregateFeature).append([event('b', 0), event('c', 0)])
   await node.eventStore.close()
 })
 
 t.test('of two transactions with the same sequence number exactly one is stored', async t => {
   const node = await StoreFixture.open(disk(t))
   const results = await Promise.allSettled(
-    Array.from({ length: 20 }, () => node.store.parts.aggregates.append([event('a', 0)]))
+    Array.from({ length: 20 }, () => node.store.feature(aggregateFeature).append([event('a', 0)]))
   )
   t.equal(results.filter(result => result.status === 'fulfilled').length, 1)
   t.match(
@@ -61,7 +62,7 @@ t.test('of two transactions with the same sequence number exactly one is stored'
 
 t.test('events without aggregate type are stored unchecked', async t => {
   const node = await StoreFixture.open(disk(t))
-  await node.store.parts.aggregates.append([event('', 7), event('', 7)])
+  await node.store.feature(aggregateFeature).append([event('', 7), event('', 7)])
   t.equal((await node.readStream()).length, 2)
   await node.eventStore.close()
 })
@@ -69,29 +70,30 @@ t.test('events without aggregate type are stored unchecked', async t => {
 t.test('a transaction over the limits is refused with its code', async t => {
   const limits = { eventsMax: 3, transactionBytesMax: 1000 }
   const node = await StoreFixture.open({ ...disk(t), event: { limits } })
-  await t.rejects(node.store.parts.aggregates.append([0, 1, 2, 3].map(i => event('a', i))), {
+  await t.rejects(node.store.feature(aggregateFeature).append([0, 1, 2, 3].map(i => event('a', i))), {
     code: 'AXONIQ-2002'
   })
-  await t.rejects(node.store.parts.aggregates.append([event('a', 0, 0, 'x'.repeat(2000))]), {
+  await t.rejects(node.store.feature(aggregateFeature).append([event('a', 0, 0, 'x'.repeat(2000))]), {
     code: 'AXONIQ-2001'
   })
-  await node.store.parts.aggregates.append([0, 1, 2].map(i => event('a', i)))
+  await node.store.feature(aggregateFeature).append([0, 1, 2].map(i => event('a', i)))
   await node.eventStore.close()
 })
 
 t.test('after a stop all data is stored, and the next start replays nothing', async t => {
   const options = disk(t)
   const first = await StoreFixture.open(options)
-  for (let i = 0; i < 50; i++) await first.store.parts.aggregates.append([event('a', i), event(`b-${i}`, 0)])
-  await first.store.parts.snapshots.append(event('a', 20))
+  for (let i = 0; i < 50; i++)
+    await first.store.feature(aggregateFeature).append([event('a', i), event(`b-${i}`, 0)])
+  await first.store.feature(snapshotFeature).append(event('a', 20))
   await first.eventStore.close()
   const second = await StoreFixture.open(options)
   t.ok(second.journal.stats.liveBytes < 512, 'only what the start itself has logged')
   t.equal(second.store.lastToken(), 99)
   t.equal((await second.readAggregate('a')).length, 50)
   t.equal((await second.readAggregate('a', true)).length, 30)
-  await second.store.parts.aggregates.append([event('a', 50)])
-  await t.rejects(second.store.parts.aggregates.append([event('b-3', 0)]), { code: 'AXONIQ-2000' })
+  await second.store.feature(aggregateFeature).append([event('a', 50)])
+  await t.rejects(second.store.feature(aggregateFeature).append([event('b-3', 0)]), { code: 'AXONIQ-2000' })
   await second.eventStore.close()
 })
 
@@ -99,10 +101,9 @@ t.test('many small segments are read as one, from memory, from the store, and af
   const options = { ...disk(t), event: { segmentBytesMax: 2000 } }
   const first = await StoreFixture.open(options)
   for (let i = 0; i < 300; i++) {
-    await first.store.parts.aggregates.append([
-      event('a', i, 1000 + i),
-      event(`b-${i % 10}`, Math.floor(i / 10), 1000 + i)
-    ])
+    await first.store
+      .feature(aggregateFeature)
+      .append([event('a', i, 1000 + i), event(`b-${i % 10}`, Math.floor(i / 10), 1000 + i)])
     if (i % 100 === 50) await first.eventStore.checkpointer.run()
   }
   await check(first)
@@ -125,21 +126,21 @@ t.test('many small segments are read as one, from memory, from the store, and af
     t.equal(await node.store.tokenAt(1000), 0)
     t.equal(await node.store.tokenAt(1123), 246)
     t.equal(await node.store.tokenAt(9999), 600)
-    t.equal(await node.store.parts.aggregates.highestSequence('b-0'), 29)
-    await t.rejects(node.store.parts.aggregates.append([event('b-0', 29)]), { code: 'AXONIQ-2000' })
+    t.equal(await node.store.feature(aggregateFeature).highestSequence('b-0'), 29)
+    await t.rejects(node.store.feature(aggregateFeature).append([event('b-0', 29)]), { code: 'AXONIQ-2000' })
   }
 })
 
 t.test('snapshots: the newest allowed one comes first, equal numbers replace each other', async t => {
   const options = disk(t)
   const node = await StoreFixture.open(options)
-  await node.store.parts.aggregates.append(Array.from({ length: 10 }, (_, i) => event('a', i)))
-  await t.rejects(node.store.parts.snapshots.append(event('a', 10)), { code: 'AXONIQ-2000' })
-  await t.rejects(node.store.parts.snapshots.append(event('unknown', 0)), { code: 'AXONIQ-2000' })
-  await node.store.parts.snapshots.append(event('a', 7))
+  await node.store.feature(aggregateFeature).append(Array.from({ length: 10 }, (_, i) => event('a', i)))
+  await t.rejects(node.store.feature(snapshotFeature).append(event('a', 10)), { code: 'AXONIQ-2000' })
+  await t.rejects(node.store.feature(snapshotFeature).append(event('unknown', 0)), { code: 'AXONIQ-2000' })
+  await node.store.feature(snapshotFeature).append(event('a', 7))
   await node.eventStore.checkpointer.run()
-  await node.store.parts.snapshots.append(event('a', 3))
-  await node.store.parts.snapshots.append(event('a', 7, 1000, 'second'))
+  await node.store.feature(snapshotFeature).append(event('a', 3))
+  await node.store.feature(snapshotFeature).append(event('a', 7, 1000, 'second'))
   const [snapshot, ...rest] = (await node.readAggregate('a', true)).map(decoded)
   t.match(snapshot, { snapshot: true, aggregateSequenceNumber: 7 })
   t.equal(Buffer.from(snapshot!.payload!.data).toString(), 'second')
@@ -153,7 +154,7 @@ t.test('snapshots: the newest allowed one comes first, equal numbers replace eac
   )
   t.same((await node.readAggregate('a', true, 2)).length, 8, 'ignored when the start is not 0')
   const sequences = async (from: number, to: number, limit: number) =>
-    (await node.store.parts.snapshots.list('a', from, to, limit)).map(
+    (await node.store.feature(snapshotFeature).list('a', from, to, limit)).map(
       each => decoded(each).aggregateSequenceNumber
     )
   t.same(await sequences(0, Number.MAX_SAFE_INTEGER, 0), [7, 3])
@@ -167,12 +168,12 @@ t.test('a scheduled event is published once when it is due, with the time of its
   const options = disk(t)
   const node = await StoreFixture.open(options)
   const startMs = node.clock.now()
-  await node.store.parts.schedules.schedule(startMs + 10_000, event('a', 0))
-  const cancelled = await node.store.parts.schedules.schedule(startMs + 5000, event('b', 0))
-  const moved = await node.store.parts.schedules.schedule(startMs + 5000, event('c', 0))
-  await node.store.parts.schedules.schedule(startMs + 20_000, event('c', 0), moved)
-  await node.store.parts.schedules.cancel(cancelled)
-  await node.store.parts.schedules.cancel('unknown')
+  await node.store.feature(scheduleFeature).schedule(startMs + 10_000, event('a', 0))
+  const cancelled = await node.store.feature(scheduleFeature).schedule(startMs + 5000, event('b', 0))
+  const moved = await node.store.feature(scheduleFeature).schedule(startMs + 5000, event('c', 0))
+  await node.store.feature(scheduleFeature).schedule(startMs + 20_000, event('c', 0), moved)
+  await node.store.feature(scheduleFeature).cancel(cancelled)
+  await node.store.feature(scheduleFeature).cancel('unknown')
   await advance(node, 9999)
   t.same(await node.readStream(), [])
   await advance(node, 1)
@@ -189,12 +190,12 @@ t.test('a scheduled event is published once when it is due, with the time of its
 
 t.test('a scheduled event that can never be published is kept as failed and not tried again', async t => {
   const node = await StoreFixture.open(disk(t))
-  await node.store.parts.aggregates.append([event('a', 0)])
-  const token = await node.store.parts.schedules.schedule(node.clock.now() + 1000, event('a', 0))
+  await node.store.feature(aggregateFeature).append([event('a', 0)])
+  const token = await node.store.feature(scheduleFeature).schedule(node.clock.now() + 1000, event('a', 0))
   await advance(node, 1000)
   t.equal((await node.readStream()).length, 1)
-  t.equal(node.store.state.parts.schedules.stored.find(token), undefined)
-  t.equal(node.store.state.parts.schedules.stored.count, 0)
+  t.equal(node.store.state.stateOf(scheduleFeature).stored.find(token), undefined)
+  t.equal(node.store.feature(scheduleFeature).count, 0)
   await node.eventStore.close()
 })
 
@@ -204,15 +205,18 @@ t.test(
     const options = disk(t)
     const node = await StoreFixture.open(options)
     await node.contexts.createContext({ context: 'other' })
-    await node.store.parts.aggregates.append([event('a', 0)])
-    await node.eventStore.get('other').parts.aggregates.append([event('a', 0), event('a', 1)])
+    await node.store.feature(aggregateFeature).append([event('a', 0)])
+    await node.eventStore
+      .get('other')
+      .feature(aggregateFeature)
+      .append([event('a', 0), event('a', 1)])
     t.equal(node.store.lastToken(), 0)
     t.equal(node.eventStore.get('other').lastToken(), 1)
     await node.contexts.deleteContext('default')
     t.throws(() => node.store, { code: 'AXONIQ-6000' })
     await node.contexts.createContext({ context: 'default' })
     t.equal(node.store.lastToken(), -1)
-    await node.store.parts.aggregates.append([event('a', 0)])
+    await node.store.feature(aggregateFeature).append([event('a', 0)])
     await node.eventStore.close()
     const again = await StoreFixture.open(options)
     t.equal(again.store.lastToken(), 0)
@@ -239,13 +243,13 @@ t.test('a context that is deleted ends its streams', async t => {
 t.test('a read fails when its context is removed meanwhile, instead of leaving events out', async t => {
   const node = await StoreFixture.open({ ...disk(t), event: { segmentBytesMax: 2000 } })
   const { store } = node
-  for (let i = 0; i < 200; i++) await store.parts.aggregates.append([event('a', i)])
-  await store.parts.snapshots.append(event('a', 99))
-  for (let i = 0; i < 20; i++) await store.parts.aggregates.append([event('b', i)])
+  for (let i = 0; i < 200; i++) await store.feature(aggregateFeature).append([event('a', i)])
+  await store.feature(snapshotFeature).append(event('a', 99))
+  for (let i = 0; i < 20; i++) await store.feature(aggregateFeature).append([event('b', i)])
   await node.eventStore.checkpointer.run()
   const whole = { aggregateId: 'a', initialSequence: 0, maxSequence: 0 }
   const reads = [true, false].map(allowSnapshots =>
-    store.parts.aggregates.events({ ...whole, allowSnapshots })
+    store.feature(aggregateFeature).events({ ...whole, allowSnapshots })
   )
   for (const read of reads) t.equal((await read.next()).done, false)
   await node.contexts.deleteContext('default')
@@ -256,15 +260,16 @@ t.test('a read fails when its context is removed meanwhile, instead of leaving e
 t.test('appends are accepted while a checkpoint is written', async t => {
   const node = await StoreFixture.open({ ...disk(t), event: { segmentBytesMax: 20_000 } })
   const appends: Promise<unknown>[] = []
-  for (let i = 0; i < 2000; i++) appends.push(node.store.parts.aggregates.append([event(`a-${i}`, 0)]))
+  for (let i = 0; i < 2000; i++)
+    appends.push(node.store.feature(aggregateFeature).append([event(`a-${i}`, 0)]))
   await Promise.all(appends)
   const running = node.eventStore.checkpointer.run()
-  for (let i = 0; i < 50; i++) await node.store.parts.aggregates.append([event('later', i)])
+  for (let i = 0; i < 50; i++) await node.store.feature(aggregateFeature).append([event('later', i)])
   await running
   t.equal(node.store.lastToken(), 2049)
   await node.eventStore.checkpointer.run()
-  t.equal(await node.store.parts.aggregates.highestSequence('later'), 49)
-  t.equal(await node.store.parts.aggregates.highestSequence('a-1999'), 0)
+  t.equal(await node.store.feature(aggregateFeature).highestSequence('later'), 49)
+  t.equal(await node.store.feature(aggregateFeature).highestSequence('a-1999'), 0)
   await node.eventStore.close()
 })
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
@@ -23,9 +24,9 @@ t.test('a context whose disk is full holds up neither the checkpoints of others 
     operation === 'write' && path.includes('/full/') ? new StorageFullError('ENOSPC') : undefined
   )
   const kept = event('kept', 0)
-  await node.eventStore.get('full').parts.aggregates.append([kept])
+  await node.eventStore.get('full').feature(aggregateFeature).append([kept])
   for (let n = 0; n < 100; n++) {
-    await node.store.parts.aggregates.append([event(`order-${n}`, 0, 1000, 'x'.repeat(20_000))])
+    await node.store.feature(aggregateFeature).append([event(`order-${n}`, 0, 1000, 'x'.repeat(20_000))])
     await node.eventStore.checkpointer.run()
   }
   t.equal(node.eventStore.durableRange(node.store.options.group).nextToken, 100)

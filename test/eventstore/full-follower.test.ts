@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event } from './store-fixture.js'
@@ -13,7 +14,7 @@ t.test('a follower whose disk is full keeps a bounded part of the log in memory'
   const bound = { unwrittenBytesMax: 10 * KIB }
   const follower = await Member.open(disk(history, { fs, isLeader: false, event: bound }))
   for (let i = 0; i < 100; i++)
-    await leader.store.parts.aggregates.append([event('a', i, 1000, 'x'.repeat(KIB))])
+    await leader.store.feature(aggregateFeature).append([event('a', i, 1000, 'x'.repeat(KIB))])
   const following = follower.sequencer.follow(history.lastIndex)
   const unwritten = () => follower.store.state.segments.stats.unwrittenBytes
   await eventually(() => unwritten() > 2 * bound.unwrittenBytesMax, 'it applies entries up to the bound')

@@ -1,10 +1,10 @@
 import t from 'tap'
-import { CONTEXT_KEY_KINDS } from '../../src/eventstore/assemble.js'
 import { contextBucket } from '../../src/eventstore/core/state/keys.js'
 import { purgeKeySpaces } from '../../src/eventstore/core/state/purge.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { newDisk } from '../storage/segments/stores.js'
 import { StoreFixture } from './store-fixture.js'
+import { SCHEMA } from './transfer-fixture.js'
 
 const CONTEXTS = 40
 
@@ -42,16 +42,17 @@ t.test('an idle context has no timer, and does not read the state store', async 
 t.test('many key spaces are purged with few searches, and those between them keep their keys', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
-  const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => contextBucket(CONTEXT_KEY_KINDS[1]!, keySpace))
+  const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => contextBucket(SCHEMA.keyKinds[1]!, keySpace))
   const batch = store.batch()
   for (const key of keys) batch.put(key, key)
   await batch.write({ sync: false })
   const iterations = t.capture(store, 'iterate', store.iterate)
   await purgeKeySpaces(
     store,
+    SCHEMA.keyKinds,
     Array.from({ length: 1000 }, (_, i) => 2000 - 2 * i)
   )
-  t.ok(iterations().length <= CONTEXT_KEY_KINDS.length + 2 * keys.length)
+  t.ok(iterations().length <= SCHEMA.keyKinds.length + 2 * keys.length)
   t.same(
     (await store.getMany(keys)).flatMap(key => key?.readUInt32BE(1) ?? []),
     [3, 1999, 2001]

@@ -2,6 +2,7 @@ import { mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSy
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { type FileSystem, MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
@@ -22,7 +23,7 @@ async function lived(t: Test): Promise<StoreFixtureOptions> {
   for (let life = 0; life < 3; life++) {
     const node = await StoreFixture.open(options)
     for (let i = 0; i < 5; i++)
-      await node.store.parts.aggregates.append([event(`a${life}/${i}`, 0, 1000, 'x'.repeat(3000))])
+      await node.store.feature(aggregateFeature).append([event(`a${life}/${i}`, 0, 1000, 'x'.repeat(3000))])
     await node.eventStore.checkpointer.run()
     await node.eventStore.close()
   }
@@ -60,7 +61,10 @@ t.test('events without state store and journal are not changed, and their contex
   t.match(node.eventStore.refused.get('default'), /holds events that neither/)
   t.same(eventFiles(options.directory), before)
   await node.contexts.createContext({ context: 'other' })
-  await node.eventStore.get('other').parts.aggregates.append([event('a', 0)])
+  await node.eventStore
+    .get('other')
+    .feature(aggregateFeature)
+    .append([event('a', 0)])
   await node.eventStore.close()
 
   renameSync(join(options.directory, 'events/default'), join(options.directory, 'aside'))

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { KeyKind } from '../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../src/eventstore/core/state/purge.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import type { KeyRange } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { eventually } from '../plugins/grpc/fixture.js'
@@ -101,11 +102,12 @@ class Trial {
 
   async verify(): Promise<void> {
     const { store, eventStore } = this.member
-    for (let i = 0; i < 4; i++) assert.equal(await store.parts.aggregates.highestSequence(`absent-${i}`), -1)
+    for (let i = 0; i < 4; i++)
+      assert.equal(await store.feature(aggregateFeature).highestSequence(`absent-${i}`), -1)
     await eventually(() => eventStore.indexMemory.stats.filtersReady === 1, 'the filter is complete')
     for (const [id, events] of this.#events) {
-      await assert.rejects(store.parts.aggregates.append([event(id, 0)]), { code: 'AXONIQ-2000' })
-      assert.equal(await store.parts.aggregates.highestSequence(id), events.length - 1)
+      await assert.rejects(store.feature(aggregateFeature).append([event(id, 0)]), { code: 'AXONIQ-2000' })
+      assert.equal(await store.feature(aggregateFeature).highestSequence(id), events.length - 1)
       await this.#read(id)
       await this.#read(id)
     }
@@ -114,7 +116,7 @@ class Trial {
   async #append({ store }: Member): Promise<void> {
     const id = this.#anyId()
     const events = this.#events.get(id) ?? []
-    await store.parts.aggregates.append([event(id, events.length)])
+    await store.feature(aggregateFeature).append([event(id, events.length)])
     this.#events.set(id, [...events, event(id, events.length)])
   }
 
@@ -123,7 +125,8 @@ class Trial {
     const initialSequence = this.#random.below(confirmed.length + 1)
     const request = { aggregateId, initialSequence, maxSequence: 0, allowSnapshots: false }
     const read: Buffer[] = []
-    for await (const events of this.member.store.parts.aggregates.events(request)) read.push(...events)
+    for await (const events of this.member.store.feature(aggregateFeature).events(request))
+      read.push(...events)
     assert(initialSequence + read.length >= confirmed.length, `events of ${aggregateId} are missing`)
     assert.deepEqual(
       read,
@@ -165,8 +168,8 @@ for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as co
 t.test('old events are read with blocking calls only if the same ones were read within a minute', async t => {
   const options = disk(new GroupHistory(), { event: { ...SIZES, extentBytes: 4096 } })
   const writer = await Member.open(options)
-  await writer.store.parts.aggregates.append([event('a', 0), event('a', 1), event('a', 2)])
-  for (let i = 0; i < 100; i++) await writer.store.parts.aggregates.append([event('b', i)])
+  await writer.store.feature(aggregateFeature).append([event('a', 0), event('a', 1), event('a', 2)])
+  for (let i = 0; i < 100; i++) await writer.store.feature(aggregateFeature).append([event('b', i)])
   await writer.close()
   const member = await Member.open({ ...options, known: options.history.lastIndex })
   t.teardown(() => member.close())
@@ -174,7 +177,7 @@ t.test('old events are read with blocking calls only if the same ones were read 
   const blockingReads = t.capture(files, 'readNow', files.readNow)
   const blocks = async (initialSequence: number, maxSequence: number) => {
     const request = { aggregateId: 'a', initialSequence, maxSequence, allowSnapshots: false }
-    for await (const events of member.store.parts.aggregates.events(request))
+    for await (const events of member.store.feature(aggregateFeature).events(request))
       t.equal(events.length, maxSequence - initialSequence + 1)
     return blockingReads().length > 0
   }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { segmentFileName, writeSynced } from '../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
@@ -28,7 +29,7 @@ t.test('a state transfer does not make a file from before an erasure valid again
   await finished(follower.store)
   await fs.remove(path)
   await writeSynced(fs, path, [old])
-  await leader.store.parts.aggregates.append([event('later', 0)])
+  await leader.store.feature(aggregateFeature).append([event('later', 0)])
   await leader.checkpoint()
   await move(leader, follower)
   await follower.store.state.segments.integrity.check(0)

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { STREAM_FEATURE_VERSION } from '../../src/eventstore/features/streams/stream-state.js'
 import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/features/transformations/transformation-entries.js'
+import { streamFeature, transformationFeature } from '../../src/eventstore/index.js'
 import { streamProperties } from '../support/stream-client.js'
 import { quiet } from './streams/stream-fixture.js'
 import { GroupHistory, Member } from './transfer-fixture.js'
@@ -10,12 +11,12 @@ const FEATURES: { name: string; version: number; use(member: Member): Promise<un
   {
     name: 'Persistent streams',
     version: STREAM_FEATURE_VERSION,
-    use: ({ store }) => store.parts.streams.create('s', streamProperties())
+    use: ({ store }) => store.feature(streamFeature).create('s', streamProperties())
   },
   {
     name: 'Transformations',
     version: TRANSFORMATION_FEATURE_VERSION,
-    use: ({ store }) => store.parts.transformations.start('a test')
+    use: ({ store }) => store.feature(transformationFeature).start('a test')
   }
 ]
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event } from './store-fixture.js'
 import { type GroupHistory, Member, streamOf } from './transfer-fixture.js'
@@ -9,13 +10,13 @@ const SEGMENT = 'x'.repeat(8 * 1024)
 t.test('a scheduled event is published even if a checkpoint ends between prepare and apply', async t => {
   const { history, leader, options } = await pair()
   const follower = await Member.open({ ...options, isLeader: false })
-  await leader.store.parts.schedules.schedule(leader.clock.now() + 1000, event('a', 0))
+  await leader.store.feature(scheduleFeature).schedule(leader.clock.now() + 1000, event('a', 0))
   await follower.sequencer.follow(history.lastIndex)
   leader.clock.advance(1000)
   await eventually(() => leader.store.lastToken() === 0, 'the leader has published it')
   await applyAfter(follower, history, () => follower.checkpoint())
   t.same(await streamOf(follower.store), await streamOf(leader.store))
-  t.equal(follower.store.state.parts.schedules.stored.count, 0)
+  t.equal(follower.store.feature(scheduleFeature).count, 0)
   await leader.close()
   await follower.close()
 })
@@ -27,10 +28,10 @@ t.test(
     const follower = await Member.open({ ...options, isLeader: false })
     for (const id of ['first', 'a', 'last']) {
       await follower.checkpoint()
-      await leader.store.parts.aggregates.append([event(id, 0, 1000, SEGMENT)])
+      await leader.store.feature(aggregateFeature).append([event(id, 0, 1000, SEGMENT)])
       await follower.sequencer.follow(history.lastIndex)
     }
-    await leader.store.parts.aggregates.append([event('a', 1), event('unknown', 0)])
+    await leader.store.feature(aggregateFeature).append([event('a', 1), event('unknown', 0)])
     await applyAfter(follower, history, () => follower.checkpoint())
     t.same(await streamOf(follower.store), await streamOf(leader.store))
     await leader.close()

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { type KeyValueBatch, MemoryKeyValueStore, NodeFileSystem } from '../../src/storage/index.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
@@ -36,9 +37,9 @@ t.test('indexes of a lost state are built again, however many events there are',
   }
   const before = await StoreFixture.open(options)
   for (let i = 0; i < AGGREGATES; i++)
-    await before.store.parts.aggregates.append([event(`aggregate ${i}`, 0)])
+    await before.store.feature(aggregateFeature).append([event(`aggregate ${i}`, 0)])
   for (let i = 0; i < AGGREGATES; i += 2)
-    await before.store.parts.aggregates.append([event(`aggregate ${i}`, 1)])
+    await before.store.feature(aggregateFeature).append([event(`aggregate ${i}`, 1)])
   await before.eventStore.close()
   rmSync(join(directory, 'log'), { recursive: true })
 
@@ -50,9 +51,9 @@ t.test('indexes of a lost state are built again, however many events there are',
       const count = i % 2 === 0 ? 2 + life : 1
       if ((await node.readAggregate(`aggregate ${i}`)).length !== count) t.fail(`events of aggregate ${i}`)
     }
-    t.equal(await node.store.parts.aggregates.highestSequence('aggregate 1'), 0)
+    t.equal(await node.store.feature(aggregateFeature).highestSequence('aggregate 1'), 0)
     for (let i = 0; i < AGGREGATES; i += 2) {
-      await node.store.parts.aggregates.append([event(`aggregate ${i}`, 2 + life)])
+      await node.store.feature(aggregateFeature).append([event(`aggregate ${i}`, 2 + life)])
       if (i % 40 === 0) await node.eventStore.checkpointer.run()
     }
     await node.eventStore.close()

@@ -2,6 +2,7 @@ import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync }
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
+import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import { MemoryKeyValueStore, NodeFileSystem, type OpenFile } from '../../src/storage/index.js'
 import { append as appendTagged, dcbDisk } from './dcb/dcb-fixture.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
@@ -41,7 +42,8 @@ function newNode(t: Test): StoreFixtureOptions & { store: MemoryKeyValueStore } 
 }
 
 const append = async (node: StoreFixture, from: number, to: number, text = '') => {
-  for (let i = from; i < to; i++) await node.store.parts.aggregates.append([event('a', i, 1000, text)])
+  for (let i = from; i < to; i++)
+    await node.store.feature(aggregateFeature).append([event('a', i, 1000, text)])
 }
 
 /** Simulates a killed process: everything that it wrote stays, but nothing is closed properly. */
@@ -251,22 +253,22 @@ for (const isCopy of [false, true]) {
       // The same event twice, as from a client that did not receive the first answer.
       const later = event('', 0, 5, 'later')
       const tokens = [
-        await node.store.parts.schedules.schedule(0, later),
-        await node.store.parts.schedules.schedule(0, later)
+        await node.store.feature(scheduleFeature).schedule(0, later),
+        await node.store.feature(scheduleFeature).schedule(0, later)
       ]
       await node.eventStore.checkpointer.run()
       await append(node, 0, 1)
       const copy = join(options.directory, 'copy')
       cpSync(journalOf(options), copy, { recursive: true })
-      for (const token of tokens) await node.store.parts.schedules.fire(token)
+      for (const token of tokens) await node.store.feature(scheduleFeature).fire(token)
       await append(node, 1, 2)
       await kill(node)
       if (isCopy) exchange(journalOf(options), copy)
       else lose(journalOf(options))
       const again = await StoreFixture.open(options)
       t.equal((await again.readStream()).length, 4)
-      t.equal(again.store.state.parts.schedules.stored.count, 0)
-      for (const token of tokens) t.equal(await again.store.parts.schedules.fire(token), undefined)
+      t.equal(again.store.feature(scheduleFeature).count, 0)
+      for (const token of tokens) t.equal(await again.store.feature(scheduleFeature).fire(token), undefined)
       t.equal((await again.readStream()).length, 4)
       await again.eventStore.close()
     }
@@ -316,7 +318,7 @@ t.test('a lost journal does not make a converted context forget where its classi
   const node = await StoreFixture.open(options)
   await node.eventStore.convertContext(node.store.options)
   await node.eventStore.checkpointer.run()
-  await node.store.parts.aggregates.append([event('b', 0), event('a', 5)])
+  await node.store.feature(aggregateFeature).append([event('b', 0), event('a', 5)])
   await appendTagged(node.store, [{ id: 'a', name: 'A', tags: ['Order=a'] }])
   await kill(node)
   lose(journalOf(options))

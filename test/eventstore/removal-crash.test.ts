@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
 
@@ -11,9 +12,9 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     const store = new CrashingKeyValueStore()
     const options = { store, directory: '/data', event: { segmentBytesMax: 1000 } }
     const node = await StoreFixture.open({ ...options, fs: fs.attach() })
-    for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
+    for (let i = 0; i < EVENTS; i++) await node.store.feature(aggregateFeature).append([event('a', i)])
     await node.eventStore.checkpointer.run()
-    await node.store.parts.aggregates.append([event('a', EVENTS)])
+    await node.store.feature(aggregateFeature).append([event('a', EVENTS)])
     const { eventStore } = node
     const erase = eventStore.eraseContext.bind(eventStore)
     eventStore.eraseContext = context => {
@@ -28,7 +29,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     const next = await StoreFixture.open({ ...options, fs: fs.attach() })
     t.same([...next.eventStore.refused], [], `cut after ${operations} operations`)
     t.same(await next.readStream(), [], 'the events are gone')
-    await next.store.parts.aggregates.append([event('b', 0)])
+    await next.store.feature(aggregateFeature).append([event('b', 0)])
     t.same(await fs.attach().list('/data/events/default'), [], 'and so are their files')
     await next.eventStore.close()
   }
@@ -43,7 +44,7 @@ t.test('a power cut does not bring back the files of a context that was removed'
       event: { segmentBytesMax: 1000 },
       fs: fs.attach()
     })
-    for (let i = 0; i < EVENTS; i++) await node.store.parts.aggregates.append([event('a', i)])
+    for (let i = 0; i < EVENTS; i++) await node.store.feature(aggregateFeature).append([event('a', i)])
     await node.contexts.deleteContext('default')
     fs.crash()
     t.same(await fs.attach().list('/data/events/default'), [], `seed ${seed}`)

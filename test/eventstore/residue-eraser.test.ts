@@ -5,6 +5,7 @@ import type { Sequencer } from '../../src/eventstore/core/ports.js'
 import { ResidueEraser } from '../../src/eventstore/core/removal/residue-eraser.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
+import { SCHEMA } from './transfer-fixture.js'
 
 class BusyStore extends MemoryKeyValueStore {
   isBusy = true
@@ -24,6 +25,7 @@ t.test('an engine that cannot be reopened does not keep later contexts in the jo
     return async () => true
   }
   const eraser = new ResidueEraser({
+    schema: SCHEMA,
     store,
     sequencer: { beginErasure } as Sequencer,
     checkpointer: { releaseLog: async () => void counts.checkpoints++ } as Checkpointer,

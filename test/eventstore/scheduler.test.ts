@@ -1,4 +1,5 @@
 import t from 'tap'
+import { scheduleFeature } from '../../src/eventstore/index.js'
 import { scanEvent } from '../../src/wire/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event, StoreFixture } from './store-fixture.js'
@@ -11,7 +12,7 @@ t.test('a due event is published by the current leader, even if another node sch
   follower.clock.advance(0)
   await follower.sequencer.follow(history.lastIndex)
   for (const [number, dueMs] of [1000, 5000, 9000].entries())
-    await leader.store.parts.schedules.schedule(leader.clock.now() + dueMs, event('a', number))
+    await leader.store.feature(scheduleFeature).schedule(leader.clock.now() + dueMs, event('a', number))
   await leader.close()
   await follower.sequencer.follow(history.lastIndex)
   const { lastIndex } = history
@@ -41,12 +42,12 @@ t.test(
     const startMs = node.clock.now()
     await Promise.all(
       Array.from({ length: count }, (_, i) =>
-        node.store.parts.schedules.schedule(startMs + 1000 + i, event(`a-${i}`, 0))
+        node.store.feature(scheduleFeature).schedule(startMs + 1000 + i, event(`a-${i}`, 0))
       )
     )
     const before = node.journal.stats.syncs
     node.clock.advance(2000)
-    await eventually(() => node.store.state.parts.schedules.stored.count === 0, 'all are published')
+    await eventually(() => node.store.feature(scheduleFeature).count === 0, 'all are published')
     const aggregates = (await node.readStream()).map(bytes => scanEvent(bytes).aggregateIdentifier)
     t.same(
       aggregates,
@@ -62,7 +63,7 @@ t.test('an overdue event is published within ten seconds after a slow clock is c
   const node = await StoreFixture.open(disk(new GroupHistory()))
   const { clock, store } = node
   const hourMs = 3_600_000
-  await store.parts.schedules.schedule(clock.now() + hourMs, event('a', 0))
+  await store.feature(scheduleFeature).schedule(clock.now() + hourMs, event('a', 0))
   clock.advance(0)
   await new Promise(resolve => setImmediate(resolve))
   const slowNow = clock.now.bind(clock)

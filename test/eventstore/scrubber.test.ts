@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { EventStore } from '../../src/eventstore/index.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import type { ManualClock } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
@@ -19,7 +20,7 @@ async function filled(scrub = { intervalMs: 3_600_000, bytesPerSecondMax: 8 * MI
   }
   const node = await StoreFixture.open(options)
   for (let n = 0; n < SEGMENTS; n++)
-    await node.store.parts.aggregates.append([event('a', n, 0, 'x'.repeat(MIB - 1000))])
+    await node.store.feature(aggregateFeature).append([event('a', n, 0, 'x'.repeat(MIB - 1000))])
   await node.eventStore.checkpointer.run()
   return { node, options }
 }

@@ -2,6 +2,7 @@ import t from 'tap'
 import { decodeEntryHeader } from '../../src/eventstore/core/entry.js'
 import { AggregateEntry } from '../../src/eventstore/features/aggregates/append-entry.js'
 import { SnapshotEntry } from '../../src/eventstore/features/snapshots/snapshot-state.js'
+import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { event } from './store-fixture.js'
 import { GroupHistory, Member, type MemberOptions } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
@@ -17,13 +18,13 @@ t.test('members with different settings make the same decision about a snapshot'
     const leader = await member(history, isChecked)
     const follower = await member(history, !isChecked, { isLeader: false })
     for (const { machine } of [leader, follower]) machine.useFeatureVersion!(2)
-    await leader.store.parts.aggregates.append([event('a', 0)])
-    const ahead = leader.store.parts.snapshots.append(event('a', 5))
+    await leader.store.feature(aggregateFeature).append([event('a', 0)])
+    const ahead = leader.store.feature(snapshotFeature).append(event('a', 5))
     if (isChecked) await t.rejects(ahead, { code: 'AXONIQ-2000' })
     else await ahead
     await follower.sequencer.follow(history.lastIndex)
     for (const { store } of [leader, follower])
-      t.equal((await store.parts.snapshots.list('a', 0, NEWEST, 0)).length, isChecked ? 0 : 1)
+      t.equal((await store.feature(snapshotFeature).list('a', 0, NEWEST, 0)).length, isChecked ? 0 : 1)
     for (const each of [leader, follower]) await each.close()
   }
 })
@@ -31,9 +32,9 @@ t.test('members with different settings make the same decision about a snapshot'
 t.test('until all members know the entry without check, each member uses its own setting', async t => {
   const history = new GroupHistory()
   const leader = await member(history, false)
-  await leader.store.parts.aggregates.append([event('a', 0)])
-  await leader.store.parts.snapshots.append(event('a', 5))
-  t.equal((await leader.store.parts.snapshots.list('a', 0, NEWEST, 0)).length, 1)
+  await leader.store.feature(aggregateFeature).append([event('a', 0)])
+  await leader.store.feature(snapshotFeature).append(event('a', 5))
+  t.equal((await leader.store.feature(snapshotFeature).list('a', 0, NEWEST, 0)).length, 1)
   const kinds = history.entries.map(({ data }) => decodeEntryHeader(data).kind)
   t.strictSame(kinds, [AggregateEntry.append, SnapshotEntry.checked], 'an older version can apply them')
   await leader.close()

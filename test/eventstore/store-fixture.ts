@@ -1,6 +1,7 @@
 import type { Cluster, ClusterAdministration } from '../../src/cluster/index.js'
 import { Consensus } from '../../src/consensus/index.js'
-import { type ContextStore, EventStore, type EventStoreOptions } from '../../src/eventstore/index.js'
+import type { ContextStore, EventStore, EventStoreOptions } from '../../src/eventstore/index.js'
+import { aggregateFeature, assembleEventStore } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'
@@ -50,7 +51,7 @@ export class StoreFixture {
       logger: silentLogger,
       onFatal: fatal
     })
-    this.eventStore = new EventStore(
+    this.eventStore = assembleEventStore(
       {
         directory: `${options.directory}/events`,
         suffix: '.events',
@@ -112,7 +113,7 @@ export class StoreFixture {
     maxSequence = 0
   ): Promise<Buffer[]> {
     const read: Buffer[] = []
-    for await (const events of this.store.parts.aggregates.events({
+    for await (const events of this.store.feature(aggregateFeature).events({
       aggregateId,
       initialSequence,
       maxSequence,

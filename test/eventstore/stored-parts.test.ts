@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { KeyKind } from '../../src/eventstore/core/state/keys.js'
+import { aggregateFeature } from '../../src/eventstore/index.js'
 import { decodeExtent, encodeExtent, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event, StoreFixture } from './store-fixture.js'
@@ -19,9 +20,9 @@ async function stopped() {
   const node = await StoreFixture.open(options)
   for (let i = 0; i < AGGREGATES * EVENTS; i++) {
     const sequence = Math.floor(i / AGGREGATES)
-    await node.store.parts.aggregates.append([
-      event(`a${i % AGGREGATES}`, sequence, 1000 + i, 'x'.repeat(6000))
-    ])
+    await node.store
+      .feature(aggregateFeature)
+      .append([event(`a${i % AGGREGATES}`, sequence, 1000 + i, 'x'.repeat(6000))])
     if (i % 50 === 0) await node.eventStore.checkpointer.run()
   }
   await node.eventStore.close()
@@ -33,7 +34,7 @@ async function check(t: Test, node: StoreFixture): Promise<void> {
   for (let i = 0; i < AGGREGATES; i++) t.equal((await node.readAggregate(`a${i}`)).length, EVENTS)
   t.equal((await node.readAggregate('a3', false, EVENTS - 2)).length, 2)
   t.equal(await node.store.tokenAt(1000 + 190), 190)
-  await t.rejects(node.store.parts.aggregates.append([event('a1', EVENTS - 1)]), {
+  await t.rejects(node.store.feature(aggregateFeature).append([event('a1', EVENTS - 1)]), {
     code: 'AXONIQ-2000'
   } as never)
 }
@@ -82,7 +83,7 @@ for (const [label, [kinds, change]] of Object.entries(cases)) {
     for (let life = 0; life < 3; life++) {
       const node = await StoreFixture.open(options)
       await check(t, node)
-      await node.store.parts.aggregates.append([event(`life-${life}`, 0, 1000)])
+      await node.store.feature(aggregateFeature).append([event(`life-${life}`, 0, 1000)])
       await node.eventStore.checkpointer.run()
       await node.eventStore.close()
     }

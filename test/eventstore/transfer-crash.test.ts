@@ -1,11 +1,10 @@
 import { isDeepStrictEqual } from 'node:util'
 import t from 'tap'
-import { CONTEXT_KEY_KINDS } from '../../src/eventstore/assemble.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { filesDigest } from './files-digest.js'
-import { AGGREGATES, contentOf, GroupHistory, Member, move, work } from './transfer-fixture.js'
+import { AGGREGATES, contentOf, GroupHistory, Member, move, SCHEMA, work } from './transfer-fixture.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 20 : 2
 /** Number of starts that are interrupted by a power cut, before one can finish. */
@@ -191,7 +190,7 @@ function digestOf({ eventStore }: Member, upToToken: number): Promise<string> {
 }
 
 async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {
-  for (const kind of CONTEXT_KEY_KINDS) {
+  for (const kind of SCHEMA.keyKinds) {
     const gte = contextBucket(kind, keySpace)
     for await (const _ of store.iterate({ gte, lt: prefixEnd(gte), limit: 1 })) return true
   }

@@ -1,9 +1,15 @@
 import type { CommittedEntry, GroupPosition, StateMachine, StateSource } from '../../src/consensus/index.js'
+import { builtInFeatures } from '../../src/eventstore/assemble.js'
+import type { WiredFeature } from '../../src/eventstore/core/feature-set.js'
+import { FeatureSet } from '../../src/eventstore/core/feature-set.js'
+import type { StateSchema } from '../../src/eventstore/core/state-schema.js'
+import type { ContextStore, EventStore, EventStoreOptions, Sequencer } from '../../src/eventstore/index.js'
 import {
-  type ContextStore,
-  EventStore,
-  type EventStoreOptions,
-  type Sequencer
+  aggregateFeature,
+  assembleEventStore,
+  scheduleFeature,
+  snapshotFeature,
+  streamFeature
 } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
@@ -12,6 +18,9 @@ import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
 
 export const GROUP = 7
+const FEATURE_OPTIONS = { tags: TAG_LIMITS, checkSnapshotSequence: true }
+/** Describes the data of the built-in features. */
+export const SCHEMA: StateSchema = new FeatureSet(builtInFeatures(FEATURE_OPTIONS))
 const DEFINITION = { name: 'default', contextId: 3, group: GROUP, directory: 'default' }
 export const AGGREGATES = Array.from({ length: 12 }, (_, i) => `aggregate-${i}`)
 const MEMBERSHIP = {
@@ -110,6 +119,8 @@ export interface MemberOptions {
   readonly isLeader?: boolean
   readonly dcb?: boolean
   readonly event?: Partial<EventStoreOptions>
+  /** Added after the built-in ones. */
+  readonly features?: readonly WiredFeature[]
   readonly onFatal?: (error: unknown) => void
 }
 
@@ -122,7 +133,7 @@ export class Member {
 
   private constructor(readonly options: MemberOptions) {
     this.sequencer = new HistorySequencer(options.history, () => options.known ?? 0, options.isLeader ?? true)
-    this.eventStore = new EventStore(
+    this.eventStore = assembleEventStore(
       {
         directory: options.directory,
         suffix: '.events',
@@ -131,9 +142,8 @@ export class Member {
         readCacheBytesMax: 1024 * 1024,
         unwrittenBytesMax: 4 * 1024 * 1024,
         limits: { eventsMax: 32_767, transactionBytesMax: 16 * 1024 * 1024 },
-        tags: TAG_LIMITS,
         tracker: { newPermitsTimeoutMs: 120_000, blacklistedSendAfter: 1000 },
-        checkSnapshotSequence: true,
+        ...FEATURE_OPTIONS,
         checkpointIntervalMs: 5000,
         replayBytesMax: 64 * 1024 * 1024,
         freeBytesMin: 0,
@@ -148,7 +158,8 @@ export class Member {
         log: silentLogger,
         randomId: () => `id-${this.#ids++}`,
         onFatal: error => options.onFatal?.(error)
-      }
+      },
+      [...builtInFeatures({ ...FEATURE_OPTIONS, ...options.event }), ...(options.features ?? [])]
     )
   }
 
@@ -241,27 +252,27 @@ export async function work({ store, clock }: Member, rounds: number, seed = 1): 
   const random = new SeededRandom(seed)
   for (let round = 0; round < rounds; round++) {
     const id = AGGREGATES[random.below(AGGREGATES.length)]!
-    const next = (await store.parts.aggregates.highestSequence(id)) + 1
+    const next = (await store.feature(aggregateFeature).highestSequence(id)) + 1
     const count = 1 + random.below(3)
     const payload = 'x'.repeat(random.below(600))
-    await store.parts.aggregates.append(
-      Array.from({ length: count }, (_, i) => event(id, next + i, 1000 + round, payload))
-    )
+    await store
+      .feature(aggregateFeature)
+      .append(Array.from({ length: count }, (_, i) => event(id, next + i, 1000 + round, payload)))
     if (random.chance(0.1))
-      await store.parts.snapshots.append(event(id, random.below(next + count), 1000, 'snapshot'))
+      await store.feature(snapshotFeature).append(event(id, random.below(next + count), 1000, 'snapshot'))
     if (random.chance(0.1)) {
-      const token = await store.parts.schedules.schedule(clock.now() + 1e9 + round, event('', 0))
-      if (random.chance(0.3)) await store.parts.schedules.cancel(token)
+      const token = await store.feature(scheduleFeature).schedule(clock.now() + 1e9 + round, event('', 0))
+      if (random.chance(0.3)) await store.feature(scheduleFeature).cancel(token)
     }
   }
   await useStream(store, `stream-${seed % 2}`, 2 + seed)
 }
 
 async function useStream(store: ContextStore, id: string, segments: number): Promise<void> {
-  const { streams } = store.parts
+  const streams = store.feature(streamFeature)
   const definition = { name: id, policy: '', parameters: [], filter: '' }
   await streams.propose({ kind: 'create', id, definition, segments: 2, position: -1, streamsMax: 2 })
-  const { generation } = store.state.parts.streams.records.get(id)!
+  const { generation } = store.state.stateOf(streamFeature).records.get(id)!
   await streams.propose({
     kind: 'progress',
     id,
@@ -276,13 +287,13 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
   for (const id of aggregateIds) {
     const events: string[] = []
     const request = { aggregateId: id, initialSequence: 0, maxSequence: 0 }
-    for await (const run of store.parts.aggregates.events({ ...request, allowSnapshots: false }))
+    for await (const run of store.feature(aggregateFeature).events({ ...request, allowSnapshots: false }))
       events.push(...run.map(text))
     const withSnapshot: string[] = []
-    for await (const run of store.parts.aggregates.events({ ...request, allowSnapshots: true }))
+    for await (const run of store.feature(aggregateFeature).events({ ...request, allowSnapshots: true }))
       withSnapshot.push(...run.map(text))
-    const snapshots = await store.parts.snapshots.list(id, 0, Number.MAX_SAFE_INTEGER, 0)
-    const highest = await store.parts.aggregates.highestSequence(id)
+    const snapshots = await store.feature(snapshotFeature).list(id, 0, Number.MAX_SAFE_INTEGER, 0)
+    const highest = await store.feature(aggregateFeature).highestSequence(id)
     aggregates[id] = { events, withSnapshot, snapshots: snapshots.map(text), highest }
   }
   const stream = await streamOf(store)
@@ -292,11 +303,14 @@ export async function contentOf({ store }: Member, aggregateIds: readonly string
     aggregates,
     stream,
     tokens,
-    streams: [store.state.parts.streams.save(), Object.fromEntries(store.state.parts.streams.records)],
+    streams: [
+      store.state.stateOf(streamFeature).save(),
+      Object.fromEntries(store.state.stateOf(streamFeature).records)
+    ],
     first: store.firstToken(),
     last: store.lastToken(),
-    due: await store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, 10_000),
-    counts: [store.state.parts.snapshots.stored.count, store.state.parts.schedules.stored.count]
+    due: await store.feature(scheduleFeature).upcoming(10_000),
+    counts: [store.feature(snapshotFeature).count, store.feature(scheduleFeature).count]
   }
 }
 

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import { ForkedStateError, StorageCorruptionError } from '../../src/storage/index.js'
 import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
@@ -16,7 +17,7 @@ async function transfer(from: Member, to: Member): Promise<void> {
 
 async function append(member: Member, aggregate: string, count: number): Promise<void> {
   for (let i = 0; i < count; i++)
-    await member.store.parts.aggregates.append([event(aggregate, i, 1000, 'x'.repeat(200))])
+    await member.store.feature(aggregateFeature).append([event(aggregate, i, 1000, 'x'.repeat(200))])
 }
 
 for (const [later, segmentBytesMax] of [
@@ -38,7 +39,7 @@ for (const [later, segmentBytesMax] of [
       const before = await filesDigest(witness.eventStore, 'default', 50)
       await t.rejects(transfer(leader, witness), ForkedStateError)
       t.equal(await filesDigest(witness.eventStore, 'default', 50), before)
-      t.equal(await witness.store.parts.aggregates.highestSequence('paid'), 9)
+      t.equal(await witness.store.feature(aggregateFeature).highestSequence('paid'), 9)
       await leader.close()
       await witness.close()
     }
@@ -50,7 +51,7 @@ t.test('a state without events does not replace own ones', async t => {
   const witness = await Member.open(disk(new GroupHistory()))
   await append(witness, 'paid', 1)
   for (let i = 0; i < 2; i++)
-    await leader.store.parts.schedules.schedule(leader.clock.now() + 1e9, event('', 0))
+    await leader.store.feature(scheduleFeature).schedule(leader.clock.now() + 1e9, event('', 0))
   await t.rejects(transfer(leader, witness), ForkedStateError)
   t.equal(witness.store.lastToken(), 0)
   await leader.close()

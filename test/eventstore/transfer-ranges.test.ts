@@ -1,5 +1,4 @@
 import t from 'tap'
-import { CONTEXT_KEY_KINDS } from '../../src/eventstore/assemble.js'
 import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
 import type { StateRange } from '../../src/eventstore/core/transfer/manifest.js'
 import { decodeHave, encodeHave } from '../../src/eventstore/core/transfer/manifest.js'
@@ -8,6 +7,7 @@ import { StateStaging } from '../../src/eventstore/core/transfer/state-staging.j
 import { absoluteKey, relativeKey, StateWalk } from '../../src/eventstore/core/transfer/state-walk.js'
 import { type KeyValueStore, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
+import { SCHEMA } from './transfer-fixture.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 300 : 25
 const FROM = 3
@@ -22,12 +22,12 @@ t.test('after any interrupted transfers, a complete one gives exactly the keys o
     const [source, target] = [await openStore(), await openStore()]
     for (const space of NEIGHBOURS) await change(target, space, random, 3)
     const neighbours = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
-    const staging = new StateStaging(target, TO)
+    const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
     await change(target, TO, random, 20)
     await change(source, FROM, random, 200)
     for (let attempt = random.below(5); attempt >= 0; attempt--) {
       const breakAt = attempt === 0 ? Number.POSITIVE_INFINITY : random.below(12)
-      kept += await transfer(new StateWalk(source, FROM), staging, breakAt)
+      kept += await transfer(new StateWalk(source, SCHEMA.keyKinds, FROM), staging, breakAt)
       if (attempt > 0 && random.chance(0.7)) await change(source, FROM, random, 1 + random.below(30))
     }
     if (!staging.complete) t.fail(`seed ${seed}: not complete`)
@@ -65,7 +65,7 @@ async function change(
 ): Promise<void> {
   const batch = store.batch()
   for (let i = 0; i < count; i++) {
-    const kind = CONTEXT_KEY_KINDS[random.below(CONTEXT_KEY_KINDS.length)]!
+    const kind = SCHEMA.keyKinds[random.below(SCHEMA.keyKinds.length)]!
     const suffix = Buffer.from(`${random.below(100)}`.repeat(1 + random.below(3)))
     const key = Buffer.concat([contextBucket(kind, space), suffix])
     if (random.chance(0.2)) batch.delete(key)
@@ -77,7 +77,7 @@ async function change(
 
 async function dump(store: KeyValueStore, space: number): Promise<string> {
   const items: string[] = []
-  for (const kind of CONTEXT_KEY_KINDS) {
+  for (const kind of SCHEMA.keyKinds) {
     const gte = contextBucket(kind, space)
     for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
       items.push(`${relativeKey(key).toString('hex')}=${value.length}:${value[0]}`)
@@ -96,10 +96,10 @@ t.test('a walk shows the keys as they were at its beginning, and none after it w
   const random = new SeededRandom(1)
   await change(store, FROM, random, 100)
   const before = await dump(store, FROM)
-  const walk = new StateWalk(store, FROM)
+  const walk = new StateWalk(store, SCHEMA.keyKinds, FROM)
   await change(store, FROM, random, 100)
   const target = await openStore()
-  const staging = new StateStaging(target, TO)
+  const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
   await transfer(walk, staging, Number.POSITIVE_INFINITY)
   t.equal(await dump(target, TO), before)
   await t.rejects(async () => {
@@ -133,8 +133,8 @@ t.test('an iterator is closed only after its read has finished', async t => {
     }
     return outer
   }
-  const walk = new StateWalk(store, FROM)
-  t.equal(open.size, CONTEXT_KEY_KINDS.length)
+  const walk = new StateWalk(store, SCHEMA.keyKinds, FROM)
+  t.equal(open.size, SCHEMA.keyKinds.length)
   const walking = walk.pieces([]).next()
   await new Promise(resolve => setImmediate(resolve))
   await walk.close()
@@ -144,8 +144,8 @@ t.test('an iterator is closed only after its read has finished', async t => {
 
 t.test('the number of ranges in an answer is bounded, and so is their size', async t => {
   const ranges: StateRange[] = Array.from({ length: 10_000 }, (_, i) => ({
-    start: absoluteKey(Buffer.from([CONTEXT_KEY_KINDS[0]!, 1]), i),
-    end: absoluteKey(Buffer.from([CONTEXT_KEY_KINDS[0]!, 2]), i),
+    start: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 1]), i),
+    end: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 2]), i),
     digest: 'digest'
   }))
   t.equal(decodeHave(encodeHave({ segments: [1], ranges })).ranges.length, 8192)

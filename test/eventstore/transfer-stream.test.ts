@@ -5,6 +5,7 @@ import t, { type Test } from 'tap'
 import { createStateStore } from '../../plugins/rocksdb/open-state-store.js'
 import type { StateSink, StateSource } from '../../src/consensus/ports.js'
 import { StateTransfers, type TransferResult } from '../../src/consensus/transfer/index.js'
+import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { NodeFileSystem } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem } from '../../src/storage/testing.js'
@@ -104,12 +105,12 @@ t.test('200,000 events arrive completely on disk over a stream that breaks sever
         next.set(id, sequence + 1)
         return event(id, sequence, 1000 + n + i, payload)
       })
-      await leader.store.parts.aggregates.append(events)
+      await leader.store.feature(aggregateFeature).append(events)
     }
   }
   await append(EVENTS)
   for (let i = 0; i < 100; i++)
-    await leader.store.parts.snapshots.append(event(ids[i]!, 50, 1000, 'snapshot'))
+    await leader.store.feature(snapshotFeature).append(event(ids[i]!, 50, 1000, 'snapshot'))
   const segments = leader.store.state.segments.stats.segments
   t.ok(segments >= 5, `${segments} segments`)
 
@@ -152,7 +153,8 @@ async function sameAnswers(t: Test, a: Member, b: Member, ids: readonly string[]
   const some = ids.filter((_, i) => i % 50 === 0)
   t.same(await contentOf(b, some), await contentOf(a, some))
   for (const id of ids) {
-    const highest = await a.store.parts.aggregates.highestSequence(id)
-    if ((await b.store.parts.aggregates.highestSequence(id)) !== highest) t.fail(`${id} has ${highest}`)
+    const highest = await a.store.feature(aggregateFeature).highestSequence(id)
+    if ((await b.store.feature(aggregateFeature).highestSequence(id)) !== highest)
+      t.fail(`${id} has ${highest}`)
   }
 }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
 import { AGGREGATES, BrokenOff, contentOf, Member, move, work } from './transfer-fixture.js'
@@ -164,7 +165,7 @@ t.test(
   async t => {
     const { history, leader, options } = await pair()
     for (let i = 0; i < 400; i++)
-      await leader.store.parts.aggregates.append([event('long', i, 1000 + i, 'x'.repeat(100))])
+      await leader.store.feature(aggregateFeature).append([event('long', i, 1000 + i, 'x'.repeat(100))])
     const behind = await Member.open(options)
     await behind.sequencer.follow(300)
     await behind.checkpoint()
@@ -176,12 +177,12 @@ t.test(
     tracker.start(1000)
     while (got.length < 300) await new Promise(resolve => setImmediate(resolve))
     const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
-    const reading = behind.store.parts.aggregates.events(request)
+    const reading = behind.store.feature(aggregateFeature).events(request)
     const first = await reading.next()
     const moving = move(leader, behind)
     const asked: Promise<number>[] = []
     for (let i = 0; i < 200; i++) {
-      asked.push(behind.store.parts.aggregates.highestSequence(`nobody-${i}`))
+      asked.push(behind.store.feature(aggregateFeature).highestSequence(`nobody-${i}`))
       await new Promise(resolve => setImmediate(resolve))
     }
     await moving
@@ -191,7 +192,7 @@ t.test(
     t.ok(count === 300 || count === 400, `${count} events, without a gap`)
     while (got.length < 400) await new Promise(resolve => setImmediate(resolve))
     t.equal(tracker.nextToken, 400)
-    await leader.store.parts.aggregates.append([event('long', 400)])
+    await leader.store.feature(aggregateFeature).append([event('long', 400)])
     await behind.sequencer.follow(history.lastIndex)
     while (got.length < 401) await new Promise(resolve => setImmediate(resolve))
     tracker.stop()
@@ -220,20 +221,18 @@ t.test('a stream that waits for new events gets those of a newly installed state
 
 t.test('scheduled events of the new state are published when they are due', async t => {
   const { leader, options } = await pair()
-  const token = await leader.store.parts.schedules.schedule(
-    leader.clock.now() + 60_000,
-    event('', 0, 1000, 'due')
-  )
+  const token = await leader.store
+    .feature(scheduleFeature)
+    .schedule(leader.clock.now() + 60_000, event('', 0, 1000, 'due'))
   const joined = await Member.open(options)
   await move(leader, joined)
   t.same(
-    (await joined.store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, 9)).map(due => due.token),
+    (await joined.store.feature(scheduleFeature).upcoming(9)).map(due => due.token),
     [token]
   )
   for (let i = 0; i < 20; i++) await new Promise(resolve => setImmediate(resolve))
   joined.clock.advance(61_000)
-  while (joined.store.state.parts.schedules.stored.count > 0)
-    await new Promise(resolve => setImmediate(resolve))
+  while (joined.store.feature(scheduleFeature).count > 0) await new Promise(resolve => setImmediate(resolve))
   t.equal(joined.store.lastToken(), leader.store.lastToken() + 1)
   await joined.close()
   await leader.close()

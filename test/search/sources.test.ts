@@ -1,5 +1,6 @@
 import t from 'tap'
 import { snapshotSource } from '../../plugins/search/sources.js'
+import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { event } from '../eventstore/store-fixture.js'
 import { GroupHistory, Member } from '../eventstore/transfer-fixture.js'
 import { disk } from '../eventstore/transfer-pair.js'
@@ -7,7 +8,8 @@ import { disk } from '../eventstore/transfer-pair.js'
 t.test('a live search fails when too many new snapshots wait for it', async t => {
   const member = await Member.open(disk(new GroupHistory(), {}))
   t.teardown(() => member.close())
-  const { aggregates, snapshots } = member.store.parts
+  const aggregates = member.store.feature(aggregateFeature)
+  const snapshots = member.store.feature(snapshotFeature)
   const store = async (...ids: string[]) => {
     await aggregates.append(ids.map(id => event(id, 0)))
     for (const id of ids) await snapshots.append(event(id, 0))

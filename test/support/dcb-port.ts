@@ -1,6 +1,6 @@
 import { dcbService } from '../../plugins/eventstore/dcb/dcb-service.js'
-import type { EventServiceOptions } from '../../plugins/eventstore/event-service.js'
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
+import type { EventServiceOptions } from '../../plugins/eventstore/service-options.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'

@@ -1,9 +1,11 @@
 import {
   asDcbEvent,
   type ContextStore,
+  dcbFeature,
   type EventStore,
   type FoundEvent,
   isConflict,
+  keyedSnapshotFeature,
   repeatMark,
   selectionBytesMax
 } from '../../../src/eventstore/index.js'
@@ -22,8 +24,8 @@ import {
   type Operation,
   wrapMessage
 } from '../../../src/wire/index.js'
-import type { EventServiceOptions } from '../event-service.js'
 import { PacedStream, type PacedStreamOptions } from '../paced-stream.js'
+import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { readSnapshotRequest } from './snapshot-messages.js'
 import { checkMessages, TaggedTransaction } from './tagged-transaction.js'
@@ -39,7 +41,7 @@ const EMPTY = Buffer.alloc(0)
 /** The services DcbEventStore and SnapshottedDcbEventStore. */
 export function dcbEventMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
-  const dcb = (call: ServerCall) => store(call).parts.dcb
+  const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
   const reading = { ...options, heldBytes: selectionBytesMax }
   const sourceMethod = (path: string, answer: typeof source): GrpcMethod => ({
     path,
@@ -113,7 +115,7 @@ function positionMethod(
 }
 
 async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const selection = reads.selectionOf(request)
   const head = await reads.head()
   for await (const events of reads.source(selection, head, call)) yield sequenced(events, SourceField.event)
@@ -125,9 +127,9 @@ async function* sourceFromSnapshot(
   request: Buffer,
   call: ServerCall
 ): AsyncGenerator<Buffer[]> {
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const { criteria } = reads.selectionOf(request)
-  const last = await store.parts.keyedSnapshots.last(readSnapshotRequest(request).key)
+  const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
   if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
   const from = last === undefined ? 0 : Number(last.sequence) + 1
   // The read of the snapshot has waited for everything that was confirmed before the call.
@@ -139,7 +141,7 @@ async function* sourceFromSnapshot(
 
 /** The stream ends when its client goes away, or when the store aborts it. */
 function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptions): StreamListener {
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const life = new AbortController()
   const paced = new PacedStream(call, { ...options, isEndless: true }, async function* (request) {
     for await (const piece of reads.stream(reads.selectionOf(request), life, `an application (${call.peer})`))

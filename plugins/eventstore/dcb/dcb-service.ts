@@ -1,6 +1,6 @@
 import type { EventStore } from '../../../src/eventstore/index.js'
 import type { GrpcService } from '../../../src/wire/grpc/index.js'
-import type { EventServiceOptions } from '../event-service.js'
+import type { EventServiceOptions } from '../service-options.js'
 import { dcbEventMethods } from './dcb-event-service.js'
 import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
 

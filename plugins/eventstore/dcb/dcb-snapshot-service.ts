@@ -1,9 +1,10 @@
 import type { ContextStore, EventStore } from '../../../src/eventstore/index.js'
+import { keyedSnapshotFeature } from '../../../src/eventstore/index.js'
 import { type GrpcMethod, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { GrpcStatus, ServerError } from '../../../src/wire/index.js'
-import type { EventServiceOptions } from '../event-service.js'
-import { checkReadable } from '../event-size.js'
 import { PacedStream } from '../paced-stream.js'
+import type { EventServiceOptions } from '../service-options.js'
+import { checkReadable } from '../service-options.js'
 import { readSnapshotRequest, snapshotAnswer } from './snapshot-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
@@ -19,9 +20,9 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
         const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
         const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
         checkReadable(snapshot, options.messageBytesMax - key.length)
-        const { stats, parts } = store(call)
-        await stats.snapshotAppends.watch(() =>
-          parts.keyedSnapshots.add(key, { sequence, snapshot }, prune !== 0n)
+        const target = store(call)
+        await target.stats.snapshotAppends.watch(() =>
+          target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
         )
         return EMPTY
       },
@@ -31,7 +32,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       `${SERVICE}/Delete`,
       async (request, call) => {
         const { key, third: to } = readSnapshotRequest(request)
-        await store(call).parts.keyedSnapshots.delete(key, to)
+        await store(call).feature(keyedSnapshotFeature).delete(key, to)
         return EMPTY
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }
@@ -56,15 +57,15 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { key, second: from, third: to } = readSnapshotRequest(request)
   // One at a time, because each answer repeats the key.
-  for await (const snapshots of store.parts.keyedSnapshots.list(key, from, to))
+  for await (const snapshots of store.feature(keyedSnapshotFeature).list(key, from, to))
     for (const snapshot of snapshots) yield [snapshotAnswer(key, snapshot)]
 }
 
-async function last({ name, stats, parts }: ContextStore, request: Buffer): Promise<Buffer> {
+async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
   const { key } = readSnapshotRequest(request)
-  const snapshot = await stats.snapshotReads.watch(() => parts.keyedSnapshots.last(key))
+  const snapshot = await store.stats.snapshotReads.watch(() => store.feature(keyedSnapshotFeature).last(key))
   if (snapshot !== undefined) return snapshotAnswer(key, snapshot)
-  throw new ServerError('AXONIQ-0001', `Context ${name} has no snapshot with this key`, {
+  throw new ServerError('AXONIQ-0001', `Context ${store.name} has no snapshot with this key`, {
     status: GrpcStatus.NOT_FOUND
   })
 }

@@ -4,14 +4,15 @@ import {
   type AppendResult,
   type ContextStore,
   checkSize,
+  dcbFeature,
   selectionBytesMax,
   withEvent,
   withoutTags
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
-import type { EventServiceOptions } from '../event-service.js'
-import { checkReadable } from '../event-size.js'
+import type { EventServiceOptions } from '../service-options.js'
+import { checkReadable } from '../service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
 /** The condition and the mark of a repeat may each come in a message without events. */
@@ -45,7 +46,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     { interception, messageBytesMax }: EventServiceOptions
   ) {
     const intercept = interception?.dcbEvent
-    this.#request = store.parts.dcb.appends.begin(received => {
+    this.#request = store.feature(dcbFeature).appends.begin(received => {
       const event =
         intercept === undefined ? received : withEvent(received, intercept(withoutTags(received), call))
       checkReadable(event, messageBytesMax)
@@ -70,9 +71,9 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   }
 
   commit(): Promise<AppendResult> {
-    const { stats, parts } = this.store
-    return stats.appends.watch(
-      () => parts.dcb.appends.commit(this.#request, this.call),
+    const { store } = this
+    return store.stats.appends.watch(
+      () => store.feature(dcbFeature).appends.commit(this.#request, this.call),
       this.#request.events.length
     )
   }

@@ -1,4 +1,5 @@
 import type { Consumer, ContextStore } from '../../../src/eventstore/index.js'
+import { streamFeature } from '../../../src/eventstore/index.js'
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, ServerError } from '../../../src/wire/index.js'
@@ -58,11 +59,11 @@ export class OpenStreamCall implements StreamListener {
   }
 
   async #join({ streamId, clientId, initializationProperties }: Open): Promise<void> {
-    const { streams } = this.store.parts
+    const streams = this.store.feature(streamFeature)
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties)
     if (this.#isOver) return
-    this.#consumer = streams.deliveries.join(streamId, clientId, {
+    this.#consumer = streams.join(streamId, clientId, {
       send: signal => this.#writer.write(signal),
       hasRoomFor: bytes => this.#writer.hasRoomFor(bytes),
       end: error => this.#end(error)

@@ -1,9 +1,11 @@
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { streamFeature } from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
 /** The metrics of a context with persistent streams. Only its leader has them, so that each series exists once in a cluster. */
-export function* streamMetrics({ parts: { streams } }: ContextStore, tags: Tags): Iterable<Measurement> {
-  const { isLeader, counts } = streams.deliveries
+export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
+  const streams = store.feature(streamFeature)
+  const { isLeader, stats: counts } = streams
   const statuses = isLeader ? streams.statuses() : []
   if (statuses.length === 0) return
   yield gauge('myelin.streams.defined', 'Persistent streams', statuses.length, tags)

@@ -1,4 +1,5 @@
-import type { ContextStore, EventStore, StreamStatus as Status } from '../../../src/eventstore/index.js'
+import type { EventStore, StreamStatus as Status, StreamCalls } from '../../../src/eventstore/index.js'
+import { streamFeature } from '../../../src/eventstore/index.js'
 import { withTimeout } from '../../../src/kernel/index.js'
 import {
   CreateResult,
@@ -17,11 +18,9 @@ import {
   unaryMethod
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
-import type { EventServiceOptions } from '../event-service.js'
+import type { EventServiceOptions } from '../service-options.js'
 import { OpenSegments } from './open-segments.js'
 import { OpenStreamCall } from './open-stream-call.js'
-
-type Streams = ContextStore['parts']['streams']
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as const
@@ -33,11 +32,11 @@ export function streamService(
   eventStore: EventStore,
   { clock, readLimits }: Pick<EventServiceOptions, 'clock' | 'readLimits'>
 ): GrpcService {
-  const streamsOf = (call: ServerCall): Streams => eventStore.get(call.context).parts.streams
+  const streamsOf = (call: ServerCall): StreamCalls => eventStore.get(call.context).feature(streamFeature)
   const change = <Request>(
     name: string,
     codec: Codec<Request>,
-    make: (streams: Streams, request: Request) => Promise<void>
+    make: (streams: StreamCalls, request: Request) => Promise<void>
   ): GrpcMethod =>
     listMethod(
       `${SERVICE}/${name}`,
@@ -69,16 +68,16 @@ export function streamService(
       })
     ],
     async leave(timeoutMs) {
-      const all = eventStore.stores().map(store => store.parts.streams.deliveries)
+      const all = eventStore.stores().map(store => store.feature(streamFeature))
       const limit = { clock, timeoutMs: Math.min(WITHDRAW_MS, timeoutMs / 2) }
-      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.withdraw())))
-      await withTimeout(limit, () => Promise.all(all.map(deliveries => deliveries.flush())))
+      await withTimeout(limit, () => Promise.all(all.map(streams => streams.withdraw())))
+      await withTimeout(limit, () => Promise.all(all.map(streams => streams.flush())))
     },
     drain: () => eventStore.endStreams()
   }
 }
 
-async function create(streams: Streams, request: Buffer): Promise<Buffer> {
+async function create(streams: StreamCalls, request: Buffer): Promise<Buffer> {
   const { streamId, initializationProperties } = decodeMessage(CreateStreamRequest, request)
   if (initializationProperties === undefined)
     throw new ServerError(

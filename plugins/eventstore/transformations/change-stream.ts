@@ -1,4 +1,5 @@
 import type { ChangeRequest, ContextStore } from '../../../src/eventstore/index.js'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import { TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../../src/wire/index.js'
@@ -76,7 +77,7 @@ export class ChangeStream implements StreamListener {
 
   async #storeWaiting(): Promise<void> {
     while (this.#waiting.length > 0 && !this.#isBlocked) {
-      const count = await this.options.store.parts.transformations.change([...this.#waiting])
+      const count = await this.options.store.feature(transformationFeature).change([...this.#waiting])
       for (const { sequence } of this.#take(count))
         if (!this.call.write(encodeMessage(TransformRequestAck, { sequence }))) this.#isBlocked = true
       if (!this.#isFull) this.call.resume()

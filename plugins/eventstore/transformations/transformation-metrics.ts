@@ -1,20 +1,17 @@
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import { gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
 const PREFIX = 'myelin.transformation'
 
 /** Only a context that has used transformations has these metrics. */
 export function* transformationMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
-  const { saved, backlog, oldContent, obstacle } = store.state.parts.transformations
-  if (saved.newest === undefined) return
-  yield gauge(`${PREFIX}.requests`, 'Changes of the newest transformation', saved.newest.sequence + 1, tags)
-  yield gauge(`${PREFIX}.applied`, 'Applied transformations', saved.version, tags)
-  yield gauge(
-    `${PREFIX}.events.left`,
-    'Events that this node has yet to go through',
-    backlog.eventsLeft,
-    tags
-  )
+  const { newest, appliedCount, eventsLeft, oldContent, obstacle } =
+    store.feature(transformationFeature).progress
+  if (newest === undefined) return
+  yield gauge(`${PREFIX}.requests`, 'Changes of the newest transformation', newest.sequence + 1, tags)
+  yield gauge(`${PREFIX}.applied`, 'Applied transformations', appliedCount, tags)
+  yield gauge(`${PREFIX}.events.left`, 'Events that this node has yet to go through', eventsLeft, tags)
   yield gauge(
     `${PREFIX}.old.content`,
     '1 while old content may be on the disks of this node',

@@ -1,4 +1,5 @@
 import type { ChangeRequest, EventStore } from '../../../src/eventstore/index.js'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import {
   ApplyTransformationRequest,
   StartTransformationRequest,
@@ -23,7 +24,7 @@ import {
   readEmbeddedMessage,
   ServerError
 } from '../../../src/wire/index.js'
-import { checkReadable } from '../event-size.js'
+import { checkReadable } from '../service-options.js'
 import { ChangeStream } from './change-stream.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
@@ -45,7 +46,7 @@ export function transformationService(eventStore: EventStore, options: Transform
       'Transformations are switched off: set axoniq.axonserver.event-transformation.enabled=true on all nodes'
     )
   }
-  const calls = (call: ServerCall) => storeOf(call).parts.transformations
+  const calls = (call: ServerCall) => storeOf(call).feature(transformationFeature)
   const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
   const streams = new Set<ChangeStream>()
   return {

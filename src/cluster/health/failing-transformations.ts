@@ -1,10 +1,11 @@
 import type { EventStore } from '../../eventstore/index.js'
+import { transformationFeature } from '../../eventstore/index.js'
 import type { FailingChange } from '../rpc/protocol.js'
 
 /** The contexts in which this node's work on a transformation keeps failing, or has been waiting for long. */
 export function failingTransformations(eventStore: Pick<EventStore, 'stores'>): FailingChange[] {
-  return eventStore.stores().flatMap(({ name, state }) => {
-    const reason = state.parts.transformations.stall
-    return reason === undefined ? [] : [{ context: name, work: 'transformation', reason }]
+  return eventStore.stores().flatMap(store => {
+    const reason = store.feature(transformationFeature).progress.stall
+    return reason === undefined ? [] : [{ context: store.name, work: 'transformation', reason }]
   })
 }

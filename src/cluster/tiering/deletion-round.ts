@@ -1,3 +1,4 @@
+import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { DELETED_EVENTS, type RetentionPolicy } from '../metadata/context-properties.js'
 import type { ClusterClock } from './cluster-clock.js'
@@ -57,7 +58,7 @@ export class DeletionRound {
   }
 
   get #calls() {
-    return this.input.replica.store.parts.retention
+    return this.input.replica.store.feature(retentionFeature)
   }
 
   get #isLeader(): boolean {
@@ -66,18 +67,19 @@ export class DeletionRound {
 
   async #takeSteps(): Promise<void> {
     const { replica, policy } = this.input
-    const { segments, parts } = replica.state
+    const { segments } = replica.state
     if (!this.#calls.isSupported) {
       if (!policy.deletes) return
       throw new Error(
         'a member of the context runs an earlier release, or has not reported its version. Upgrade and start all members'
       )
     }
-    if (policy.ignoresDeleted !== parts.retention.ignoresDeleted && this.#isLeader) {
+    if (policy.ignoresDeleted !== replica.retention.ignoresDeleted && this.#isLeader) {
       if (!(await replica.hasNewestConfiguration())) return
       await this.#calls.ignoreDeleted(policy.ignoresDeleted)
     }
-    if (!policy.deletes && !(segments.activeSegment > parts.retention.markedBefore && this.#isLeader)) return
+    if (!policy.deletes && !(segments.activeSegment > replica.retention.markedBefore && this.#isLeader))
+      return
     for (let steps = 0; steps < STEPS_MAX; steps++) {
       const step = await this.#plan()
       if (step.kind === 'suspend') throw new Error(step.reason)
@@ -88,8 +90,8 @@ export class DeletionRound {
 
   async #plan(): Promise<DeletionStep> {
     const { replica, clusterClock, policyAgeMs } = this.input
-    const { segments, parts } = replica.state
-    const oldestMark = await parts.retention.oldestMark()
+    const { segments } = replica.state
+    const oldestMark = await replica.retention.oldestMark()
     const time = await clusterClock.recent()
     return planDeletion({
       keptMs: this.#keptMs,
@@ -98,8 +100,8 @@ export class DeletionRound {
       hasMarked: this.#hasMarked,
       nextToken: segments.nextToken,
       activeSegment: segments.activeSegment,
-      markedBefore: parts.retention.markedBefore,
-      lastSeal: parts.retention.lastSeal,
+      markedBefore: replica.retention.markedBefore,
+      lastSeal: replica.retention.lastSeal,
       oldestMark
     })
   }

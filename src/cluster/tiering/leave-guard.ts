@@ -30,8 +30,7 @@ export class LeaveGuard {
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
     const replica = LocalReplica.of(this.options, record)
     if (replica === undefined) return leaving
-    if (replica.state.parts.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY'))
-      return []
+    if (replica.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY')) return []
     const { revision, answer } = this.#inquiries.get(replica.store) ?? {}
     const ageMs = answer === undefined ? 0 : this.options.clock.monotonicMs() - answer.atMs
     const isOfRevision = revision === replica.desired.revision

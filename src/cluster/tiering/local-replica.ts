@@ -1,5 +1,11 @@
 import type { GroupRole, Member, Membership } from '../../consensus/index.js'
-import { type ContextStore, subtractRanges } from '../../eventstore/index.js'
+import type { RetentionProgress, TransformationProgress } from '../../eventstore/index.js'
+import {
+  type ContextStore,
+  retentionFeature,
+  subtractRanges,
+  transformationFeature
+} from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
@@ -10,6 +16,9 @@ import type { RetentionOptions } from './retention-options.js'
 export class LocalReplica {
   readonly desired: GroupRecord
   readonly state: ContextStore['state']
+  /** These two belong to `state`, even after a transfer has replaced it. */
+  readonly retention: RetentionProgress
+  readonly transformations: TransformationProgress
 
   private constructor(
     private readonly options: RetentionOptions,
@@ -19,6 +28,8 @@ export class LocalReplica {
   ) {
     this.desired = options.metadata().groupOf(record)
     this.state = store.state
+    this.retention = store.feature(retentionFeature).progress
+    this.transformations = store.feature(transformationFeature).progress
   }
 
   /** Undefined unless the context runs here. */
@@ -83,8 +94,8 @@ export class LocalReplica {
   }
 
   async holding(): Promise<Holding> {
-    const { segments, parts } = this.state
-    const { expiredBefore } = parts.retention
+    const { segments } = this.state
+    const { expiredBefore } = this.retention
     const durable = this.options.eventStore.durableRange(this.record.group)
     const { nextToken } = durable.nextToken >= expiredBefore ? durable : await this.checkpoint()
     const dropped = new Set(segments.retention.offloaded.map(({ segment }) => segment))
@@ -95,7 +106,7 @@ export class LocalReplica {
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }
     const { revision } = this.desired
-    const transformations = parts.transformations.effective
+    const transformations = this.transformations.effective
     const { firstToken } = segments
     const corrupt = segments.integrity.corrupt.flatMap(({ ranges }) => ranges)
     return {

@@ -88,7 +88,7 @@ async function summaryFor(
   { segment, nextToken, versionMin }: SummaryCall
 ) {
   if (replica === undefined) return undefined
-  const { segments, parts, options } = replica.state
+  const { segments, options } = replica.state
   // A replica that rejoins with a preserved store is empty until the leader sends it a snapshot, and the leader may need this segment to
   // do so. Answering from the preserved files breaks that deadlock.
   if (segments.nextToken === 0 && nextToken !== undefined && versionMin !== undefined)
@@ -96,9 +96,7 @@ async function summaryFor(
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
   // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.
-  return parts.transformations.backlog.eventsLeft > 0
-    ? undefined
-    : segments.views.describe(segment, nextToken)
+  return replica.transformations.eventsLeft > 0 ? undefined : segments.views.describe(segment, nextToken)
 }
 
 /** A context without events opens on a bare mount point too. Mounting the volume would hide what is offloaded to it. */

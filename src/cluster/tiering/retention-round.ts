@@ -1,3 +1,4 @@
+import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
@@ -31,8 +32,7 @@ export class RetentionRound {
     // Its failure must not keep the other segments from being fetched, and a fetch may still succeed for this one.
     const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
     if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
-    else if (replica.is('PRIMARY'))
-      await this.#offload(Math.min(oldBefore, replica.state.parts.retention.expiredBefore))
+    else if (replica.is('PRIMARY')) await this.#offload(Math.min(oldBefore, replica.retention.expiredBefore))
     if (cut !== undefined && this.#old.isOffloaded(cut.segment))
       throw new Error(
         `The remaining events of the partly deleted segment ${cut.segment} cannot be fetched: ${failure}`
@@ -62,8 +62,8 @@ export class RetentionRound {
   }
 
   async #expire(token: number): Promise<void> {
-    const { state, store } = this.replica
-    if (token > state.parts.retention.expiredBefore) await store.parts.retention.expireBefore(token)
+    const { retention, store } = this.replica
+    if (token > retention.expiredBefore) await store.feature(retentionFeature).expireBefore(token)
   }
 
   async #offload(token: number): Promise<void> {

@@ -98,7 +98,7 @@ export class Retention {
         firstToken,
         offloadedSegments: dropped.length,
         offloadedBytes: dropped.reduce((sum, { fileLength }) => sum + fileLength, 0),
-        tombstones: replica.state.parts.retention.tombstonesWritten,
+        tombstones: replica.retention.tombstonesWritten,
         problem:
           this.#progressOf(replica).problem ??
           (dropped.length > 0 ? this.#missingSecondaries(replica) : undefined)

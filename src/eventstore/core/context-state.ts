@@ -1,63 +1,36 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import { type EventSegments, type SegmentCheckpoint, StorageFullError } from '../../storage/index.js'
+import type { BeforeRead } from '../../storage/index.js'
+import { type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import {
-  FEATURES,
-  type FeatureName,
-  type FeatureStates,
-  type SavedFeatures,
-  savedFeatures
-} from '../assemble.js'
-import { firstTokenOf } from '../features/retention/retention-state.js'
-import type { TransactionScan } from './append/transaction-scan.js'
 import { decodeEntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
-import type { FeatureState, MemberServices } from './feature.js'
+import type { AppendResult, FeatureState, MemberServices, StateCore, Transaction } from './feature.js'
+import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import { addTransaction, type IndexedSegments } from './index/index-loading.js'
 import { openIndexed } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
+import { searchToken } from './read/token-search.js'
 import { quarantineFiles } from './removal/quarantine.js'
 import { firstKeySpace } from './state/keys.js'
 import { SegmentFlush } from './state/segment-flush.js'
 import { StateOverlay } from './state/state-overlay.js'
-import type { InstalledSegments } from './transfer/segment-install.js'
-
-/** What a checkpoint stores about a context, in addition to the context's keys. */
-export interface ContextCheckpoint extends SavedFeatures {
-  readonly segments: SegmentCheckpoint
-  /** The key space that holds the state; absent: the first one of the context. */
-  readonly keySpace?: number
-  /** Set when the state came from a peer. Some of its files may still have to be moved to the directory of the context. */
-  readonly installed?: InstalledSegments
-}
-
-/** Events that are stored together. */
-export interface Transaction {
-  readonly storedAtMs: number
-  readonly frames: Buffer
-  readonly scan: TransactionScan
-}
-
-export interface AppendResult {
-  readonly firstToken: number
-  readonly count: number
-}
+import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
 
 /**
- * The replicated state of one context: its events with their index, its keys, and the state of each part. It changes only in `apply`, which
+ * The replicated state of one context: its events with their index, its keys, and the state of each feature. It changes only in `apply`, which
  * depends only on this state and the entry. So every member of a replication group gives the same answers and has the same files.
  */
-export class ContextState {
+export class ContextState implements StateCore {
+  readonly keySpace: number
   readonly segments: EventSegments
   readonly index: AggregateIndex
   readonly times: TimeIndex
   readonly overlay: StateOverlay
-  readonly parts = {} as FeatureStates
-  /** The version of the rules of `apply` that is in force. */
   featureVersion = 1
-  readonly #opened: { readonly name: FeatureName; readonly state: FeatureState<unknown> }[] = []
+  readonly #states: FeatureInstances<FeatureState<unknown>>
+  readonly #opened: FeatureState<unknown>[] = []
   readonly #byEntryKind: (FeatureState<unknown> | undefined)[] = []
   readonly #eventObservers: FeatureState<unknown>[] = []
   readonly #flush: SegmentFlush
@@ -66,10 +39,12 @@ export class ContextState {
 
   private constructor(
     readonly options: ContextOptions,
-    readonly keySpace: number,
+    readonly features: FeatureSet,
     events: IndexedSegments,
     readonly manifest: SegmentManifest
   ) {
+    this.keySpace = manifest.keySpace
+    this.#states = features.instances()
     this.segments = events.segments
     this.index = events.index
     this.times = events.times
@@ -79,17 +54,18 @@ export class ContextState {
 
   static async open(
     options: ContextOptions,
+    features: FeatureSet,
     checkpoint: ContextCheckpoint | undefined
   ): Promise<ContextState> {
     const keySpace = checkpoint?.keySpace ?? firstKeySpace(options.contextId)
     const manifest = await SegmentManifest.read(options, keySpace, checkpoint?.segments.segment ?? 0)
     const context = new ContextState(
       options,
-      keySpace,
+      features,
       await openIndexed(
         {
           ...options,
-          deletedBefore: firstTokenOf(checkpoint),
+          deletedBefore: features.firstToken(checkpoint),
           manifest: manifest.entries,
           quarantineFile: path => quarantineFiles(options, 'unclaimed', [path])
         },
@@ -103,7 +79,7 @@ export class ContextState {
         // The next start, repair or transformation writes the entries.
         if (!(error instanceof StorageFullError)) throw error
       })
-      await context.#openFeatures(savedFeatures(checkpoint))
+      await context.#openFeatures(features.savedFeatures(checkpoint))
     } catch (error) {
       await context.close()
       throw error
@@ -116,25 +92,30 @@ export class ContextState {
     return this.#flush.isBehind
   }
 
+  /** Returns the state of a feature. Only the core and white-box tests call this; all other code uses `ContextStore.feature`. */
+  stateOf<State>(feature: { readonly name: string; open(...args: never[]): State | Promise<State> }): State {
+    return this.#states.get(feature) as State
+  }
+
   prepare(data: Buffer): Promise<void> | undefined {
     const header = decodeEntryHeader(data)
     if (header.contextId !== this.options.contextId) return undefined
     return this.#byEntryKind[header.kind]?.prepare(header, data)
   }
 
-  /** Gives the entry to the part that owns its kind. An entry that names another context has no effect. */
+  /** Gives the entry to the feature that owns its kind. An entry that names another context has no effect. */
   apply(entry: CommittedEntry): unknown {
     const header = decodeEntryHeader(entry.data)
     this.overlay.changesDigest = 0
     this.#wasRefused = false
     if (header.contextId !== this.options.contextId) return undefined
-    const part = this.#byEntryKind[header.kind]
-    if (part === undefined)
+    const state = this.#byEntryKind[header.kind]
+    if (state === undefined)
       throw new Error(
         `a log entry has the unknown kind ${header.kind}: a newer version wrote it, so update this node`
       )
     this.#hasApplied = true
-    const result = part.apply(header, entry)
+    const result = state.apply(header, entry)
     this.#wasRefused = result instanceof ServerError
     return result
   }
@@ -147,7 +128,6 @@ export class ContextState {
     return (2 * this.segments.nextToken + (this.#wasRefused ? 1 : 0)) ^ this.overlay.changesDigest
   }
 
-  /** Gives the events their tokens, and stores them. A part calls this at most once while it applies an entry. */
   storeEvents(entry: CommittedEntry, { storedAtMs, frames, scan }: Transaction): AppendResult {
     const firstToken = this.segments.nextToken
     const { count } = scan
@@ -161,18 +141,47 @@ export class ContextState {
     }
     const at = this.segments.append(record)
     addTransaction(this.index, scan, at)
-    for (const part of this.#eventObservers) part.eventsStored?.(record, at)
+    for (const state of this.#eventObservers) state.eventsStored?.(record, at)
     return { firstToken, count }
   }
 
-  /** Ends the active segment, which must have events. A part calls this while it applies an entry. */
   sealSegment(): void {
     this.segments.seal()
     this.index.roll(this.segments.nextToken)
   }
 
+  deleteEventsBefore(token: number): void {
+    this.segments.retention.deleteBefore(token)
+    for (const state of this.#opened) state.eventsDeleted?.()
+  }
+
+  tokenAt(instantMs: number): Promise<number> {
+    const postdated = this.#opened.flatMap(state => state.firstPostdated?.(instantMs) ?? [])
+    return searchToken(this, instantMs, Math.min(...postdated))
+  }
+
+  /** See `FeatureState.isRewritingSegments`. */
+  get isRewritingSegments(): boolean {
+    return this.#opened.some(state => state.isRewritingSegments)
+  }
+
+  /** See `FeatureState.eventsLost`. */
+  async eventsLost(fromToken: number): Promise<void> {
+    for (const state of this.#opened) if (state.eventsLost) await state.eventsLost(fromToken)
+  }
+
+  /** See `FeatureState.contextConverted`. */
+  async contextConverted(): Promise<void> {
+    for (const state of this.#opened) if (state.contextConverted) await state.contextConverted()
+  }
+
+  /** See `FeatureState.verifyFiles`. */
+  async verifyFiles(throttle: BeforeRead): Promise<void> {
+    for (const state of this.#opened) if (state.verifyFiles) await state.verifyFiles(throttle)
+  }
+
   beginWork(services: MemberServices): void {
-    for (const { state } of this.#opened) state.beginWork?.(services)
+    for (const state of this.#opened) state.beginWork?.(services)
   }
 
   endRound(): Promise<void> | undefined {
@@ -185,13 +194,15 @@ export class ContextState {
 
   /** Describes the state of this moment for a checkpoint. */
   save(): ContextCheckpoint {
-    const saved = Object.fromEntries(this.#opened.map(({ name, state }) => [name, state.save?.()]))
+    const saved = Object.fromEntries(
+      this.features.all.map(feature => [feature.name, this.stateOf(feature).save?.()])
+    )
     return { segments: this.segments.checkpointPosition(), ...saved, keySpace: this.keySpace }
   }
 
   /** Called when a result of `save` is durable. */
   checkpointed(checkpoint: ContextCheckpoint): void {
-    for (const { state } of this.#opened) state.checkpointed?.(checkpoint)
+    for (const state of this.#opened) state.checkpointed?.(checkpoint)
   }
 
   /** Writes applied transactions to the segment files. */
@@ -207,17 +218,17 @@ export class ContextState {
   async close(): Promise<void> {
     this.options.tail.notify()
     this.segments.abortPendingReads()
-    for (const { state } of this.#opened) await state.close?.()
+    for (const state of this.#opened) await state.close?.()
     this.index.close()
     await this.#flush.close()
   }
 
   async #openFeatures(saved: SavedFeatures): Promise<void> {
-    for (const { name, entryKinds, open } of FEATURES) {
-      const state = await open(this, saved[name])
-      Object.assign(this.parts, { [name]: state })
-      this.#opened.push({ name, state })
-      for (const kind of Object.values(entryKinds)) this.#byEntryKind[kind] = state
+    for (const feature of this.features.all) {
+      const state = await feature.open(this, saved[feature.name], this.#states.needsOf(feature))
+      this.#states.add(feature, state)
+      this.#opened.push(state)
+      for (const kind of Object.values(feature.entryKinds)) this.#byEntryKind[kind] = state
       if (state.eventsStored !== undefined) this.#eventObservers.push(state)
     }
   }

@@ -1,32 +1,38 @@
+import { sleep } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
-import { ServerError } from '../../wire/index.js'
-import { FEATURES, type FeatureCalls } from '../assemble.js'
+import { GrpcStatus, ServerError } from '../../wire/index.js'
 import type { AppendLimits } from './append/append-limits.js'
-import { isDcb } from './context-kind.js'
 import type { ContextState } from './context-state.js'
 import { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
+import type { StoreCore } from './feature.js'
+import type { FeatureInstances } from './feature-set.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
+import type { Caller } from './read/pace.js'
+import { Pace, SearchTurns } from './read/pace.js'
 import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
 import { awaitStreamStart } from './read/stream-start.js'
-import { searchToken } from './read/token-search.js'
-import { ReplaceableState } from './state/replaceable-state.js'
+import { ReplaceableState, SelectedState } from './state/replaceable-state.js'
 import { readError, throwIfRefused, writeError } from './storage-error.js'
 
-/**
- * One context as clients see it, without a transport. It reads events by token; all other operations are in `parts`, which build on
- * `propose`, `caughtUp` and `read`.
- */
-export class ContextStore {
+/** A new group agrees on its feature version within a second or two. */
+const FEATURE_VERSION_WAIT_MS = 5000
+const FEATURE_VERSION_POLL_MS = 50
+
+/** One context as clients see it, without a transport. It reads events by token; all other operations belong to a `feature`. */
+export class ContextStore implements StoreCore {
   readonly name: string
   readonly options: ContextOptions
   readonly stats: ContextStats
-  readonly parts: FeatureCalls
+  readonly searchTurns: SearchTurns
   readonly readersAhead: ReadersAhead = new ReadersAhead(this)
   readonly #trackers = new Set<EventTracker>()
+  /** The open streams of features. */
+  readonly #otherReaders = new Set<EventReader>()
+  readonly #apis: FeatureInstances<unknown>
   readonly #streams = new AbortController()
-  readonly #state: ReplaceableState
+  readonly #state: ReplaceableState<ContextState>
   #damage: string | undefined
 
   constructor(
@@ -38,16 +44,25 @@ export class ContextStore {
     this.name = state.options.name
     this.stats = new ContextStats(state.options.clock, state.options.metricsWindowMs)
     this.#state = new ReplaceableState(state, error => this.#readFailed(error))
-    this.parts = Object.fromEntries(FEATURES.map(part => [part.name, part.serve(this)])) as FeatureCalls
+    this.searchTurns = new SearchTurns(this)
+    this.#apis = state.features.instances()
+    for (const feature of state.features.all) {
+      const own = new SelectedState(this.#state, context => context.stateOf(feature))
+      this.#apis.add(feature, feature.serve(this, own, this.#apis.needsOf(feature)))
+    }
+  }
+
+  /** Returns the public API of a feature, as in `store.feature(snapshotFeature).append(snapshot)`. It outlives state transfers. */
+  feature<Api>(feature: { readonly name: string; serve(...args: never[]): Api }): Api {
+    return this.#apis.get(feature) as Api
   }
 
   get state(): ContextState {
     return this.#state.current
   }
 
-  /** False for a classic context, and while this node builds the index for its conversion. */
-  get isDcb(): boolean {
-    return isDcb(this.state)
+  get featureVersion(): number {
+    return this.state.featureVersion
   }
 
   get limits(): AppendLimits {
@@ -68,10 +83,19 @@ export class ContextStore {
 
   /** The open event streams of both kinds. */
   get readers(): EventReader[] {
-    return [...this.#trackers, ...this.parts.dcb.reads.readers]
+    return [...this.#trackers, ...this.#otherReaders]
   }
 
-  /** Aborted when all streams must end, because the node stops or the context is removed. */
+  addReader(reader: EventReader, fromToken: number): () => void {
+    this.#otherReaders.add(reader)
+    void this.readersAhead.check(reader, fromToken)
+    return () => this.#otherReaders.delete(reader)
+  }
+
+  pace(caller: Caller): Pace {
+    return new Pace(caller, this.options.clock, this.searchTurns)
+  }
+
   get streamsEnded(): AbortSignal {
     return this.#streams.signal
   }
@@ -80,21 +104,18 @@ export class ContextStore {
     return this.state.segments.firstToken
   }
 
-  /** EventStore.GetLastToken: −1 for an empty store. */
   async currentLastToken(): Promise<number> {
     await this.caughtUp()
     return this.lastToken()
   }
 
-  /** The last token that this node has applied; −1 for an empty store. */
   lastToken(): number {
     return this.state.segments.nextToken - 1
   }
 
-  /** Token of the first event whose timestamp is at least `instantMs`; the next token when all are older; −1 when empty. */
   async tokenAt(instantMs: number): Promise<number> {
     await this.caughtUp()
-    return this.#state.read(state => searchToken(state, instantMs))
+    return this.#state.read(state => state.tokenAt(instantMs))
   }
 
   /** EventStore.ListEvents: a token before the first stored event means the first stored event. */
@@ -148,10 +169,6 @@ export class ContextStore {
     for (const tracker of [...this.#trackers]) tracker.close()
   }
 
-  /**
-   * A read shows everything that any node confirmed before the read began. Only tracking streams do not fail without this. A backup node
-   * without a leader answers from its own copy.
-   */
   caughtUp(): Promise<void> | undefined {
     const { sequencer, group } = this.options
     const isLeaderlessBackup = () => sequencer.isLeaderlessBackup?.(group) === true
@@ -161,22 +178,20 @@ export class ContextStore {
     })
   }
 
-  /** Reads from the state, and again if a state from a peer replaces it meanwhile. Damaged data fails with AXONIQ-9000. */
+  /** See `LiveState.read`. */
   read<T>(read: (state: ContextState) => Promise<T>): Promise<T> {
     return this.#state.read(read)
   }
 
-  /** Like `read`, for an answer in pieces. When `read` is called again, it must continue after the last piece that the caller got. */
+  /** See `LiveState.readPieces`. */
   readPieces<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
     return this.#state.readPieces(read)
   }
 
-  /** The header for an entry that is proposed now. */
   header(kind: number): EntryHeader {
     return { kind, contextId: this.options.contextId, storedAtMs: this.options.clock.now() }
   }
 
-  /** Resolves with the result of `apply`, when the entry is durable and applied on this node. A full disk fails with AXONIQ-9100. */
   async propose(entry: Buffer): Promise<unknown> {
     throwIfRefused(this.#state.refusal)
     const refusal = this.refuseWrites()
@@ -185,6 +200,18 @@ export class ContextStore {
       return await this.options.sequencer.propose(this.options.group, entry)
     } catch (error) {
       throw writeError(error)
+    }
+  }
+
+  async requireFeatureVersion(version: number, subject: string): Promise<void> {
+    for (let waitedMs = 0; this.featureVersion < version; waitedMs += FEATURE_VERSION_POLL_MS) {
+      if (waitedMs >= FEATURE_VERSION_WAIT_MS)
+        throw new ServerError(
+          'AXONIQ-2311',
+          `${subject} cannot be used in context ${this.name} yet: one of its nodes runs an older version of Myelin, or has not reported its version. Nothing was changed. Update and start all its nodes; "myelin cluster" lists them`,
+          { status: GrpcStatus.FAILED_PRECONDITION }
+        )
+      await sleep(this.options.clock, FEATURE_VERSION_POLL_MS)
     }
   }
 

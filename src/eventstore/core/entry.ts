@@ -4,7 +4,7 @@ const FORMAT = 1
 export const ENTRY_HEADER_BYTES = 12
 
 /**
- * Every log entry about a context begins with `u8 kind, u8 format, u32 context, u48 storedAtMs`. The part that owns the kind defines the
+ * Every log entry about a context begins with `u8 kind, u8 format, u32 context, u48 storedAtMs`. The feature that owns the kind defines the
  * body. Entries contain no tokens for their events, because `apply` assigns them.
  */
 export interface EntryHeader {

@@ -1,16 +1,15 @@
 import type { GroupPosition, Membership } from '../../consensus/index.js'
 import type { Clock, Logger } from '../../kernel/index.js'
 import type { FileSystem, KeyValueStore, OffloadedReader, ReadCache } from '../../storage/index.js'
-import type { DcbOptions } from '../features/dcb/dcb-options.js'
-import type { StreamOptions } from '../features/streams/stream-options.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { IndexMemory, IndexMemoryOptions } from './index/index-memory.js'
-import type { ScrubOptions } from './integrity/scrubber.js'
 import type { Sequencer } from './ports.js'
 import type { TrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
+import type { StateSchema } from './state-schema.js'
 
-export interface EventStoreOptions {
+/** The options of the event store's core. `assemble.ts` adds those of the features. */
+export interface CoreOptions {
   /** axoniq.axonserver.event.storage */
   readonly directory: string
   /** axoniq.axonserver.event.events-suffix */
@@ -23,10 +22,7 @@ export interface EventStoreOptions {
   readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
-  readonly tags: DcbOptions
-  readonly streams?: StreamOptions
   readonly tracker: TrackerOptions
-  readonly checkSnapshotSequence: boolean
   /** axoniq.axonserver.metrics-interval */
   readonly metricsWindowMs?: number
   readonly checkpointIntervalMs: number
@@ -41,6 +37,13 @@ export interface EventStoreOptions {
   readonly scrub?: ScrubOptions
   /** How long a read waits for the repair of corrupt events: myelin.event.secondary-timeout */
   readonly repairWaitMs?: number
+}
+
+export interface ScrubOptions {
+  /** myelin.scrub.interval: the time that a background pass aims to take. */
+  readonly intervalMs: number
+  /** myelin.scrub.rate-max; also the rate of a pass that an operator has asked for. */
+  readonly bytesPerSecondMax: number
 }
 
 export interface OtherDirectories {
@@ -59,6 +62,11 @@ export interface EventStorePorts {
   readonly onFatal: (error: unknown) => void
 }
 
+/** The ports as the core passes them around. */
+export interface CorePorts extends EventStorePorts {
+  readonly schema: StateSchema
+}
+
 /** A context as the cluster metadata defines it. `directory` is unique among all contexts that ever existed. */
 export interface ContextDefinition {
   readonly name: string
@@ -75,11 +83,11 @@ export interface ContextDefinition {
   readonly resumeAt?: GroupPosition
 }
 
-/** What the state and the parts of one context work with. It stays the same when a state from a peer replaces the state. */
-export interface ContextOptions extends EventStoreOptions, EventStorePorts, ContextDefinition {
+/** What the state and the features of one context work with. It stays the same when a state from a peer replaces the state. */
+export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinition {
   /** Path of the directory with the context's event files. */
   readonly directory: string
-  /** Becomes true when the context is converted. `ContextStore.isDcb` says whether it answers as a DCB context already. */
+  /** Becomes true when the context is converted. `DcbCalls.isActive` says whether it already serves DCB calls. */
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory

@@ -13,14 +13,13 @@ import {
   UnreadableSegmentError
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
-import { firstTokenOf } from '../features/retention/retention-state.js'
 import { PinnedState } from './backup/pinned-state.js'
 import { Checkpointer, type GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextDirectories } from './context-directories.js'
-import type { ContextCheckpoint } from './context-state.js'
 import type { ContextStore } from './context-store.js'
 import { DiskGuard } from './disk-guard.js'
-import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import type { ContextDefinition, CoreOptions, CorePorts, EventStorePorts } from './event-store-options.js'
+import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
 import { Integrity } from './integrity/integrity.js'
 import { preserve } from './preserved/preserve.js'
@@ -39,6 +38,7 @@ import { RunningContext } from './running-context.js'
 import { KeySpacePurger } from './state/key-space-purger.js'
 import { firstKeySpace, KeyKind } from './state/keys.js'
 import { hasKeys } from './state/purge.js'
+import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
 
 /** All contexts together cache as many of their newest events as so many contexts may. */
@@ -61,7 +61,7 @@ export class EventStore {
   readonly unavailable: UnavailableContexts
   /** While this is set, all contexts refuse writes with it as the reason. */
   writesSuspended: string | undefined
-  private readonly ports: EventStorePorts
+  private readonly ports: CorePorts
   readonly #open = new Map<string, RunningContext>()
   readonly #pinned = new Set<PinnedState>()
   readonly #guard: DiskGuard
@@ -69,13 +69,14 @@ export class EventStore {
   readonly #purger: KeySpacePurger
 
   constructor(
-    private readonly options: EventStoreOptions,
-    unprotected: EventStorePorts
+    private readonly options: CoreOptions,
+    unprotected: EventStorePorts,
+    private readonly features: FeatureSet
   ) {
-    const ports = { ...unprotected, fs: protectEventFiles(unprotected.fs, options.suffix) }
+    const ports = { ...unprotected, schema: features, fs: protectEventFiles(unprotected.fs, options.suffix) }
     this.ports = ports
     this.unavailable = new UnavailableContexts(ports.log)
-    this.#purger = new KeySpacePurger(ports.store)
+    this.#purger = new KeySpacePurger(ports.store, features.keyKinds)
     this.cache = new ReadCache({
       bytesMax: options.readCacheBytesMax,
       tailsBytesMax: FULL_TAILS_MAX * options.tailBytesMax
@@ -206,7 +207,7 @@ export class EventStore {
         'the context becomes a DCB context as soon as its events are indexed by tag'
       )
     store.options.dcb = true
-    await store.read(state => state.parts.dcb.indexes.open())
+    await store.read(state => state.contextConverted())
   }
 
   /**
@@ -254,7 +255,8 @@ export class EventStore {
     await this.checkpointer.reach(group, this.ports.sequencer.applied(group).index)
     return this.checkpointer.between(async () => {
       const isUsed =
-        this.durableRange(group).nextToken > 0 || (await hasKeys(this.ports.store, firstKeySpace(contextId)))
+        this.durableRange(group).nextToken > 0 ||
+        (await hasKeys(this.ports.store, this.features.keyKinds, firstKeySpace(contextId)))
       return isUsed ? undefined : this.checkpointer.newest(group)?.position.index
     })
   }
@@ -292,7 +294,7 @@ export class EventStore {
       }
       return []
     })
-    const pinned: PinnedState = new PinnedState(this.ports.store, contexts, () => this.#pinned.delete(pinned))
+    const pinned: PinnedState = new PinnedState(this.ports, contexts, () => this.#pinned.delete(pinned))
     this.#pinned.add(pinned)
     return pinned
   }
@@ -301,7 +303,7 @@ export class EventStore {
   durableRange(group: number): { firstToken: number; fullBefore: number; nextToken: number } {
     const checkpoint = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
     const { segment = 0, nextToken = 0 } = checkpoint?.segments ?? {}
-    return { firstToken: firstTokenOf(checkpoint), fullBefore: segment, nextToken }
+    return { firstToken: this.features.firstToken(checkpoint), fullBefore: segment, nextToken }
   }
 
   /** The store of a context, if it works on this node. */
@@ -398,6 +400,7 @@ export class EventStore {
       definition,
       ...(await this.#directories.inspect(definition.directory)),
       store: this.options,
+      features: this.features,
       ports,
       cache: this.cache,
       indexMemory: this.indexMemory,

@@ -8,13 +8,13 @@ import {
   StorageIoError,
   UnreadableSegmentError
 } from '../../storage/index.js'
-import { FEATURE_VERSION_MAX, FEATURES } from '../assemble.js'
 import type { Checkpointer, GroupCheckpoint } from './checkpoint/checkpointer.js'
 import { ContextParticipant } from './checkpoint/context-participant.js'
-import { type ContextCheckpoint, ContextState } from './context-state.js'
+import { ContextState } from './context-state.js'
 import { ContextStore } from './context-store.js'
-import type { ContextDefinition, EventStoreOptions, EventStorePorts } from './event-store-options.js'
+import type { ContextDefinition, CoreOptions, CorePorts } from './event-store-options.js'
 import type { LeaderWork, MemberServices } from './feature.js'
+import type { FeatureSet } from './feature-set.js'
 import type { IndexMemory } from './index/index-memory.js'
 import type { Integrity } from './integrity/integrity.js'
 import { OpenFiles } from './integrity/open-files.js'
@@ -23,18 +23,20 @@ import { ReturnedSegments } from './preserved/returned-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
 import { takeOverEvents } from './recovery/take-over.js'
 import { otherKeySpace } from './state/keys.js'
+import type { ContextCheckpoint } from './state-schema.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
 import { finishInstall, removeIncoming } from './transfer/segment-install.js'
 
 export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'> {
+  readonly features: FeatureSet
   readonly integrity: Integrity
   readonly definition: ContextDefinition
   /** Directory of its event files. */
   readonly directory: string
   /** The directory holds more than segments. */
   readonly hasOtherFiles: boolean
-  readonly store: EventStoreOptions
-  readonly ports: EventStorePorts
+  readonly store: CoreOptions
+  readonly ports: CorePorts
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
@@ -55,7 +57,7 @@ const REPAIR_POLL_MS = 1000
 
 /** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
 export class RunningContext implements StateMachine {
-  readonly featureVersionMax = FEATURE_VERSION_MAX
+  readonly featureVersionMax: number
   readonly store: ContextStore
   readonly transfer: ContextTransfer
   readonly files: OpenFiles
@@ -74,7 +76,8 @@ export class RunningContext implements StateMachine {
     state: ContextState,
     restored: GroupPosition | undefined
   ) {
-    const { definition, ports, store, checkpointer } = options
+    const { definition, ports, store, checkpointer, features } = options
+    this.featureVersionMax = features.featureVersionMax
     this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
     this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
@@ -86,7 +89,7 @@ export class RunningContext implements StateMachine {
     options: RunningContextOptions,
     restored: GroupCheckpoint | undefined
   ): Promise<RunningContext> {
-    const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer } = options
+    const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer, features } = options
     const place = { ...ports, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
     if (received?.installed !== undefined) await finishInstall(place, received)
@@ -96,7 +99,7 @@ export class RunningContext implements StateMachine {
     const checkpoint =
       resumed ??
       (await takeOverEvents(
-        { definition, ...ports, place, checkpointer, otherDirectories, takeOverUnknown },
+        { definition, ...ports, place, checkpointer, features, otherDirectories, takeOverUnknown },
         restored
       ))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
@@ -112,6 +115,7 @@ export class RunningContext implements StateMachine {
         onStorageFailure: options.onStorageFailure,
         tail: new TailNotifier(ports.clock)
       },
+      features,
       payload
     )
     const context = new RunningContext(options, state, checkpoint?.position)
@@ -206,7 +210,7 @@ export class RunningContext implements StateMachine {
     this.#purge(old.keySpace)
   }
 
-  /** Ends event streams and the work that parts do on the leader. */
+  /** Ends event streams and the work that features do on the leader. */
   stop(): void {
     this.store.endStreams()
     this.#phase = 'stopped'
@@ -264,7 +268,7 @@ export class RunningContext implements StateMachine {
     this.state.segments.integrity.repairs = integrity.repairsOf(this.files)
     this.state.beginWork({
       store: this.store,
-      transfer: this.transfer,
+      discardReceived: () => this.transfer.discardReceived(),
       checkpointer,
       isCopying,
       repairSources
@@ -274,8 +278,14 @@ export class RunningContext implements StateMachine {
 
   #renewLeaderWork(): void {
     for (const work of this.#leaderWork) work.stop()
+    const { store, state } = this
     const mayLead = this.#isLeader && this.#phase === 'running'
-    this.#leaderWork = mayLead ? FEATURES.flatMap(part => part.lead?.(this.store) ?? []) : []
+    this.#leaderWork = mayLead
+      ? state.features.all.flatMap(
+          feature =>
+            feature.lead?.({ store, state: state.stateOf(feature), api: store.feature(feature) }) ?? []
+        )
+      : []
   }
 
   async #decide(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
@@ -297,7 +307,7 @@ export class RunningContext implements StateMachine {
     await old.close()
     await finishInstall(old.options, checkpoint)
     await new ReturnedSegments(old.options).release()
-    return ContextState.open(old.options, checkpoint)
+    return ContextState.open(old.options, old.features, checkpoint)
   }
 
   #purge(keySpace: number): void {

@@ -6,7 +6,8 @@ import {
   type NodeDescription
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
-import { EventStore } from '../../../src/eventstore/index.js'
+import type { EventStore } from '../../../src/eventstore/index.js'
+import { assembleEventStore } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import type { PeerAddress, PeerHandshake, PeerInfo, PeerLink } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'
@@ -81,7 +82,7 @@ export class MemoryNode implements PeerLink {
       onFatal,
       timing: TIMING
     })
-    this.eventStore = new EventStore(
+    this.eventStore = assembleEventStore(
       {
         directory: '/events',
         suffix: '.events',

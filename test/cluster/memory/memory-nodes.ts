@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import type { Administration } from '../../../src/cluster/index.js'
 import type { ChangeSchema } from '../../../src/cluster/metadata/schema.js'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { MemoryNetwork } from '../../consensus/driver/memory-network.js'
@@ -130,7 +131,10 @@ export class MemoryNodes {
       const store = this.#living().find(node => isLeading(node, context))?.eventStore
       if (store === undefined) return false
       try {
-        await store.get(context).parts.aggregates.append([event(this.randomId(), 0)])
+        await store
+          .get(context)
+          .feature(aggregateFeature)
+          .append([event(this.randomId(), 0)])
         token = store.get(context).lastToken()
         return true
       } catch {

@@ -1,6 +1,6 @@
 import { ADMIN_GROUP, Administration } from '../../../src/cluster/index.js'
 import { ConsensusToken } from '../../../src/consensus/index.js'
-import { EventStoreToken } from '../../../src/eventstore/index.js'
+import { aggregateFeature, EventStoreToken } from '../../../src/eventstore/index.js'
 import { definePlugin, type Services } from '../../../src/kernel/index.js'
 import { LogStorage } from '../../../src/storage/index.js'
 import { filesDigest } from '../../eventstore/files-digest.js'
@@ -23,7 +23,7 @@ export default definePlugin({
     const eventStore = services.get(EventStoreToken)
     const raft = services.get(ConsensusToken)
     const port = new ProbePort({
-      append: events => eventStore.get(CONTEXT).parts.aggregates.append(events),
+      append: events => eventStore.get(CONTEXT).feature(aggregateFeature).append(events),
       propose: (group, data) => raft.propose(group, data),
       command: (op, args) => command(services, op, args)
     })

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { until } from '../memory/memory-nodes.js'
@@ -9,7 +10,10 @@ t.test('accepting a loss takes no events from the backup of a deleted context of
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { disk } = tiered.nodes.node('a')
   for (let n = 0; n < 15; n++)
-    await tiered.store('a').parts.aggregates.append([event('gone', n, 1000, 'secret'.repeat(1000))])
+    await tiered
+      .store('a')
+      .feature(aggregateFeature)
+      .append([event('gone', n, 1000, 'secret'.repeat(1000))])
   await tiered.restart('a')
   await write(disk.fs, fileOf(0).replace('/events/', '/monday/contexts/'), disk.fs.contentOf(fileOf(0)))
   await tiered.admin.deleteContext(CONTEXT)
@@ -29,7 +33,8 @@ t.test('accepting a loss takes no events from the backup of a deleted context of
   const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
   const { value = [] } = await tiered
     .store('a')
-    .parts.aggregates.events(request)
+    .feature(aggregateFeature)
+    .events(request)
     .next()
     .catch(() => ({ value: [] }))
   t.notOk((value as Buffer[])[0]?.includes('gone'), 'an aggregate gets no events of another one')

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { coldCopy } from '../memory/cold-copy.js'
 import type { MemoryDisk } from '../memory/memory-node.js'
@@ -10,7 +11,9 @@ import { fileOf, recordOf, scrub, whileDown, write } from './corruption.js'
 async function fillOther(tiered: TieredNodes, count: number): Promise<void> {
   const store = tiered.store('a')
   for (let n = store.lastToken() + 1; n < count; n++)
-    await eventually(() => store.parts.aggregates.append([event('long', n, 1000 + n, 'other'.repeat(1200))]))
+    await eventually(() =>
+      store.feature(aggregateFeature).append([event('long', n, 1000 + n, 'other'.repeat(1200))])
+    )
 }
 
 /** Destroys the headers of these records. */

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
 import { TieredNodes } from '../retention/tiered-nodes.js'
@@ -6,7 +7,7 @@ import { fileOf } from './corruption.js'
 
 t.test('a file from before an erasure that is copied over the open one is not served', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-  const { aggregates } = tiered.store('a').parts
+  const aggregates = tiered.store('a').feature(aggregateFeature)
   await aggregates.append([event('customer', 0, 1000, 'Jane Roe, 12 High Street')])
   for (let n = 0; n < 15; n++) await aggregates.append([event('long', n, 1000, 'x'.repeat(6000))])
   await tiered.restart('a')
@@ -15,7 +16,7 @@ t.test('a file from before an erasure that is copied over the open one is not se
   await transform(tiered.store('a'), new Map([[0, undefined]]))
   const read = async () => {
     const request = { aggregateId: 'customer', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
-    return String((await tiered.store('a').parts.aggregates.events(request).next()).value)
+    return String((await tiered.store('a').feature(aggregateFeature).events(request).next()).value)
   }
   t.notMatch(await read(), /Jane Roe/)
   t.not(fs.contentOf(fileOf(0)).length, old.length, 'the versions differ in length')

@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap'
+import { retentionFeature } from '../../../src/eventstore/index.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { BackupVolume, gapsIn } from '../../plugins/backup/memory-backups.js'
 import { until } from '../memory/memory-nodes.js'
@@ -56,7 +57,7 @@ t.test('a stub in which a deletion ends is replaced by a file with its remaining
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E', s: 'EEE' })
   // Deletion begins as soon as the SECONDARY is to leave, which may be before the primaries have fetched their files back.
-  const { retention } = tiered.store('a').parts
+  const retention = tiered.store('a').feature(retentionFeature)
   t.ok(await retention.delete(await retention.prepareDeletion(17)))
   await tiered.untilFiles({ s: 'EE', a: 'E-E' })
   await tiered.restart('a')
@@ -68,7 +69,7 @@ t.test('a stub in which a deletion ends is replaced by a file with its remaining
 t.test('a deleted event in the active segment does not keep the only replica closed', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(8)
-  const { retention } = tiered.store('a').parts
+  const retention = tiered.store('a').feature(retentionFeature)
   t.ok(await retention.delete(await retention.prepareDeletion(4)))
   await whileDown(tiered, ['a'], fs => flip(fs, 2))
   t.same(await eventually(() => tiered.read('a', 4)), range(4, 8))

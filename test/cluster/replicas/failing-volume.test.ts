@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { StorageIoError } from '../../../src/storage/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import type { MemoryNode } from '../memory/memory-node.js'
@@ -51,7 +52,7 @@ class Tenant {
   async append(bytes = 10): Promise<void> {
     await until('the context has a leader that works', () => !!this.leader && !hasFailed(this.leader))
     const appended = event(this.nodes.randomId(), 0, 1000, 'x'.repeat(bytes))
-    await this.leader!.eventStore.get(BAD).parts.aggregates.append([appended])
+    await this.leader!.eventStore.get(BAD).feature(aggregateFeature).append([appended])
     this.acknowledged.push(appended)
   }
 
@@ -99,7 +100,7 @@ for (const failing of ['write', 'sync']) {
     })
     t.throws(() => a.eventStore.get(BAD), { code: 'AXONIQ-9100', message: /EIO/ })
 
-    const { aggregates } = a.eventStore.get('default').parts
+    const aggregates = a.eventStore.get('default').feature(aggregateFeature)
     for (let n = 0; n < 150; n++) {
       await aggregates.append([event(`order-${n}`, 0, 1000, 'x'.repeat(100_000))])
       await a.eventStore.checkpointer.run()
@@ -274,7 +275,12 @@ t.test('an error of the journal still ends the process', async t => {
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   a.disk.fs.injectFault((_, path) => (path.startsWith('/log/') ? new StorageIoError('EIO') : undefined))
-  await t.rejects(a.eventStore.get('default').parts.aggregates.append([event('order', 0)]))
+  await t.rejects(
+    a.eventStore
+      .get('default')
+      .feature(aggregateFeature)
+      .append([event('order', 0)])
+  )
   t.match(nodes.fatals.join(), /EIO/)
 })
 
@@ -287,7 +293,11 @@ t.test('the status names the cause for all contexts on a volume that fails, howe
   a.disk.fs.injectFault((operation, path) =>
     operation === 'write' && path.startsWith('/events/') ? new StorageIoError('EIO') : undefined
   )
-  for (const name of names) await a.eventStore.get(name).parts.aggregates.append([event('order', 0)])
+  for (const name of names)
+    await a.eventStore
+      .get(name)
+      .feature(aggregateFeature)
+      .append([event('order', 0)])
   await virtualTime.sleep(RETRIES_MS)
   t.strictSame(
     findingsOf(a).map(({ kind, contexts }) => [kind, contexts.toSorted()]),

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { Quarantine, type QuarantineOptions } from '../../../src/eventstore/core/removal/quarantine.js'
+import { aggregateFeature, snapshotFeature } from '../../../src/eventstore/index.js'
 import { type FileSystem, StorageFullError } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -26,7 +27,7 @@ t.test('the files of a removed member are purged once the others have read the s
 t.test('the last intact copy stays, and can be restored with its snapshots', async t => {
   const tiered = await filled(t, { a: 'PASSIVE_BACKUP', b: 'PRIMARY' })
   const a = tiered.nodes.node('a')
-  await tiered.store('b').parts.snapshots.append(event('long', 20))
+  await tiered.store('b').feature(snapshotFeature).append(event('long', 20))
   await until(
     'a has the snapshot',
     () =>
@@ -51,7 +52,7 @@ t.test('the last intact copy stays, and can be restored with its snapshots', asy
   await until('the events are back', () => a.eventStore.knownHead('again') === 25)
   const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: true }
   let count = 0
-  for await (const events of a.eventStore.get('again').parts.aggregates.events(request))
+  for await (const events of a.eventStore.get('again').feature(aggregateFeature).events(request))
     count += events.length
   t.equal(count, 5, 'the snapshot and the four events after it')
 })

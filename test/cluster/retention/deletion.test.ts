@@ -1,5 +1,6 @@
 import t from 'tap'
 import { DELETED_EVENTS, RETENTION_TIME } from '../../../src/cluster/index.js'
+import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { until } from '../memory/memory-nodes.js'
@@ -23,7 +24,13 @@ t.test('deleted events leave all members, and sequence numbers still count them'
   await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
   await tiered.restart('a')
-  await t.rejects(tiered.store('a').parts.aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })
+  await t.rejects(
+    tiered
+      .store('a')
+      .feature(aggregateFeature)
+      .append([event('long', 0)]),
+    { code: 'AXONIQ-2000' }
+  )
   await t.rejects(tiered.read('a'), /deleted the events of aggregate long before sequence number 30/)
   t.equal(await tiered.store('a').tokenAt(0), 30)
   await tiered.nodes.start('p', disk)
@@ -89,14 +96,14 @@ t.test(
 
 t.test('after a conversion to DCB, an aggregate whose events are all deleted goes on counting', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
-  const { aggregates } = tiered.store('a').parts
+  const aggregates = tiered.store('a').feature(aggregateFeature)
   await tiered.fill(10)
   await aggregates.append([event('other', 0, 0, 'x'.repeat(10_000))])
   await tiered.admin.convertContext(CONTEXT)
   await tiered.deleteFullSegments()
   await until(
     'the events are deleted',
-    () => tiered.store('a').isDcb && tiered.store('a').firstToken() === 10
+    () => tiered.store('a').feature(dcbFeature).isActive && tiered.store('a').firstToken() === 10
   )
   t.equal(await aggregates.highestSequence('long'), 9)
   await t.rejects(aggregates.append([event('long', 0)]), { code: 'AXONIQ-2000' })

@@ -1,5 +1,6 @@
 import t from 'tap'
 import { autocluster } from '../../../src/cluster/index.js'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { checkpointed, until } from '../memory/memory-nodes.js'
@@ -54,7 +55,8 @@ t.test('nothing is offloaded to a node that lacks the directory of another conte
     nodes
       .node('s')
       .eventStore.get('other')
-      .parts.aggregates.append([event('x', 0)])
+      .feature(aggregateFeature)
+      .append([event('x', 0)])
   )
   await checkpointed(nodes.node('s'), ...nodes.node('s').consensus.groups())
   const disk = nodes.crash('s')

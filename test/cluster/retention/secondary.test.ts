@@ -1,5 +1,6 @@
 import t, { type Test } from 'tap'
 import { DELETED_EVENTS } from '../../../src/cluster/index.js'
+import { aggregateFeature, dcbFeature, streamFeature } from '../../../src/eventstore/index.js'
 import { writeSynced } from '../../../src/storage/segments/format/segment-stub.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -41,7 +42,13 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
     'more reads wait than there are slots',
     () => nodes.node('a').cluster.retention.reads.stats.active >= 40
   )
-  await t.rejects(tiered.store('a').parts.aggregates.append([event('long', 3)]), { code: 'AXONIQ-2000' })
+  await t.rejects(
+    tiered
+      .store('a')
+      .feature(aggregateFeature)
+      .append([event('long', 3)]),
+    { code: 'AXONIQ-2000' }
+  )
   await tiered.fill(65)
   t.same(await tiered.read('a', 30), range(30, 65), 'newer events do not wait')
   await tiered.untilProblem('a', /from 30 on are kept until the SECONDARY s confirms/)
@@ -168,7 +175,7 @@ t.test('a primary and a SECONDARY exchange their roles', async t => {
 
 t.test('conditions see dropped events, also on a leader that never had them', async t => {
   const tiered = await dropped(t, { b: '' }, { dcb: true })
-  await until('the tags are indexed', () => !tiered.store('a').state.parts.dcb.index.stats.isBusy)
+  await until('the tags are indexed', () => !tiered.store('a').feature(dcbFeature).indexStats.isBusy)
   const disk = tiered.nodes.crash('s')
   await tiered.restart('a')
   const again = [{ id: 'again', name: 'Counted', tags: [] }]
@@ -263,7 +270,8 @@ t.test('a persistent stream gets dropped events, and begins after deleted ones',
     await until('the stream has reached the head', () => client.tokens.includes(34))
     return client.tokens
   }
-  for (const id of ['early', 'late']) await store.parts.streams.create(id, streamProperties({ segments: 1 }))
+  for (const id of ['early', 'late'])
+    await store.feature(streamFeature).create(id, streamProperties({ segments: 1 }))
   t.same(await tokensOf('early'), ALL)
   await tiered.ageFullSegments()
   await tiered.admin.updateContext(CONTEXT, DELETING)

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path'
 import t from 'tap'
+import { retentionFeature } from '../../../src/eventstore/index.js'
 import { MemoryKeyValueStore, StorageFullError, writeSynced } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
@@ -53,8 +54,8 @@ t.test('an entity whose first event is deleted is not read in part', async t => 
   const unlessOpened = { from: 0, criteria: [{ tags: ['account=2'] }] }
   t.equal(await append(store, reopened, unlessOpened), 'conflict', 'a deleted event may have had the tag')
   t.same(await source(store, { ...ACCOUNT, from: store.firstToken() }), ['debited'])
-  await until('the context has the newest rules', () => store.parts.retention.isSupported)
-  await store.parts.retention.ignoreDeleted(true)
+  await until('the context has the newest rules', () => store.feature(retentionFeature).isSupported)
+  await store.feature(retentionFeature).ignoreDeleted(true)
   t.same(await source(store, ACCOUNT), ['debited'])
 })
 

@@ -1,5 +1,6 @@
 import { dirname } from 'node:path'
 import t, { type Test } from 'tap'
+import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import { MemoryKeyValueStore, writeSynced } from '../../../src/storage/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
@@ -84,10 +85,10 @@ t.test('transformed events go on, from the first one that retention has left', a
   const events = await streamOf(tiered.store('a'), 30)
   const store = await takeOver(t, await loseState(tiered))
   t.same([store.firstToken(), await streamOf(store, 30)], [30, events])
-  await t.rejects(store.parts.aggregates.append([event('long', 34)]), { code: 'AXONIQ-2000' })
-  await store.parts.aggregates.append([event('long', 35)])
+  await t.rejects(store.feature(aggregateFeature).append([event('long', 34)]), { code: 'AXONIQ-2000' })
+  await store.feature(aggregateFeature).append([event('long', 35)])
   const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
-  await t.rejects(store.parts.aggregates.events(request).next(), /to 30. If retention has deleted/)
+  await t.rejects(store.feature(aggregateFeature).events(request).next(), /to 30. If retention has deleted/)
 })
 
 t.test('a DCB context goes on after a deletion, with its tags', async t => {
@@ -105,14 +106,14 @@ t.test('a converted context goes on as a DCB context', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(15)
   await tiered.admin.convertContext(CONTEXT)
-  await until('it is converted', () => tiered.store('a').isDcb)
+  await until('it is converted', () => tiered.store('a').feature(dcbFeature).isActive)
   await append(tiered.store('a'), [{ id: 'tagged', name: 'Tagged', tags: ['seat=1'] }])
   const fs = await loseState(tiered)
   await t.rejects(takeOver(t, fs), /create the context with --dcb/)
   const store = await takeOver(t, fs, { dcb: true })
-  await until('its tags are indexed', () => store.isDcb)
+  await until('its tags are indexed', () => store.feature(dcbFeature).isActive)
   t.same(await source(store, { from: 0, criteria: [{ tags: ['seat=1'] }] }), ['tagged'])
-  await t.rejects(store.parts.aggregates.append([event('long', 14)]), { code: 'AXONIQ-2000' })
+  await t.rejects(store.feature(aggregateFeature).append([event('long', 14)]), { code: 'AXONIQ-2000' })
 })
 
 t.test('a primary with stubs goes on with the files of the SECONDARY, and so does the SECONDARY', async t => {

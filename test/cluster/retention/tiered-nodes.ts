@@ -1,6 +1,7 @@
 import type { Test } from 'tap'
 import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { aggregateFeature, retentionFeature } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
@@ -47,7 +48,9 @@ export class TieredNodes {
     const members = Object.entries(roles).flatMap(([node, role]) => (role === '' ? [] : [{ node, role }]))
     await tiered.admin.createContext({ context: CONTEXT, roles: members, dcbContext: dcb })
     await until('all members run the context by the newest rules', () =>
-      members.every(({ node }) => tiered.has(node) && tiered.store(node).parts.retention.isSupported)
+      members.every(
+        ({ node }) => tiered.has(node) && tiered.store(node).feature(retentionFeature).isSupported
+      )
     )
     return tiered
   }
@@ -85,7 +88,10 @@ export class TieredNodes {
         const tags = [`n=${n}`]
         const tagged = { id: String(n), name: 'Counted', tags, payloadBytes: PAYLOAD_BYTES }
         if (this.isDcb) await append(store, [tagged], { from: n, criteria: [{ tags }] })
-        else await store.parts.aggregates.append([event('long', n, 1000 + n, 'x'.repeat(PAYLOAD_BYTES))])
+        else
+          await store
+            .feature(aggregateFeature)
+            .append([event('long', n, 1000 + n, 'x'.repeat(PAYLOAD_BYTES))])
       }
     })
   }
@@ -94,7 +100,7 @@ export class TieredNodes {
   untilMarked(token: number): Promise<void> {
     return this.passHoursUntil(
       `the events before ${token} are dated`,
-      () => this.store('a').state.parts.retention.markedBefore >= token
+      () => this.store('a').feature(retentionFeature).progress.markedBefore >= token
     )
   }
 
@@ -128,7 +134,7 @@ export class TieredNodes {
 
   /** Waits until retention has begun so many rounds on node `a`. Each asks once whether the members support it. */
   async untilRounds(count: number): Promise<void> {
-    const { retention } = this.store('a').parts
+    const retention = this.store('a').feature(retentionFeature)
     let rounds = 0
     const get = () => ++rounds > 0 && Reflect.get(Object.getPrototypeOf(retention), 'isSupported', retention)
     Object.defineProperty(retention, 'isSupported', { get, configurable: true })
@@ -180,7 +186,7 @@ export class TieredNodes {
   async read(name: string, initialSequence = 0): Promise<number[]> {
     const request = { aggregateId: 'long', initialSequence, maxSequence: 0, allowSnapshots: false }
     const sequences: number[] = []
-    for await (const events of this.store(name).parts.aggregates.events(request))
+    for await (const events of this.store(name).feature(aggregateFeature).events(request))
       sequences.push(...events.map(bytes => scanEvent(bytes).sequenceNumber))
     return sequences
   }

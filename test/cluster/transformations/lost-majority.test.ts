@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature, streamFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { connectTo } from '../../eventstore/streams/stream-fixture.js'
@@ -25,13 +26,13 @@ for (const [state, blocked] of [
       const { nodes } = tiered
       const diskOf = (name: string) => nodes.node(name).disk.fs
       const transformationsOf = (name: string) =>
-        tiered.has(name) ? tiered.store(name).state.parts.transformations : undefined
+        tiered.has(name) ? tiered.store(name).state.stateOf(transformationFeature) : undefined
       await nodes.settled()
       await nodes.append(CONTEXT)
       const lost = tiered.store('b')
-      await lost.parts.aggregates.append([event('jane', 0, 1000, SECRET)])
+      await lost.feature(aggregateFeature).append([event('jane', 0, 1000, SECRET)])
       const token = lost.lastToken()
-      await lost.parts.streams.create('s', streamProperties({ segments: 1 }))
+      await lost.feature(streamFeature).create('s', streamProperties({ segments: 1 }))
       for (const name of blocked)
         diskOf(name).injectFault((operation, path) =>
           operation === 'open' && path.endsWith('rewritten.unfinished') ? new Error('not now') : undefined
@@ -57,7 +58,7 @@ for (const [state, blocked] of [
       const client = connectTo(store, 's')
       await until('the stream delivers', () => client.tokens.includes(token))
 
-      await store.parts.transformations.compact()
+      await store.feature(transformationFeature).compact()
       await nodes.start('b', disk)
       await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'b', role: 'PASSIVE_BACKUP' }))
       // The superseded replica still has the old content, so the compaction is not finished on b until an operator has purged it.

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import {
@@ -20,15 +21,15 @@ async function dropOld(tiered: TieredNodes): Promise<void> {
 }
 
 async function compact(tiered: TieredNodes, names: readonly string[]): Promise<void> {
-  await eventually(() => tiered.store('a').parts.transformations.compact())
+  await eventually(() => tiered.store('a').feature(transformationFeature).compact())
   for (const name of names) {
     const { fs } = tiered.nodes.node(name).disk
     await until(
       `${name} has compacted`,
       () =>
         tiered.has(name) &&
-        tiered.store(name).state.parts.transformations.oldContent === 'erased' &&
-        tiered.store(name).state.parts.transformations.erased > 0
+        tiered.store(name).feature(transformationFeature).progress.oldContent === 'erased' &&
+        tiered.store(name).state.stateOf(transformationFeature).erased > 0
     )
     const old = fs.paths.filter(path => fs.contentOf(path).includes('x'.repeat(100)))
     if (old.length > 0) throw new Error(`${name} has old content in ${old}`)
@@ -41,9 +42,12 @@ t.test('dropped events are transformed on a SECONDARY, also on members that were
   await tiered.untilFiles({ p: 'EEEE' })
   const id = await collect(tiered.store('a'), ALL_NEW)
   const disks = { s: tiered.nodes.crash('s'), p: tiered.nodes.crash('p') }
-  await tiered.store('a').parts.transformations.apply(id, COUNT - 1, '')
+  await tiered
+    .store('a')
+    .feature(transformationFeature)
+    .apply(id, COUNT - 1, '')
   await until('it waits', () =>
-    /SECONDARY/.test(tiered.store('a').state.parts.transformations.obstacle ?? '')
+    /SECONDARY/.test(tiered.store('a').feature(transformationFeature).progress.obstacle ?? '')
   )
   await tiered.nodes.start('s', disks.s)
   await until('it is applied', () => isFinished(tiered.store('a')))
@@ -79,8 +83,8 @@ t.test('changes of events that retention deletes meanwhile are left out', async 
   await tiered.deleteFullSegments()
   await tiered.untilFiles({ a: 'E' })
   const late = { id, sequence: COUNT, token: 0, replacement: undefined }
-  await t.rejects(store.parts.transformations.change([late]), /no event with token 0/)
-  await store.parts.transformations.apply(id, COUNT - 1, '')
+  await t.rejects(store.feature(transformationFeature).change([late]), /no event with token 0/)
+  await store.feature(transformationFeature).apply(id, COUNT - 1, '')
   await compact(tiered, ['a'])
   t.same(await streamOf(store), NEW_TEXTS.slice(30))
 })

@@ -3,7 +3,15 @@ import {
   AggregateEntry,
   encodeAppendEntry
 } from '../../../src/eventstore/features/aggregates/append-entry.js'
-import { asClassicEvent, asDcbEvent, type ContextStore } from '../../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  asClassicEvent,
+  asDcbEvent,
+  type ContextStore,
+  dcbFeature,
+  scheduleFeature,
+  snapshotFeature
+} from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { Event as DcbEvent, Tag, TaggedEvent } from '../../../src/wire/generated/dcb.js'
 import { Event } from '../../../src/wire/generated/event.js'
@@ -30,7 +38,7 @@ const ofType = (type: string, bytes: Buffer) => Buffer.concat([bytes, wrapMessag
 async function read(store: ContextStore, aggregateId: string, more = {}): Promise<Event[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const events: Event[] = []
-  for await (const piece of store.parts.aggregates.events(request))
+  for await (const piece of store.feature(aggregateFeature).events(request))
     events.push(...piece.map(bytes => decodeMessage(Event, bytes)))
   return events
 }
@@ -41,7 +49,9 @@ async function numbers(store: ContextStore, aggregateId: string, more = {}): Pro
 
 t.test('both kinds of clients read the events of the other, and meet their conflicts', async t => {
   const { store } = await Member.open(dcbDisk())
-  const { aggregates, snapshots, dcb } = store.parts
+  const aggregates = store.feature(aggregateFeature)
+  const snapshots = store.feature(snapshotFeature)
+  const dcb = store.feature(dcbFeature)
   t.equal(await aggregates.append([event('b', 0), event('a', 0), event('', 0), event('a', 1)]), 4)
   t.equal(await append(store, [tagged('late', 'Order=a')], order('a', 3)), 'conflict')
   await append(store, [tagged('new', 'Customer=c', 'Order=a'), tagged('other', 'floor=a')], order('a', 4))
@@ -75,7 +85,9 @@ t.test('both kinds of clients read the events of the other, and meet their confl
 t.test('an aggregate may begin with number 1, and only one of two that race is stored', async t => {
   const { store } = await Member.open(dcbDisk())
   for (const id of ['a', 'b']) {
-    const both = await Promise.allSettled([0, 1].map(() => store.parts.aggregates.append([event(id, 1)])))
+    const both = await Promise.allSettled(
+      [0, 1].map(() => store.feature(aggregateFeature).append([event(id, 1)]))
+    )
     t.has(both, [{ status: 'fulfilled' }, { reason: CONFLICT }])
   }
 })
@@ -91,9 +103,9 @@ t.test('an entity that only DCB clients have written is found by its identifier 
   t.ok((await settled(store)).tables > 1)
   await append(store, [tagged('misspelt', 'order=m')])
   for (const i of [0, 7, 39, 399]) t.same(await numbers(store, ids[i]!), [i])
-  await t.rejects(store.parts.aggregates.append([event('39', 0)]), CONFLICT)
-  await t.rejects(store.parts.aggregates.append([event('m', 401)]), /tag order=m.* type Order/)
-  await store.parts.aggregates.append([event('39', 40)])
+  await t.rejects(store.feature(aggregateFeature).append([event('39', 0)]), CONFLICT)
+  await t.rejects(store.feature(aggregateFeature).append([event('m', 401)]), /tag order=m.* type Order/)
+  await store.feature(aggregateFeature).append([event('39', 40)])
   t.same(await numbers(store, '39'), [39, 401])
   await append(
     store,
@@ -134,7 +146,9 @@ t.test(
     const history = new GroupHistory()
     const leader = await Member.open(classicDisk(history))
     const { store } = leader
-    const { aggregates, snapshots, schedules } = store.parts
+    const aggregates = store.feature(aggregateFeature)
+    const snapshots = store.feature(snapshotFeature)
+    const schedules = store.feature(scheduleFeature)
     await work(leader, 40)
     await aggregates.append([event('a', 0), event('a', 1), event('a', 2)])
     const scheduled = await schedules.schedule(1e15, event('a', 3))
@@ -173,9 +187,9 @@ t.test(
 t.test('a large context stays classic until its events are indexed', async t => {
   const member = await Member.open({ ...classicDisk(), event: {} })
   const { store } = member
-  await store.parts.aggregates.append(Array.from({ length: 15_000 }, (_, i) => event('a', i)))
+  await store.feature(aggregateFeature).append(Array.from({ length: 15_000 }, (_, i) => event('a', i)))
   await convert(member)
-  t.throws(() => store.parts.dcb.reads.tail(), /is becoming a DCB context.* \d+ events left/)
+  t.throws(() => store.feature(dcbFeature).reads.tail(), /is becoming a DCB context.* \d+ events left/)
   await settled(store)
   t.same(await source(store, order('a', 14_999)), ['a/14999'])
 })
@@ -190,19 +204,24 @@ t.test('writers of both kinds lose no update while their context is converted', 
     const byAggregate = async (id: string) => {
       const events = await read(store, id)
       const next = (events.at(-1)?.aggregateSequenceNumber ?? -1) + 1
-      return store.parts.aggregates.append([event(id, next, events.length)]).catch((error: ServerError) => {
-        if (error.code !== CONFLICT.code) throw error
-        return 'conflict'
-      })
+      return store
+        .feature(aggregateFeature)
+        .append([event(id, next, events.length)])
+        .catch((error: ServerError) => {
+          if (error.code !== CONFLICT.code) throw error
+          return 'conflict'
+        })
     }
     const byTag = async (id: string) => {
-      const head = await store.parts.dcb.reads.head()
+      const head = await store.feature(dcbFeature).reads.head()
       const timestamp = (await source(store, order(id))).length
       return append(store, [{ ...tagged(id, `Order=${id}`), timestamp }], order(id, head))
     }
     const write = async () => {
       while (confirmed < 60) {
-        const outcome = await (store.isDcb && random.chance(0.5) ? byTag : byAggregate)(`${random.below(3)}`)
+        const outcome = await (store.feature(dcbFeature).isActive && random.chance(0.5)
+          ? byTag
+          : byAggregate)(`${random.below(3)}`)
         if (outcome !== 'conflict' && ++confirmed === 5 * seed) await convert(member)
       }
     }

@@ -1,4 +1,4 @@
-import { asDcbEvent, type ContextStore, isConflict } from '../../../src/eventstore/index.js'
+import { asDcbEvent, type ContextStore, dcbFeature, isConflict } from '../../../src/eventstore/index.js'
 import { Event } from '../../../src/wire/generated/dcb.js'
 import { decodeMessage } from '../../../src/wire/index.js'
 import { until } from '../../support/cluster-processes.js'
@@ -32,7 +32,7 @@ export async function commit(
   messages: readonly Buffer[],
   caller = PATIENT
 ): Promise<number | 'conflict'> {
-  const { appends } = store.parts.dcb
+  const { appends } = store.feature(dcbFeature)
   const request = appends.begin()
   for (const message of messages) request.add(message)
   try {
@@ -45,7 +45,7 @@ export async function commit(
 
 /** Identifiers of the selected events. */
 export async function source(store: ContextStore, selection: PlainSelection): Promise<string[]> {
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const ids: string[] = []
   for await (const events of reads.source(
     reads.selectionOf(sourceRequest(selection)),
@@ -62,6 +62,6 @@ export function idOf(stored: Buffer): string {
 
 /** Waits until the index has nothing left that it can do. */
 export async function settled(store: ContextStore) {
-  await until('the index of tags is idle', async () => !store.state.parts.dcb.index.stats.isBusy)
-  return store.state.parts.dcb.index.stats
+  await until('the index of tags is idle', async () => !store.feature(dcbFeature).indexStats.isBusy)
+  return store.feature(dcbFeature).indexStats
 }

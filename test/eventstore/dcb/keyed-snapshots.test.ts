@@ -1,4 +1,5 @@
 import t from 'tap'
+import { keyedSnapshotFeature } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { Member, move } from '../transfer-fixture.js'
 import { dcbDisk } from './dcb-fixture.js'
@@ -6,11 +7,11 @@ import { dcbDisk } from './dcb-fixture.js'
 t.test('snapshots by key behave as a sorted map, through checkpoints and a transfer', async t => {
   const options = dcbDisk()
   const leader = await Member.open(options)
-  const snapshots = leader.store.parts.keyedSnapshots
+  const snapshots = leader.store.feature(keyedSnapshotFeature)
   const key = Buffer.from('key')
   const list = async ({ store }: Member, from = -(2n ** 63n), to = 2n ** 63n - 1n) => {
     const found: string[] = []
-    for await (const some of store.parts.keyedSnapshots.list(key, from, to))
+    for await (const some of store.feature(keyedSnapshotFeature).list(key, from, to))
       found.push(...some.map(({ sequence, snapshot }) => `${sequence}:${snapshot[1]}`))
     return found.join()
   }

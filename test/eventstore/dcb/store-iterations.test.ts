@@ -1,6 +1,7 @@
 import t from 'tap'
 import { IndexMemory } from '../../../src/eventstore/core/index/index-memory.js'
 import { StoredIndex } from '../../../src/eventstore/core/index/stored-index.js'
+import { dcbFeature } from '../../../src/eventstore/index.js'
 import { type KeyRange, MemoryKeyValueStore } from '../../../src/storage/index.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { GroupHistory, Member } from '../transfer-fixture.js'
@@ -31,7 +32,7 @@ function reserve({ store }: Member, seat: number) {
 t.test('many checks among changed tags do not use up the iterations of the state store', async t => {
   const member = await Member.open({ ...dcbDisk(), store: new LimitedStore() })
   await append(member.store, [UNTAGGED])
-  await member.store.parts.dcb.tags.add(tagsRequest(0, ['seat=7']))
+  await member.store.feature(dcbFeature).tags.add(tagsRequest(0, ['seat=7']))
   const verdicts = await Promise.all(
     Array.from({ length: ITERATIONS_MAX + 50 }, (_, seat) => reserve(member, seat))
   )
@@ -56,7 +57,7 @@ t.test('apply needs no iteration for an event that was stored and changed after 
     const [former, leader] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
     await append(leader.store, [UNTAGGED])
     await append(former.store, [UNTAGGED])
-    await former.store.parts.dcb.tags.add(tagsRequest(1, ['seat=7']))
+    await former.store.feature(dcbFeature).tags.add(tagsRequest(1, ['seat=7']))
     leader.store.state.overlay.range = () => Promise.reject(new Error('a range was read'))
     t.equal(await reserve(leader, seat), seat === 7 ? 'conflict' : 2)
   }

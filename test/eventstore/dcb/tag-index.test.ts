@@ -1,5 +1,6 @@
 import t from 'tap'
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { dcbFeature } from '../../../src/eventstore/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
@@ -68,7 +69,7 @@ t.test(
       await member.close()
       await fault()
       member = await Member.open(options)
-      t.equal(member.store.state.parts.dcb.index.stats.tables, tablesAtStart, what)
+      t.equal(member.store.feature(dcbFeature).indexStats.tables, tablesAtStart, what)
       t.ok(await findsAll(member.store), `${what}: every event is found at once`)
       t.match(await settled(member.store), { unindexedEvents: 0 })
       t.same(await fs.list(TABLES), names)
@@ -114,7 +115,7 @@ t.test('long checks take turns, let other appends pass, and end with their calle
   const { store } = await Member.open(dcbDisk(undefined, LARGE))
   await fill(store, 2000)
   await settled(store)
-  const { turns } = store.parts.dcb
+  const turns = store.searchTurns
   const never = { tags: ['odd=0', 'odd=1'] }
   const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
     from: -1,
@@ -131,13 +132,13 @@ t.test('long checks take turns, let other appends pass, and end with their calle
   leaving.cancelled = true
   t.ok((await left).every(({ status }) => status === 'rejected'))
   t.equal(await staying, 'conflict', 'an event that came during the check counts')
-  t.same([turns.running, turns.waiting, store.parts.dcb.appends.conflicts.lastToken], [0, 0, 2000])
+  t.same([turns.running, turns.waiting, store.feature(dcbFeature).appends.conflicts.lastToken], [0, 0, 2000])
 })
 
 t.test('a reader gets large events one at a time, each after an empty piece', async t => {
   const { store } = await Member.open(dcbDisk(undefined, { extentBytes: 1 << 24, segmentBytesMax: 1 << 24 }))
   await append(store, Array(8).fill({ id: 'large', name: 'A', tags: ['odd=1'], payloadBytes: 600_000 }))
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   for (const selection of [ODD, { from: 0, criteria: [] }]) {
     let sizes = ''
     for await (const events of reads.source(reads.selectionOf(sourceRequest(selection)), 8, PATIENT))

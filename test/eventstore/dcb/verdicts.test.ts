@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { repeatMark } from '../../../src/eventstore/index.js'
+import { dcbFeature, repeatMark } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, type PlainSelection, sourceRequest, tagsRequest } from '../../support/dcb-messages.js'
@@ -29,7 +29,7 @@ class Load {
     const { plain } = this
     const changes = this.#some(plain.events.length === 0 ? 0 : 2, () => {
       const request = tagsRequest(Math.max(0, this.#position()) % plain.events.length, this.#tags())
-      return store.parts.dcb.tags[this.#random.chance(0.5) ? 'add' : 'remove'](request)
+      return store.feature(dcbFeature).tags[this.#random.chance(0.5) ? 'add' : 'remove'](request)
     })
     const appends = this.#some(8, async () => {
       for (let ticks = this.#random.below(60); ticks > 0; ticks--) await undefined
@@ -141,8 +141,8 @@ t.test(
       const [former, leader] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
       await append(leader.store, [{ id: 'old', name: 'A', tags: [] }])
       await former.sequencer.follow(1)
-      await former.store.parts.dcb.tags.add(tagsRequest(0, SEAT.tags))
-      if (isRemoved) await former.store.parts.dcb.tags.remove(tagsRequest(0, SEAT.tags))
+      await former.store.feature(dcbFeature).tags.add(tagsRequest(0, SEAT.tags))
+      if (isRemoved) await former.store.feature(dcbFeature).tags.remove(tagsRequest(0, SEAT.tags))
       t.equal(await append(leader.store, [SEAT], SEAT_IS_FREE), isRemoved ? 1 : 'conflict')
     }
   }
@@ -179,7 +179,7 @@ t.test('a repeated append is stored once, and answered as the first time', async
 t.test('a stream delivers each match once while events arrive and a transfer replaces the state', async t => {
   const history = new GroupHistory()
   const [leader, follower] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]
-  const { reads } = follower.store.parts.dcb
+  const { reads } = follower.store.feature(dcbFeature)
   const life = new AbortController()
   const seen: string[] = []
   const reading = (async () => {
@@ -208,7 +208,7 @@ t.test('a stream beyond the head is named for as long as it is open', async t =>
   const { store } = await Member.open(dcbDisk())
   await append(store, [SEAT])
   const streams = [1, 2].map(from =>
-    store.parts.dcb.reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
+    store.feature(dcbFeature).reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
   )
   for (const stream of streams) await stream.next()
   await eventually(() => store.readersAhead.list().length > 0, 'the stream is found')

@@ -6,6 +6,7 @@ import { encodeEntry } from '../../../src/eventstore/core/entry.js'
 import { encodeOrdered } from '../../../src/eventstore/core/state/keys.js'
 import { RetentionEntry } from '../../../src/eventstore/features/retention/retention-entries.js'
 import { spread } from '../../../src/eventstore/features/streams/delivery/spread.js'
+import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import {
   CreateResult,
@@ -31,7 +32,7 @@ t.test('events come within the permits, and again after the last acknowledged on
   await quiet()
   t.equal(first.call.outcome, 'OK')
   t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
-  t.equal(fixture.streams.deliveries.of('s'), undefined, 'a stream without clients has no work')
+  t.equal(fixture.streams.activeCount, 0, 'a stream without clients has no work')
 
   const second = await fixture.connect()
   await fixture.append(2)
@@ -109,7 +110,7 @@ t.test('the streams of a connection take turns with a large event', async t => {
     clients.push(await fixture.connect({ id }))
   }
   for (const { call } of clients) call.takes = false
-  await fixture.member.store.parts.aggregates.append([event('a', 0, 0, 'x'.repeat(600_000))])
+  await fixture.member.store.feature(aggregateFeature).append([event('a', 0, 0, 'x'.repeat(600_000))])
   await quiet()
   const served = clients.filter(({ events }) => events.length > 0)
   t.equal(served.length, 16)
@@ -126,7 +127,9 @@ t.test('a stream goes on after the events that retention has deleted', async t =
   const fixture = await StreamFixture.open()
   const { store } = fixture.member
   await fixture.append(5)
-  await store.parts.aggregates.append([event('large', 0, 0, 'x'.repeat(store.options.segmentBytesMax))])
+  await store
+    .feature(aggregateFeature)
+    .append([event('large', 0, 0, 'x'.repeat(store.options.segmentBytesMax))])
   await fixture.append(3)
   const client = await fixture.connect({ permits: 2 })
   await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeOrdered(6)))
@@ -169,7 +172,7 @@ t.test('a reset marks what was handled as replay, and late acknowledgements do n
   client.acknowledge(0, 2)
   t.same(await fixture.positions(), [-1])
   for (let i = 0; i < 20; i++) await fixture.streams.reset('s', TAIL)
-  t.equal(fixture.member.store.state.parts.streams.records.get('s')!.earlier.length, 8)
+  t.equal(fixture.member.store.state.stateOf(streamFeature).records.get('s')!.earlier.length, 8)
   await fixture.pass(10_000)
   t.same(
     client.events.slice(6).map(({ isReplay }) => isReplay),

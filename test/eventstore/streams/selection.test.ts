@@ -1,6 +1,7 @@
 import { crc32 } from 'node:zlib'
 import t, { type Test } from 'tap'
 import { StreamSelector } from '../../../plugins/search/stream-selector.js'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
@@ -16,7 +17,7 @@ async function open(t: Test, stepTimeoutMs: number, events: Buffer[]) {
   const selector = new StreamSelector({ evaluatorsMax: 2, heapBytesMax: 2 ** 27, stepTimeoutMs }, systemClock)
   t.teardown(() => selector.stop())
   const fixture = await StreamFixture.open({}, { selector })
-  await fixture.member.store.parts.aggregates.append(events)
+  await fixture.member.store.feature(aggregateFeature).append(events)
   let count = 0
   const read = async (filter: string, policyName = 'SequentialPolicy', ...parameter: string[]) => {
     const id = `stream ${count++}`

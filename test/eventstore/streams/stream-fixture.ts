@@ -4,6 +4,7 @@ import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/features/streams/stream-options.js'
 import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/features/streams/stream-state.js'
 import type { ContextStore, StreamOptions } from '../../../src/eventstore/index.js'
+import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
 import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
 import { Caller } from '../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
@@ -43,7 +44,7 @@ export class StreamFixture {
   }
 
   get streams() {
-    return this.member.store.parts.streams
+    return this.member.store.feature(streamFeature)
   }
 
   get segments() {
@@ -60,9 +61,9 @@ export class StreamFixture {
   async append(count: number): Promise<void> {
     const { store } = this.member
     const tokens = range(store.lastToken() + 1, store.lastToken() + 1 + count)
-    await store.parts.aggregates.append(
-      tokens.map(token => event(`a${token % AGGREGATES}`, Math.floor(token / AGGREGATES), token))
-    )
+    await store
+      .feature(aggregateFeature)
+      .append(tokens.map(token => event(`a${token % AGGREGATES}`, Math.floor(token / AGGREGATES), token)))
     await quiet()
   }
 

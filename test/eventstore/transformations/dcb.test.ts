@@ -1,6 +1,7 @@
 import t from 'tap'
 import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
 import { eventAt } from '../../../src/eventstore/features/dcb/match-reader.js'
+import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
 import { append, dcbDisk, settled, source } from '../dcb/dcb-fixture.js'
@@ -16,9 +17,9 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   const first = await openMember(options)
   const { store } = first
   for (let n = 0; n < COUNT; n++)
-    await store.parts.aggregates.append([event(`a${n}`, 0, 1000, n < 3 ? SECRET : 'x'.repeat(n))])
+    await store.feature(aggregateFeature).append([event(`a${n}`, 0, 1000, n < 3 ? SECRET : 'x'.repeat(n))])
   await append(store, [{ id: 'tagged', name: 'Other', tags: [] }])
-  await store.parts.dcb.tags.add(tagsRequest(2, ['added=1']))
+  await store.feature(dcbFeature).tags.add(tagsRequest(2, ['added=1']))
   await settled(store)
   const replacement = event('a1', 1, 1000, 'y'.repeat(500))
   const check = async ({ store }: Member, when: string) => {
@@ -47,7 +48,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
     ])
   )
   await check(first, 'with the old index')
-  t.match(store.state.parts.dcb.index, { version: 0, stats: { unindexedEvents: 0 } })
+  t.match(store.state.stateOf(dcbFeature).index, { version: 0, stats: { unindexedEvents: 0 } })
   const stored = await eventAt(store.state.segments, 1)
   t.same(stored.subarray(1), replacement)
   t.not(asClassicEvent(stored, 1), stored, 'it keeps its form')
@@ -58,7 +59,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   const second = await openMember(options)
   await check(second, 'after a restart')
   await soon(() => !fs.paths.some(path => path.includes('/tags/')))
-  t.equal(second.store.state.parts.dcb.index.version, 1)
+  t.equal(second.store.state.stateOf(dcbFeature).index.version, 1)
   await check(second, 'with the new index')
   await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)
 })
@@ -70,7 +71,7 @@ t.test(
     const propose = sequencer.propose.bind(sequencer)
     sequencer.propose = async (group, entry) => {
       sequencer.propose = propose
-      await store.parts.aggregates.append([event('a', 0)])
+      await store.feature(aggregateFeature).append([event('a', 0)])
       await transform(store, new Map([[0, undefined]]))
       const outcome = await propose(group, entry)
       t.same(outcome, { conflict: 0, isUnchecked: true })
@@ -85,15 +86,15 @@ t.test(
   'a transformed event that gains a tag after the check of an append counts with its new name',
   async t => {
     const { store, sequencer } = await openMember(dcbDisk())
-    await store.parts.aggregates.append([event('a', 0)])
-    await store.parts.dcb.tags.add(tagsRequest(0, ['early=1']))
+    await store.feature(aggregateFeature).append([event('a', 0)])
+    await store.feature(dcbFeature).tags.add(tagsRequest(0, ['early=1']))
     await transform(store, new Map([[0, undefined]]))
     const propose = sequencer.propose.bind(sequencer)
     const appendUnless = (name: string) => {
       const tags = [`late=${name}`]
       sequencer.propose = async (group, entry) => {
         sequencer.propose = propose
-        await store.parts.dcb.tags.add(tagsRequest(0, tags))
+        await store.feature(dcbFeature).tags.add(tagsRequest(0, tags))
         return propose(group, entry)
       }
       return append(store, [{ id: name, name: 'Late', tags: [] }], {

@@ -2,6 +2,7 @@ import t from 'tap'
 import { failingTransformations } from '../../../src/cluster/health/failing-transformations.js'
 import { KeyKind } from '../../../src/eventstore/core/state/keys.js'
 import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
+import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { event } from '../store-fixture.js'
 import { GroupHistory, type Member, type MemberOptions, move, receive } from '../transfer-fixture.js'
@@ -77,7 +78,8 @@ t.test('a read that meets the exchange of its file goes on in the new one', asyn
     await rename(from, to)
     reads.push(wrongTokens(leader.store, events, after))
     reads.push(
-      leader.store.parts.aggregates
+      leader.store
+        .feature(aggregateFeature)
         .events(request)
         .next()
         .then(() => [])
@@ -95,10 +97,12 @@ t.test('a member without space serves the new content, hands it on, and later ge
   diskOf(slow).freeBytes = async () => 0
   const second = new Map(events.slice(5).map((_, token) => [token, eventAt(token, `${token}`)]))
   await transform(leader.store, ERASING)
-  await leader.store.parts.transformations.cancel(await collect(leader.store, new Map([[149, undefined]])))
+  await leader.store
+    .feature(transformationFeature)
+    .cancel(await collect(leader.store, new Map([[149, undefined]])))
   await transform(leader.store, second)
   await follow(slow)
-  await soon(() => /too little space/.test(slow.store.state.parts.transformations.obstacle ?? ''))
+  await soon(() => /too little space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? ''))
   const failing = () => failingTransformations({ stores: () => [slow.store] })
   t.strictSame(failing(), [], 'a single failure is not reported')
   await inTime(slow, () => failing().length > 0)
@@ -124,13 +128,13 @@ t.test('transfers keep the files that they have begun with, and leave no old con
   const source = await leader.transfer.openSource()
   await beginApplying(leader.store, ERASING)
   await inTime(leader, () =>
-    /transfer is copying/.test(leader.store.state.parts.transformations.obstacle ?? '')
+    /transfer is copying/.test(leader.store.feature(transformationFeature).progress.obstacle ?? '')
   )
-  await t.rejects(leader.store.parts.transformations.compact(), /is APPLYING/)
+  await t.rejects(leader.store.feature(transformationFeature).compact(), /is APPLYING/)
   await receive(source, away)
   source.release()
   await inTime(leader, () => isFinished(leader.store))
-  await leader.store.parts.transformations.compact()
+  await leader.store.feature(transformationFeature).compact()
   await finished(leader.store)
   await move(leader, away)
   await move(leader, resumed)
@@ -179,7 +183,7 @@ t.test('a search by time finds the new timestamps', async t => {
 
 t.test('bad requests are refused, and change nothing', async t => {
   const { leader, events } = await group()
-  const calls = leader.store.parts.transformations
+  const calls = leader.store.feature(transformationFeature)
   await t.rejects(calls.start('x'.repeat(2001)), /at most 2000 characters/)
   const id = await collect(leader.store, new Map([[3, eventAt(3, 'overridden')]]))
   const before = await calls.list()

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
 import { StoreFixture } from '../store-fixture.js'
 import {
@@ -93,7 +94,7 @@ function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
 
 /** Repeats only the calls that were not stored. Rejects when the work fails. */
 async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
-  const state = store.state.parts.transformations
+  const state = store.state.stateOf(transformationFeature)
   const workEnds = () =>
     soon(() => {
       if (state.obstacle !== undefined) throw new Error(state.obstacle)
@@ -102,8 +103,8 @@ async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
       return isFinished(store)
     })
   const { id, state: phase, sequence } = state.saved.newest!
-  if (phase === 'ACTIVE') await store.parts.transformations.apply(id, sequence, '')
+  if (phase === 'ACTIVE') await store.feature(transformationFeature).apply(id, sequence, '')
   await workEnds()
-  if (state.saved.compactions === 0) await store.parts.transformations.compact()
+  if (state.saved.compactions === 0) await store.feature(transformationFeature).compact()
   await workEnds()
 }

@@ -1,4 +1,5 @@
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
@@ -25,7 +26,7 @@ export function eventAt(token: number, text: string, timestamp = 1000 + token): 
 export async function fill(store: ContextStore, count: number): Promise<Buffer[]> {
   const tokens = Array.from({ length: count }, (_, i) => store.lastToken() + 1 + i)
   const events = tokens.map(token => eventAt(token, token % 3 === 0 ? SECRET : 'x'.repeat(token % 200)))
-  for (let i = 0; i < count; i += 5) await store.parts.aggregates.append(events.slice(i, i + 5))
+  for (let i = 0; i < count; i += 5) await store.feature(aggregateFeature).append(events.slice(i, i + 5))
   return events
 }
 
@@ -48,7 +49,7 @@ export function changed(events: readonly Buffer[], changes: Changes): Buffer[] {
 
 /** Starts a transformation with these changes, and returns its id. */
 export async function collect(store: ContextStore, changes: Changes): Promise<string> {
-  const calls = store.parts.transformations
+  const calls = store.feature(transformationFeature)
   const id = await calls.start('a test')
   const requests = [...changes].map(([token, replacement], sequence) => ({
     id,
@@ -61,7 +62,7 @@ export async function collect(store: ContextStore, changes: Changes): Promise<st
 }
 
 export async function beginApplying(store: ContextStore, changes: Changes): Promise<void> {
-  await store.parts.transformations.apply(await collect(store, changes), changes.size - 1, 'tester')
+  await store.feature(transformationFeature).apply(await collect(store, changes), changes.size - 1, 'tester')
 }
 
 export async function transform(store: ContextStore, changes: Changes): Promise<void> {
@@ -70,7 +71,7 @@ export async function transform(store: ContextStore, changes: Changes): Promise<
 }
 
 export function isFinished(store: ContextStore): boolean {
-  const { backlog, isCompacting } = store.state.parts.transformations
+  const { backlog, isCompacting } = store.state.stateOf(transformationFeature)
   return backlog.items.length === 0 && !isCompacting
 }
 
@@ -93,7 +94,7 @@ export async function wrongTokens(
   const byAggregate: string[] = []
   for (let [token, aggregateId] of AGGREGATES.entries()) {
     const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
-    for await (const events of store.parts.aggregates.events(request))
+    for await (const events of store.feature(aggregateFeature).events(request))
       for (const each of events) {
         byAggregate[token] = each.toString('latin1')
         token += AGGREGATES.length

@@ -4,6 +4,7 @@ import { verifyCommand } from '../../../plugins/backup/commands/verify-command.j
 import { writeFile } from '../../../plugins/backup/files.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import { openBackup } from '../../../plugins/backup/verify.js'
+import { snapshotFeature } from '../../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { MemoryDisk } from '../../cluster/memory/memory-node.js'
 import { nodesOf } from '../../cluster/memory/memory-nodes.js'
@@ -41,7 +42,10 @@ t.test('power cuts', async t => {
   const template = new BackupVolume()
   for (const [name, events] of Object.entries({ 1: 5, 2: 15 })) {
     await tiered.fill(events)
-    await tiered.store('a').parts.snapshots.append(event('long', events - 1))
+    await tiered
+      .store('a')
+      .feature(snapshotFeature)
+      .append(event('long', events - 1))
     await template.create(node, name)
   }
   const saved = await streamOf(tiered.store('a'))

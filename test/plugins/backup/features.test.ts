@@ -2,6 +2,15 @@ import t, { type Test } from 'tap'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  dcbFeature,
+  keyedSnapshotFeature,
+  scheduleFeature,
+  snapshotFeature,
+  streamFeature,
+  transformationFeature
+} from '../../../src/eventstore/index.js'
 import { join, nodesOf, until } from '../../cluster/memory/memory-nodes.js'
 import { AT_ONCE, CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { append, source } from '../../eventstore/dcb/dcb-fixture.js'
@@ -21,16 +30,20 @@ type Kind = 'classic' | 'converted' | 'DCB'
 /** Fills a context with 35 events, and uses every feature of its kind. */
 async function useEverything(tiered: TieredNodes, kind: Kind): Promise<void> {
   const store = tiered.store('a')
-  const { snapshots, schedules, streams, keyedSnapshots, dcb } = store.parts
+  const snapshots = store.feature(snapshotFeature)
+  const schedules = store.feature(scheduleFeature)
+  const streams = store.feature(streamFeature)
+  const keyedSnapshots = store.feature(keyedSnapshotFeature)
+  const dcb = store.feature(dcbFeature)
   await tiered.fill(35)
   if (kind !== 'DCB') {
     await transform(store, new Map([1, 34].map(n => [n, event('long', n, 1000 + n, 'transformed')])))
-    await store.parts.transformations.compact()
+    await store.feature(transformationFeature).compact()
     await snapshots.append(event('long', 33))
   }
   if (kind === 'converted') await tiered.admin.convertContext(CONTEXT)
   if (kind !== 'classic') {
-    await until('it is a DCB context', () => store.isDcb)
+    await until('it is a DCB context', () => store.feature(dcbFeature).isActive)
     await append(store, [{ id: 'tagged', name: 'Tagged', tags: ['seat=1'] }])
     await dcb.tags.add(tagsRequest(35, ['seat=added']))
     await keyedSnapshots.add(KEY, { sequence: 7n, snapshot: Buffer.alloc(0) }, false)
@@ -44,17 +57,24 @@ async function useEverything(tiered: TieredNodes, kind: Kind): Promise<void> {
 
 /** All that clients can observe of those features. */
 async function contentOf(store: ContextStore) {
-  const { snapshots, streams, transformations, keyedSnapshots } = store.parts
+  const snapshots = store.feature(snapshotFeature)
+  const streams = store.feature(streamFeature)
+  const transformations = store.feature(transformationFeature)
+  const keyedSnapshots = store.feature(keyedSnapshotFeature)
   const from = store.firstToken()
   const tagged = (tag: string) => source(store, { from, criteria: [{ tags: [tag] }] })
   return {
     from,
     events: await streamOf(store, from),
     snapshots: await snapshots.list('long', 0, 100, 10),
-    schedules: await store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, 10),
+    schedules: await store.feature(scheduleFeature).upcoming(10),
     streams: await streams.list(),
     transformations: JSON.stringify(await transformations.list()),
-    dcb: store.isDcb && [await tagged('seat=1'), await tagged('seat=added'), await keyedSnapshots.last(KEY)]
+    dcb: store.feature(dcbFeature).isActive && [
+      await tagged('seat=1'),
+      await tagged('seat=added'),
+      await keyedSnapshots.last(KEY)
+    ]
   }
 }
 
@@ -87,7 +107,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
           `${node} has ${context}`,
           () =>
             eventStore.has(context) &&
-            eventStore.get(context).isDcb === dcb &&
+            eventStore.get(context).feature(dcbFeature).isActive === dcb &&
             eventStore.knownHead(context) > tiered.store('a').lastToken()
         )
         t.same(
@@ -99,7 +119,8 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
       const store = founder.eventStore.get(context)
       const unless = { from: expected.from, criteria: [{ tags: ['seat=added'] }] }
       if (dcb) t.equal(await append(store, [{ id: 'x', name: 'X', tags: [] }], unless), 'conflict')
-      else await t.rejects(store.parts.aggregates.append([event('long', 34)]), /AXONIQ-2000|sequence/i)
+      else
+        await t.rejects(store.feature(aggregateFeature).append([event('long', 34)]), /AXONIQ-2000|sequence/i)
       t.equal(await nodes.append(context), tiered.store('a').lastToken() + 1)
     }
     await nodes.remove()

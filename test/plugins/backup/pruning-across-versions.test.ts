@@ -1,4 +1,5 @@
 import t from 'tap'
+import { aggregateFeature, retentionFeature } from '../../../src/eventstore/index.js'
 import { until } from '../../cluster/memory/memory-nodes.js'
 import { fileOf, scrub, whileDown } from '../../cluster/repair/corruption.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
@@ -31,14 +32,18 @@ t.test('a backup of another history stays, although the segment with the fork wa
   await tiered.fill(4)
   await tiered.untilEvent(3, 'a')
   nodes.network.filter = (_from, _to, { group }) => group !== tiered.group
-  for (let n = 0; n < 2; n++) await tiered.store('x').parts.aggregates.append([event('lost', n)])
+  for (let n = 0; n < 2; n++)
+    await tiered
+      .store('x')
+      .feature(aggregateFeature)
+      .append([event('lost', n)])
   await volume.create(nodes.node('x'), '1')
   const disk = nodes.crash('x')
   nodes.network.filter = () => true
   const order = { context: CONTEXT, by: 'test', node: 'a', cluster: tiered.admin.cluster! }
   await eventually(() => nodes.node('a').cluster.quorumRecovery.recover(order))
   await tiered.fill(8)
-  await until('a may transform', () => tiered.store('a').parts.retention.isSupported)
+  await until('a may transform', () => tiered.store('a').feature(retentionFeature).isSupported)
   await transform(tiered.store('a'), ERASURE)
   await nodes.start('x', disk)
   await eventually(() => tiered.admin.setMember(CONTEXT, { node: 'x', role: 'PASSIVE_BACKUP' }))

@@ -1,6 +1,7 @@
 import t, { type Test } from 'tap'
 import type { BackupRequest } from '../../../plugins/backup/backups.js'
 import { readFile, writeFile } from '../../../plugins/backup/files.js'
+import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'
 import { CONTEXT, eventually, TieredNodes } from '../../cluster/retention/tiered-nodes.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -131,7 +132,11 @@ t.test('a backup with events that quorum-loss recovery has given up stays', asyn
   await tiered.fill(3)
   await tiered.untilEvent(2, 'a')
   nodes.network.filter = (_from, _to, { group }) => group !== tiered.group
-  for (let n = 0; n < 2; n++) await tiered.store('x').parts.aggregates.append([event('lost', n)])
+  for (let n = 0; n < 2; n++)
+    await tiered
+      .store('x')
+      .feature(aggregateFeature)
+      .append([event('lost', n)])
   await volume.create(nodes.node('x'), '1')
   const disk = nodes.crash('x')
   nodes.network.filter = () => true

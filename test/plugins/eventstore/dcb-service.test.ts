@@ -2,6 +2,7 @@ import t from 'tap'
 import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
 import { LongChecks } from '../../../src/eventstore/features/dcb/long-checks.js'
+import { dcbFeature } from '../../../src/eventstore/index.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
   AddSnapshotRequest,
@@ -66,7 +67,7 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   ]
   for (const [method, words, ...messages] of refusals)
     await t.rejects(port.call(method, ...messages), words, `${method} ${words}`)
-  t.same(store.state.parts.dcb.now, { head: 1, tagChanges: 0 })
+  t.same(store.state.stateOf(dcbFeature).now, { head: 1, tagChanges: 0 })
   t.equal(budget.usedBytes, 0)
   await t.resolves(
     port.call(
@@ -124,10 +125,13 @@ t.test('a stream waits for a client that does not read, and ends with its client
   await eventually(() => fast.messages.length === 300, 'another client gets all events')
   t.equal(slow.messages.length, 128, 'one piece')
   gone.cancel()
-  await eventually(() => store.parts.dcb.reads.openStreams === 2, 'the cancelled stream is forgotten')
+  await eventually(
+    () => store.feature(dcbFeature).reads.openStreams === 2,
+    'the cancelled stream is forgotten'
+  )
   eventStore.endStreams()
   t.same([slow.outcome, fast.outcome], ['AXONIQ-1400', 'AXONIQ-1400'])
-  await eventually(() => store.parts.dcb.reads.openStreams === 0, 'all streams are forgotten')
+  await eventually(() => store.feature(dcbFeature).reads.openStreams === 0, 'all streams are forgotten')
 })
 
 t.test('interceptors change and refuse appended events, scheduled events and snapshots', async t => {

@@ -1,5 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
+import { scheduleFeature } from '../../../src/eventstore/index.js'
 import { InstructionAck } from '../../../src/wire/generated/common.js'
 import {
   CancelScheduledEventRequest,
@@ -50,7 +51,7 @@ t.test('rescheduling replaces the earlier event; an empty or unknown token only 
   await reschedule(service, '', now + 2000, event('c', 0))
   await reschedule(service, 'unknown', now + 2000, event('d', 0))
   await reschedule(service, 'x'.repeat(70_000), now + DAY_MS, event('e', 0))
-  t.equal(node.store.state.parts.schedules.stored.count, 4)
+  t.equal(node.store.feature(scheduleFeature).count, 4)
   node.clock.advance(2000)
   await eventually(() => node.store.lastToken() === 2, 'the three are published')
   t.equal(await client.highest('a'), -1)
@@ -71,7 +72,7 @@ t.test('a cancelled event is not published, and cancelling an unknown token succ
     )
     t.match(ack, { success: true, instructionId: '', error: undefined })
   }
-  t.equal(node.store.state.parts.schedules.stored.count, 0)
+  t.equal(node.store.feature(scheduleFeature).count, 0)
 })
 
 t.test('an event that could never be published is refused, and nothing is scheduled', async t => {
@@ -94,7 +95,7 @@ t.test('an event that could never be published is refused, and nothing is schedu
     text: /aggregate identifier/
   })
   await refused('ScheduleEvent', scheduleRequest(1, event('a', -1)), { errorCode: 'AXONIQ-2000' })
-  t.equal(node.store.state.parts.schedules.stored.count, 0)
+  t.equal(node.store.feature(scheduleFeature).count, 0)
 })
 
 t.test('a scheduled event that no longer fits its aggregate fails without stopping the context', async t => {
@@ -105,7 +106,7 @@ t.test('a scheduled event that no longer fits its aggregate fails without stoppi
   await schedule(service, node.clock.now() + 1, event(aggregate, 0))
   node.clock.advance(1)
   await eventually(
-    () => node.store.state.parts.schedules.stored.count === 0,
+    () => node.store.feature(scheduleFeature).count === 0,
     'the scheduled event is not tried again'
   )
   await client.append([event('a', 0)])

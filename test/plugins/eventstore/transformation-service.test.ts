@@ -1,5 +1,6 @@
 import t from 'tap'
 import { transformationService } from '../../../plugins/eventstore/transformations/transformation-service.js'
+import { transformationFeature } from '../../../src/eventstore/index.js'
 import { TransformRequest, TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, OPERATIONS } from '../../../src/wire/index.js'
@@ -14,7 +15,7 @@ async function serve() {
   const service = transformationService(eventStore, { isEnabled: true, messageBytesMax: 1000 })
   const { path, open } = service.methods.find(({ kind }) => kind === 'bidiStream') as StreamMethod
   const caller = new Caller(path, open)
-  const transformationId = { id: await store.parts.transformations.start('') }
+  const transformationId = { id: await store.feature(transformationFeature).start('') }
   const request = { $case: 'deleteEvent', value: { token: 0 } } as const
   return {
     service,

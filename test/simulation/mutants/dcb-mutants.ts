@@ -1,11 +1,7 @@
 import type { StateMachine } from '../../../src/consensus/index.js'
 import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
-import {
-  type Checked,
-  DcbEntry,
-  decodeAppendIf,
-  encodeAppendIf
-} from '../../../src/eventstore/features/dcb/dcb-entries.js'
+import type { Checked } from '../../../src/eventstore/core/tags/criteria.js'
+import { DcbEntry, decodeAppendIf, encodeAppendIf } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 
 export const skippingFirstEvent = trusting(checked => ({ ...checked, head: checked.head + 1 }))
 export const forgettingTagChanges = trusting(checked => ({ ...checked, tagChanges: 2 ** 40 }))

@@ -1,5 +1,6 @@
 import type { Consensus, GroupPosition, StateMachine } from '../../../src/consensus/index.js'
-import { type ContextStore, EventStore, type Sequencer } from '../../../src/eventstore/index.js'
+import type { ContextStore, EventStore, Sequencer } from '../../../src/eventstore/index.js'
+import { aggregateFeature, assembleEventStore } from '../../../src/eventstore/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { KeyValueStore, LogStorage } from '../../../src/storage/index.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'
@@ -59,7 +60,7 @@ class EventStoreHost implements Host {
     const { process, clock, disk } = options
     const { world } = process
     let ids = 0
-    this.eventStore = new EventStore(
+    this.eventStore = assembleEventStore(
       {
         directory: 'events',
         suffix: '.events',
@@ -111,7 +112,7 @@ class EventStoreHost implements Host {
     const events = encodeEvents(request, this.options.clock.now())
     try {
       if (this.#isDcb) await this.#appendTagged(group, request)
-      else await this.#contextOf(group).parts.aggregates.append(events)
+      else await this.#contextOf(group).feature(aggregateFeature).append(events)
     } catch (error) {
       if (this.#isUncertain(error)) throw error
       throw new NotDoneError(String(error))

@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import type { ContextStore } from '../../../src/eventstore/index.js'
+import { dcbFeature } from '../../../src/eventstore/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { PlainStore } from '../../eventstore/dcb/plain-store.js'
 import { type PlainSelection, tagsRequest } from '../../support/dcb-messages.js'
@@ -29,7 +30,10 @@ export class TaggedLoad {
     if (random.chance(0.5)) {
       const request = tagsRequest(head - 1 - random.below(3), [wanted])
       // Whether it succeeds does not matter: the plain store follows the log.
-      store.parts.dcb.tags[random.chance(0.6) ? 'add' : 'remove'](request).catch(() => {})
+      store
+        .feature(dcbFeature)
+        .tags[random.chance(0.6) ? 'add' : 'remove'](request)
+        .catch(() => {})
       await store.caughtUp()
     }
     const unless = {

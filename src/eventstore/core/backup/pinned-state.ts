@@ -1,12 +1,9 @@
 import type { GroupPosition } from '../../../consensus/index.js'
-import type { KeyValueStore, SegmentSummary } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
-import type { ContextCheckpoint } from '../context-state.js'
+import type { SegmentSummary } from '../../../storage/index.js'
+import type { CorePorts } from '../event-store-options.js'
+import type { PortableCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/pieces.js'
 import { relativeKey } from '../transfer/state-walk.js'
-
-/** A checkpoint of a context, without the fields that only make sense on the node that wrote it. */
-export type PortableCheckpoint = Omit<ContextCheckpoint, 'keySpace' | 'installed'>
 
 /** A context at a checkpoint. The files only grow after the lengths that are named here. */
 export interface PinnedContext {
@@ -43,27 +40,29 @@ const KEYS_PER_PAUSE = 512
 /** Contexts as they were at one checkpoint of the node, while appends go on. Must be closed. */
 export class PinnedState {
   readonly #iterator: AsyncIterator<readonly [key: Buffer, value: Buffer]>
+  readonly #keyKinds: readonly number[]
   readonly #releases: readonly (() => void)[]
 
   /** Must run between two checkpoints. One iterator serves all contexts, because a store allows fewer iterators than contexts. */
   constructor(
-    store: KeyValueStore,
+    { store, schema }: Pick<CorePorts, 'store' | 'schema'>,
     readonly contexts: readonly PinnedContext[],
     private readonly onClose: () => void
   ) {
-    const range = { gte: Buffer.of(CONTEXT_KEY_KINDS[0]!), lt: Buffer.of(CONTEXT_KEY_KINDS.at(-1)! + 1) }
+    this.#keyKinds = schema.keyKinds
+    const range = { gte: Buffer.of(this.#keyKinds[0]!), lt: Buffer.of(this.#keyKinds.at(-1)! + 1) }
     this.#iterator = store.iterate(range)[Symbol.asyncIterator]()
     this.#releases = contexts.map(({ hold }) => hold())
   }
 
-  /** The keys of all parts. Can be read once. `pause` is awaited every few milliseconds of work. */
+  /** The keys of all contexts. Can be read once. `pause` is awaited every few milliseconds of work. */
   async *keys(pause: () => Promise<void>): AsyncGenerator<KeyChunk> {
     const groups = new Map(this.contexts.map(({ keySpace, group }) => [keySpace, group]))
     let chunk = { group: 0, items: [] as Buffer[], bytes: 0 }
     let count = 0
     for await (const [key, value] of { [Symbol.asyncIterator]: () => this.#iterator }) {
       if (++count % KEYS_PER_PAUSE === 0) await pause()
-      const group = CONTEXT_KEY_KINDS.includes(key[0]!) ? groups.get(key.readUInt32BE(1)) : undefined
+      const group = this.#keyKinds.includes(key[0]!) ? groups.get(key.readUInt32BE(1)) : undefined
       if (group === undefined) continue
       if (group !== chunk.group || chunk.bytes >= CHUNK_BYTES) {
         if (chunk.bytes > 0) yield { group: chunk.group, items: Buffer.concat(chunk.items) }

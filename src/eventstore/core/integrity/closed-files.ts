@@ -14,17 +14,15 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { removeTables } from '../../features/dcb/index/table-files.js'
-import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextCheckpoint } from '../context-state.js'
-import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { firstKeySpace } from '../state/keys.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
 import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
 
-export interface ClosedFilesOptions extends ReplicaDirectory, Pick<EventStorePorts, 'store' | 'log'> {
+export interface ClosedFilesOptions extends ReplicaDirectory, Pick<CorePorts, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
   /** The segment that a start has to read: the active one, or a sealed one whose index is missing. */
@@ -70,8 +68,8 @@ export class ClosedFiles implements ReplicaFiles {
   }
 
   get firstToken(): number {
-    const { checkpointer, definition } = this.options
-    return firstTokenOf(checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined)
+    const { checkpointer, definition, schema } = this.options
+    return schema.firstToken(checkpointer.newest(definition.group)?.payload as ContextCheckpoint | undefined)
   }
 
   expected(): SegmentSummary {
@@ -106,7 +104,7 @@ export class ClosedFiles implements ReplicaFiles {
         rebuilding
       )
       const { recordsCrc, dataLength: length } = await rebuildSegment(fs, { ...rebuilding, fill })
-      await removeTables(this.options)
+      await this.options.schema.removeFiles(this.options)
       // After a crash before the file is patched, it is still corrupt, and the same command gives the same result.
       const segments = { ...checkpoint.segments, length, recordsCrc }
       await checkpointer.put(definition.group, { position, payload: { ...checkpoint, segments } }, [])

@@ -10,7 +10,7 @@ import {
 } from '../../../storage/index.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextDefinition, EventStoreOptions, EventStorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
 import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
@@ -25,8 +25,8 @@ import { acceptLossIn, requireSupplies, restoreRemaining, suppliedBy } from './u
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
-export interface IntegrityOptions extends Pick<EventStoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
-  readonly ports: EventStorePorts
+export interface IntegrityOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
+  readonly ports: CorePorts
   readonly checkpointer: Checkpointer
   readonly spare: Pick<SpareSegments, 'sources'>
   /** The files of the running replicas. */

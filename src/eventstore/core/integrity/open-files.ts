@@ -1,11 +1,10 @@
 import { join } from 'node:path'
 import { REPAIR_FILE, type SegmentSummary, type TokenRange, verifySegment } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextCheckpoint } from '../context-state.js'
 import type { ContextStore } from '../context-store.js'
 import type { ContextDefinition } from '../event-store-options.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
 import { placeholdersIn } from './placeholders.js'
 import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
@@ -47,7 +46,8 @@ export class OpenFiles implements ReplicaFiles {
     segment: number,
     { sources: others, scope, stubs = [] }: GiveUpOptions
   ): Promise<TokenRange[]> {
-    const { segments, manifest, options, parts, keySpace } = this.store.state
+    const { state } = this.store
+    const { segments, manifest, options, keySpace } = state
     if (scope === 'deleted') await this.#requireSpace(segment)
     const deletedBefore = await this.#makeSealed(segment)
     const wanted = this.expected(segment)
@@ -67,7 +67,7 @@ export class OpenFiles implements ReplicaFiles {
       await verifySegment(options.fs, path, summary, record => {
         hasLostTags ||= placeholdersIn(record).some(token => token >= deletedBefore)
       })
-      if (hasLostTags) await parts.dcb.indexes.discardFrom(segment)
+      if (hasLostTags) await state.eventsLost(segment)
       await segments.retention.runExclusive(() => manifest.exchange(segments, summary, replace))
       return lost
     } finally {
@@ -95,8 +95,8 @@ export class OpenFiles implements ReplicaFiles {
     // A checkpoint that is already running may have begun before the seal, so it may take two.
     for (let runs = 0; ; runs++) {
       const newest = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
-      if ((newest?.segments.segment ?? 0) > segment && firstTokenOf(newest) >= firstToken)
-        return firstTokenOf(newest)
+      const deletedBefore = state.features.firstToken(newest)
+      if ((newest?.segments.segment ?? 0) > segment && deletedBefore >= firstToken) return deletedBefore
       if (runs === 2)
         throw new ServerError('AXONIQ-9100', 'No checkpoint can be written: free some space, and try again')
       await this.checkpointer.run()

@@ -14,11 +14,11 @@ export async function adoptLoss(
   segment: number,
   { summaries }: RepairSources
 ): Promise<boolean> {
-  const { segments, parts, manifest, options } = state
+  const { segments, manifest, options } = state
   const findStub = () => segments.retention.offloaded.find(stub => stub.segment === segment)
   const stub = findStub()
   // A transformation adopts the files of other members itself.
-  if (stub === undefined || parts.transformations.backlog.eventsLeft > 0) return false
+  if (stub === undefined || state.isRewritingSegments) return false
   const copies = await summaries(segment, stub.nextToken)
   if (copies.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false
   const [newest] = copies
@@ -27,7 +27,7 @@ export async function adoptLoss(
   let isAdopted = false
   await segments.retention.runExclusive(async () => {
     if (findStub()?.recordsCrc !== stub.recordsCrc) return
-    await parts.dcb.indexes.discardFrom(segment)
+    await state.eventsLost(segment)
     const path = join(options.directory, REPLACEMENT_FILE)
     await manifest.exchange(segments, newest, () => segments.versions.adopt(newest, path))
     isAdopted = true

@@ -1,14 +1,8 @@
 import { type Clock, DelayedTask, type Logger, Mutex, reasonOf, Throttle } from '../../../kernel/index.js'
 import { type KeyRange, type KeyValueStore, StorageFullError } from '../../../storage/index.js'
 import type { ContextStore } from '../context-store.js'
+import type { ScrubOptions } from '../event-store-options.js'
 import { KeyKind } from '../state/keys.js'
-
-export interface ScrubOptions {
-  /** myelin.scrub.interval: the time that a background pass aims to take. */
-  readonly intervalMs: number
-  /** myelin.scrub.rate-max; also the rate of a pass that an operator has asked for. */
-  readonly bytesPerSecondMax: number
-}
 
 export interface ScrubberOptions extends ScrubOptions {
   readonly store: KeyValueStore
@@ -230,12 +224,7 @@ export class Scrubber {
       token = sealed ? nextToken : Number.POSITIVE_INFINITY
     }
     if (contextId < from[0] || !isOpen()) return
-    await this.#step(
-      pass,
-      what,
-      () => store.state.parts.dcb.index.verify(bytes => this.#take(pass, bytes)),
-      isOpen
-    )
+    await this.#step(pass, what, () => store.state.verifyFiles(bytes => this.#take(pass, bytes)), isOpen)
   }
 
   /** The engine verifies what it reads. No iterator stays open during a pause, because it would keep erased values on disk. */

@@ -35,7 +35,7 @@ export class SegmentManifest {
 
   private constructor(
     private readonly place: ManifestPlace,
-    private readonly keySpace: number,
+    readonly keySpace: number,
     /** A checkpoint contains the segments before this token. Later ones may be cut and sealed again by a start. */
     private durableBefore: number
   ) {}

@@ -1,13 +1,11 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type KeyValueStore, OfflineSegments, StorageCorruptionError } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
-import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextCheckpoint } from '../context-state.js'
-import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { contextBucket, firstKeySpace, prefixEnd } from '../state/keys.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/pieces.js'
 import { finishInstall, removeIncoming } from '../transfer/segment-install.js'
 import { relativeKey } from '../transfer/state-walk.js'
@@ -22,10 +20,10 @@ const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken:
  */
 export async function preserve(
   { name, group, contextId, dcb = false }: ContextDefinition,
-  place: ReplicaDirectory & EventStorePorts & { readonly checkpointer: Checkpointer },
+  place: ReplicaDirectory & CorePorts & { readonly checkpointer: Checkpointer },
   target = place.directory
 ): Promise<void> {
-  const { fs, checkpointer, sequencer, store, log } = place
+  const { fs, checkpointer, sequencer, store, log, schema } = place
   const folder = new PreservedFolder({ fs, directory: target })
   if (checkpointer.isBeingRemoved(group) || (await folder.syncIfComplete())) return
   const newest = checkpointer.newest(group)
@@ -43,12 +41,12 @@ export async function preserve(
   if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
   const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
   // The entries of deleted segments stay until the next one is sealed.
-  const expected = entries.filter(({ nextToken }) => nextToken > firstTokenOf(payload))
+  const expected = entries.filter(({ nextToken }) => nextToken > schema.firstToken(payload))
   const segments = await new OfflineSegments(place).describe(checkpoint.segments, expected)
   await folder.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
     {
-      keys: keysOf(store, keySpace),
+      keys: keysOf(store, schema.keyKinds, keySpace),
       entries: untilDamage(found.entries(group, position.index + 1, logEnd.index))
     }
   )
@@ -56,8 +54,12 @@ export async function preserve(
     log.info({ context: name, directory: place.directory }, 'the event store is preserved')
 }
 
-async function* keysOf(store: KeyValueStore, keySpace: number): AsyncGenerator<Buffer> {
-  for (const kind of CONTEXT_KEY_KINDS) {
+async function* keysOf(
+  store: KeyValueStore,
+  keyKinds: readonly number[],
+  keySpace: number
+): AsyncGenerator<Buffer> {
+  for (const kind of keyKinds) {
     const gte = contextBucket(kind, keySpace)
     for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) }))
       yield encodeItem(relativeKey(key), value)

@@ -2,8 +2,8 @@ import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import { type FileSystem, type OfflineSegment, StorageCorruptionError } from '../../../storage/index.js'
-import type { PortableCheckpoint } from '../backup/pinned-state.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
+import type { PortableCheckpoint } from '../state-schema.js'
 import { decodeItems, encodeItem } from '../transfer/pieces.js'
 
 /** Name of the folder in the directory of a context. */

@@ -1,20 +1,19 @@
 import { dirname } from 'node:path'
 import type { GroupPosition } from '../../../consensus/index.js'
 import { OfflineSegments, type RecordSource, type TransactionStamp } from '../../../storage/index.js'
-import { FEATURES } from '../../assemble.js'
 import { importKeys } from '../backup/state-import.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import { decodeEntryHeader, encodeEntry, entryBody } from '../entry.js'
-import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-import { removeLabel, writeLabel } from '../removal/replica-label.js'
+import { labelReplica, removeLabel } from '../removal/replica-label.js'
 import { firstKeySpace } from '../state/keys.js'
 import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
 import { ReturnedSegments } from './returned-segments.js'
 
-export interface PreservedStoresOptions extends EventStorePorts {
+export interface PreservedStoresOptions extends CorePorts {
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
   readonly suffix: string
@@ -95,7 +94,7 @@ export class PreservedStores {
   /** Leaves the files of a store that fits to the first transfer of a context. The context must be created next. */
   async offer(directory: string, definition: ContextDefinition): Promise<void> {
     const place = await this.#moveTo(definition, directory)
-    for (const part of FEATURES) await part.removeFiles?.(place)
+    await this.options.schema.removeFiles(place)
     await new ReturnedSegments(place).begin()
   }
 
@@ -133,7 +132,6 @@ export class PreservedStores {
   /** Moves a store into the directory of a context, and labels it before any state is written: after a deletion, only the label identifies it. */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
-    const { cluster, contextId, name, membership } = definition
     const own = await directories.of(definition.directory)
     if (own !== directory) {
       // The tombstone of the former context must not reach these files.
@@ -143,8 +141,7 @@ export class PreservedStores {
     }
     // Unconditional, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
-    const label = { contextId, name, directory: definition.directory, member: membership?.self }
-    if (cluster !== undefined) await writeLabel({ fs, directory: own }, { cluster, ...label })
+    await labelReplica({ fs, directory: own }, definition, definition.membership?.self)
     return this.#place(own)
   }
 

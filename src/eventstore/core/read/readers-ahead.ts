@@ -1,4 +1,4 @@
-import type { ContextStore } from '../context-store.js'
+import type { Logger } from '../../../kernel/index.js'
 
 /** An open stream of a classic or a DCB context. */
 export interface EventReader {
@@ -14,6 +14,14 @@ export interface ReaderAhead {
   readonly lastToken: number
 }
 
+interface ReadersAheadNeeds {
+  readonly name: string
+  readonly options: { readonly log: Logger }
+  readonly readers: readonly EventReader[]
+  lastToken(): number
+  currentLastToken(): Promise<number>
+}
+
 /** Clients choose their names, so log and list are bounded. */
 const READERS_MAX = 100
 
@@ -22,7 +30,7 @@ export class ReadersAhead {
   readonly #found = new WeakMap<EventReader, ReaderAhead>()
   readonly #logged = new Set<string>()
 
-  constructor(private readonly store: ContextStore) {}
+  constructor(private readonly store: ReadersAheadNeeds) {}
 
   /** Looks at a stream that was just opened. Never rejects. */
   async check(stream: EventReader, fromToken: number): Promise<void> {

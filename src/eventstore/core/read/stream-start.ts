@@ -1,4 +1,4 @@
-import type { ContextStore } from '../context-store.js'
+import type { StoreCore } from '../feature.js'
 
 const LOOK_AGAIN_MS = 1000
 
@@ -6,7 +6,10 @@ const LOOK_AGAIN_MS = 1000
  * Resolves when a new stream may send stored events. A node that is behind may have missed a transformation, so it first catches up with
  * its leader. A node without a leader serves what it has. Never rejects.
  */
-export async function awaitStreamStart(store: ContextStore, isWanted: () => boolean): Promise<void> {
+export async function awaitStreamStart(
+  store: Pick<StoreCore, 'options' | 'caughtUp'>,
+  isWanted: () => boolean
+): Promise<void> {
   const { clock, sequencer, group } = store.options
   let isAsking = false
   await new Promise<void>(resolve => {

@@ -1,19 +1,21 @@
 import { scanStored } from '../append/stored-event.js'
-import type { ContextState } from '../context-state.js'
+import type { IndexedSegments } from '../index/index-loading.js'
 
 const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024
 
-/** Token of the first event whose timestamp is at least `instantMs`; the next token when all are older or deleted; −1 if there never was one. */
+/**
+ * Implements `StateCore.tokenAt`. The index has the timestamps with which the events were appended, so the search starts no later than
+ * `firstPostdated`, the first token whose timestamp may have been raised since.
+ */
 export async function searchToken(
-  { segments, index, times, parts }: ContextState,
-  instantMs: number
+  { segments, index, times }: IndexedSegments,
+  instantMs: number,
+  firstPostdated: number
 ): Promise<number> {
   if (segments.nextToken === 0) return -1
-  let start = times.searchFrom(instantMs, [...index.pending, index.active]) ?? segments.nextToken
-  // The index has the timestamps with which the events were appended.
-  const { postdated } = parts.transformations.saved.extent
-  if (postdated !== undefined && postdated.timestampMs >= instantMs) start = Math.min(start, postdated.token)
+  const indexed = times.searchFrom(instantMs, [...index.pending, index.active]) ?? segments.nextToken
+  const start = Math.min(indexed, firstPostdated)
   if (start === segments.nextToken) return start
   const cursor = segments.cursor(start)
   try {

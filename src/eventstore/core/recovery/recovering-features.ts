@@ -1,31 +1,38 @@
+import assert from 'node:assert'
 import type { KeyValueBatch, TransactionRecord } from '../../../storage/index.js'
-import { FEATURES, type FeatureName, type SavedFeatures, savedFeatures } from '../../assemble.js'
-import type { FeatureRecovery, LostEntries } from '../feature.js'
+import type { Feature, FeatureRecovery, LostEntries, RestoredEntry } from '../feature.js'
+import type { FeatureSet } from '../feature-set.js'
+import type { SavedFeatures } from '../state-schema.js'
 
-/** Asks all parts which of the transactions that the log has lost were stored by entries of theirs. */
+/** Asks all features which of the transactions that the log has lost were stored by entries of theirs. */
 export class RecoveringFeatures {
-  readonly #recoveries = new Map<FeatureName, FeatureRecovery<unknown>>()
+  readonly #recoveries = new Map<string, FeatureRecovery<unknown>>()
 
   private constructor(
+    private readonly features: readonly Feature[],
     private readonly lost: LostEntries,
     private readonly saved: SavedFeatures
   ) {}
 
-  static async begin(lost: LostEntries, checkpoint: SavedFeatures | undefined): Promise<RecoveringFeatures> {
-    const parts = new RecoveringFeatures(lost, savedFeatures(checkpoint))
-    for (const { name, recover } of FEATURES) {
-      const recovery = await recover?.(lost, parts.saved[name])
-      if (recovery !== undefined) parts.#recoveries.set(name, recovery)
+  static async begin(
+    features: FeatureSet,
+    lost: LostEntries,
+    checkpoint: SavedFeatures | undefined
+  ): Promise<RecoveringFeatures> {
+    const recovering = new RecoveringFeatures(features.all, lost, features.savedFeatures(checkpoint))
+    for (const { name, recover } of features.all) {
+      const recovery = await recover?.(lost, recovering.saved[name])
+      if (recovery !== undefined) recovering.#recoveries.set(name, recovery)
     }
-    return parts
+    return recovering
   }
 
-  /** False when no part needs to see the transactions. */
+  /** Whether any feature needs to see the transactions. */
   get mayClaim(): boolean {
     return this.#recoveries.size > 0
   }
 
-  claim(record: TransactionRecord): ReturnType<FeatureRecovery<unknown>['claim']> {
+  claim(record: TransactionRecord): RestoredEntry | undefined {
     for (const recovery of this.#recoveries.values()) {
       const entry = recovery.claim(record)
       if (entry !== undefined) return entry
@@ -33,10 +40,26 @@ export class RecoveringFeatures {
     return undefined
   }
 
-  /** The values and changes of keys for a checkpoint that contains the claimed entries. */
-  async finish(): Promise<{ saved: SavedFeatures; changes: Iterable<(batch: KeyValueBatch) => void> }> {
+  /** Returns the entry that stored a transaction: the one that a feature claims, or else a plain append. */
+  restore(record: TransactionRecord): RestoredEntry {
+    const entry =
+      this.claim(record) ??
+      this.features.find(feature => feature.restoreTransaction)?.restoreTransaction?.(record)
+    assert(entry !== undefined, 'one feature can restore any transaction')
+    return entry
+  }
+
+  /**
+   * Returns the values and the changes of keys for a checkpoint that contains the claimed entries. `lostBefore` is the first token of event
+   * files whose state is lost, and otherwise 0.
+   */
+  async finish(
+    lostBefore: number
+  ): Promise<{ saved: SavedFeatures; changes: Iterable<(batch: KeyValueBatch) => void> }> {
     const saved = { ...this.saved }
     for (const [name, recovery] of this.#recoveries) saved[name] = await recovery.finish()
+    for (const { name, recoverDeleted } of this.features)
+      if (lostBefore > 0 && recoverDeleted) saved[name] = recoverDeleted(lostBefore)
     this.lost.overlay.freeze()
     return { saved, changes: this.lost.overlay.frozenChanges() }
   }

@@ -13,22 +13,21 @@ import {
   type TransactionRecord,
   type UncheckpointedTransactions
 } from '../../../storage/index.js'
-import { appendOf } from '../../features/aggregates/append-entry.js'
-import { deletedWithoutTrace } from '../../features/retention/retention-state.js'
 import type { Checkpointer, GroupCheckpoint } from '../checkpoint/checkpointer.js'
-import type { ContextCheckpoint } from '../context-state.js'
 import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
+import type { FeatureSet } from '../feature-set.js'
 import type { RecoveredLog, Sequencer } from '../ports.js'
 import { firstKeySpace } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
-import type { SegmentPlace } from '../transfer/segment-install.js'
+import type { ContextCheckpoint, SegmentPlace } from '../state-schema.js'
 import { LaterRecords } from './later-records.js'
 import { RecoveringFeatures } from './recovering-features.js'
 import { forgetPartsFrom } from './stored-indexes.js'
 
 export interface TakeOverOptions {
   readonly definition: ContextDefinition
+  readonly features: FeatureSet
   readonly place: SegmentPlace
   readonly store: KeyValueStore
   readonly sequencer: Sequencer
@@ -200,10 +199,10 @@ class TakeOver {
   /** Appends the lost transactions to the log. The start then applies them from there, as usual. */
   async #restoreLog(lost: readonly TransactionRecord[]): Promise<void> {
     const { contextId } = this.options.definition
-    const parts = await this.#recoverParts(lost.at(-1)!.storedAtMs)
+    const features = await this.#recoverFeatures(lost.at(-1)!.storedAtMs)
     const entries = lost.map((record): CommittedEntry => {
       const { logIndex: index, logTerm: term, storedAtMs } = record
-      const { kind, body } = parts.claim(record) ?? appendOf(record)
+      const { kind, body } = features.restore(record)
       return { index, term, data: encodeEntry({ kind, contextId, storedAtMs }, body) }
     })
     await this.found.restore(this.#group, entries)
@@ -213,14 +212,13 @@ class TakeOver {
   async #moveCheckpoint(later: UncheckpointedTransactions): Promise<GroupCheckpoint> {
     const { store, checkpointer, sequencer } = this.options
     const { end, newest, transactions, events } = later
-    const parts = await this.#recoverParts(newest.storedAtMs)
-    if (parts.mayClaim) await this.#find(record => parts.claim(record))
-    const { saved, changes } = await parts.finish()
+    const features = await this.#recoverFeatures(newest.storedAtMs)
+    if (features.mayClaim) await this.#find(record => features.claim(record))
+    const firstToken = this.#isUnknown ? this.#from!.segment : 0
+    const { saved, changes } = await features.finish(firstToken)
     const from = this.#payload?.segments.segment ?? 0
     const forgotten = end.segment === from ? [] : await forgetPartsFrom(store, this.#keySpace, from)
-    const firstToken = this.#isUnknown ? this.#from!.segment : 0
-    const retention = firstToken > 0 && { retention: deletedWithoutTrace(firstToken) }
-    const payload: ContextCheckpoint = { segments: end, ...saved, ...retention, keySpace: this.#keySpace }
+    const payload: ContextCheckpoint = { segments: end, ...saved, keySpace: this.#keySpace }
     const { membership } = this.#position
     const position = {
       index: newest.logIndex,
@@ -239,10 +237,11 @@ class TakeOver {
     return { position, payload }
   }
 
-  #recoverParts(newestAtMs: number): Promise<RecoveringFeatures> {
+  #recoverFeatures(newestAtMs: number): Promise<RecoveringFeatures> {
     const overlay = new StateOverlay(this.options.store)
     const remaining = () => this.found.entries(this.#group, this.#position.index + 1, this.#lastIndex)
     return RecoveringFeatures.begin(
+      this.options.features,
       { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
       this.#payload
     )

@@ -8,17 +8,15 @@ import {
   TEMPORARY_FILES,
   type TransactionStamp
 } from '../../../storage/index.js'
-import { FEATURES } from '../../assemble.js'
-import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
-import type { ContextCheckpoint } from '../context-state.js'
-import type { ContextDefinition, EventStorePorts } from '../event-store-options.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
 import { preserve } from '../preserved/preserve.js'
 import { PreservedFolder } from '../preserved/preserved-folder.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { mayBeUnmounted } from '../recovery/missing-directory.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { removeIncoming } from '../transfer/segment-install.js'
 import { LabelQueue } from './label-queue.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
@@ -29,12 +27,12 @@ import {
   restoreQuarantined,
   type TokenRange
 } from './quarantined-events.js'
-import { LABEL_FILE, readLabel, removeLabel, writeLabel } from './replica-label.js'
+import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED } from './spare-segments.js'
 
 export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
 
-export interface ReplicaFilesOptions extends EventStorePorts {
+export interface ReplicaFilesOptions extends CorePorts {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly checkpointer: Checkpointer
@@ -64,11 +62,11 @@ export class ReplicaFiles {
 
   /** Rejects if the checkpoint of a replica has events, and its directory may be a bare mount point. */
   async requireMounted(definition: ContextDefinition): Promise<void> {
-    const { checkpointer, directories } = this.options
+    const { checkpointer, directories, schema } = this.options
     const checkpoint = checkpointer.newest(definition.group)?.payload as
       | Partial<ContextCheckpoint>
       | undefined
-    if ((checkpoint?.segments?.nextToken ?? 0) <= firstTokenOf(checkpoint)) return
+    if ((checkpoint?.segments?.nextToken ?? 0) <= schema.firstToken(checkpoint)) return
     const { directory, isEmpty } = await directories.inspect(definition.directory)
     if (isEmpty) throw new Error(mayBeUnmounted(directory))
   }
@@ -108,29 +106,24 @@ export class ReplicaFiles {
    * Creates and labels the directory of a new replica, unless it has files that may be another context's. Rejects if that fails: once a
    * deleted context has left the metadata, only the label leads from its state to its directory.
    */
-  async labelIfEmpty({ cluster, contextId, name, directory, membership }: ContextDefinition): Promise<void> {
+  async labelIfEmpty(definition: ContextDefinition): Promise<void> {
     const { fs, directories } = this.options
-    if (cluster === undefined) return
-    const { directory: path } = await directories.inspect(directory)
-    if ((await fs.list(path)).some(file => file !== LABEL_FILE)) return
-    await fs.createDirectory(path)
-    await writeLabel(
-      { fs, directory: path },
-      { cluster, contextId, name, directory, member: membership?.self }
-    )
+    if (definition.cluster === undefined) return
+    const { directory } = await directories.inspect(definition.directory)
+    if ((await fs.list(directory)).some(file => file !== LABEL_FILE)) return
+    await fs.createDirectory(directory)
+    await labelReplica({ fs, directory }, definition, definition.membership?.self)
   }
 
   /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */
-  async label(
-    { cluster, contextId, name, directory, group }: ContextDefinition,
-    path: string
-  ): Promise<void> {
+  async label(definition: ContextDefinition, directory: string): Promise<void> {
     const { fs, sequencer, log } = this.options
-    if (cluster === undefined) return
-    const member = sequencer.applied(group).membership?.self
-    await writeLabel({ fs, directory: path }, { cluster, contextId, name, directory, member }).catch(
-      (error: unknown) =>
-        log.warn({ context: name, reason: reasonOf(error) }, 'the label of a replica could not be written')
+    const member = sequencer.applied(definition.group).membership?.self
+    await labelReplica({ fs, directory }, definition, member).catch((error: unknown) =>
+      log.warn(
+        { context: definition.name, reason: reasonOf(error) },
+        'the label of a replica could not be written'
+      )
     )
   }
 
@@ -230,7 +223,7 @@ export class ReplicaFiles {
   /** Removes indexes and unfinished files. */
   async #removeDerived(replica: ReplicaDirectory): Promise<void> {
     await removeIncoming(replica)
-    for (const part of FEATURES) await part.removeFiles?.(replica)
+    await this.options.schema.removeFiles(replica)
     if (await replica.fs.isDirectory(replica.directory))
       for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))
   }

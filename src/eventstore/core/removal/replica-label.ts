@@ -1,6 +1,7 @@
 import { basename, join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { FileSystem } from '../../../storage/index.js'
+import type { ContextDefinition } from '../event-store-options.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 
 /** Name of the label in the directory of a replica. */
@@ -40,6 +41,15 @@ export async function readMovedLabel({ fs, directory }: Location): Promise<Repli
   const stored = (await readJsonFile(fs, join(directory, LABEL_FILE))) ?? {}
   const { checksum, ...label } = stored as ReplicaLabel & { readonly checksum?: number }
   return checksum === checksumOf(label) ? label : undefined
+}
+
+/** Labels a directory as this member's replica of a context. Does nothing if the definition names no cluster. */
+export async function labelReplica(
+  location: Location,
+  { cluster, contextId, name, directory }: ContextDefinition,
+  member: number | undefined
+): Promise<void> {
+  if (cluster !== undefined) await writeLabel(location, { cluster, contextId, name, directory, member })
 }
 
 /** Writes the label durably, unless the directory has the same one. An earlier label of the same context survives a failure or a crash. */

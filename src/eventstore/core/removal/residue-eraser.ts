@@ -1,12 +1,13 @@
 import { type Clock, DelayedTask, type Logger, reasonOf } from '../../../kernel/index.js'
 import { type KeyValueStore, StorageFullError } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { Sequencer } from '../ports.js'
 import { contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from '../state/keys.js'
+import type { StateSchema } from '../state-schema.js'
 
 export interface ResidueEraserOptions {
   readonly store: KeyValueStore
+  readonly schema: StateSchema
   readonly sequencer: Sequencer
   readonly checkpointer: Checkpointer
   /** A backup or a transfer is reading the state store. Its iterators keep deleted values from being compacted away. */
@@ -150,7 +151,7 @@ export class ResidueEraser {
 
   async #compact(contextId: number): Promise<void> {
     const keySpace = firstKeySpace(contextId)
-    for (const kind of CONTEXT_KEY_KINDS) {
+    for (const kind of this.options.schema.keyKinds) {
       for (const space of [keySpace, otherKeySpace(keySpace)]) {
         const gte = contextBucket(kind, space)
         await this.options.store.compact({ gte, lt: prefixEnd(gte) })

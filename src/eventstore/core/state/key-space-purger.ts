@@ -6,9 +6,14 @@ import { purgeKeySpaces } from './purge.js'
 /** Deletes whole key spaces from the state store. One purge runs at a time, and the requests that wait for it share the next one. */
 export class KeySpacePurger {
   readonly #mutex = new Mutex()
-  readonly purge = batched<number>(this.#mutex, keySpaces => purgeKeySpaces(this.store, keySpaces))
+  readonly purge = batched<number>(this.#mutex, keySpaces =>
+    purgeKeySpaces(this.store, this.keyKinds, keySpaces)
+  )
 
-  constructor(private readonly store: KeyValueStore) {}
+  constructor(
+    private readonly store: KeyValueStore,
+    private readonly keyKinds: readonly number[]
+  ) {}
 
   /** Context ids are never reused. So keys that a crash leaves behind take disk space, but are never read. */
   async purgeContext(contextId: number): Promise<void> {

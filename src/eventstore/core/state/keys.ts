@@ -3,7 +3,7 @@ import assert from 'node:assert'
 /**
  * Keys of the state in the key-value store, as of the last checkpoint. A key is a bucket and a suffix, which orders the items of the
  * bucket. The bucket is kind and key space; for data of one aggregate, the length of its id and the id follow. A context has two key
- * spaces: one holds its state, and the other is empty or receives the state that will replace it. Parts add kinds of their own.
+ * spaces: one holds its state, and the other is empty or receives the state that will replace it. Features add kinds of their own.
  */
 export const KeyKind = {
   /** bucket: one aggregate; suffix: first token of a part; value: file positions of the aggregate's events in this part */

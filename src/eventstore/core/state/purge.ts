@@ -1,5 +1,4 @@
 import type { KeyRange, KeyValueStore } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import { contextBucket, KeyKind, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
@@ -8,9 +7,13 @@ const PURGE_BATCH = 1000
  * Removes every key of these key spaces. Keys that a crash leaves behind are removed when the context is opened again. Most of the
  * spaces are empty then, and one search skips all of them up to the next key.
  */
-export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly number[]): Promise<void> {
+export async function purgeKeySpaces(
+  store: KeyValueStore,
+  keyKinds: readonly number[],
+  keySpaces: readonly number[]
+): Promise<void> {
   const sorted = keySpaces.toSorted((a, b) => a - b)
-  for (const kind of [...CONTEXT_KEY_KINDS, KeyKind.manifest]) {
+  for (const kind of [...keyKinds, KeyKind.manifest]) {
     for (let next = await firstUsed(store, kind, sorted); next !== undefined; ) {
       const used = next
       const gte = contextBucket(kind, used)
@@ -24,9 +27,12 @@ export async function purgeKeySpaces(store: KeyValueStore, keySpaces: readonly n
   }
 }
 
-export async function hasKeys(store: KeyValueStore, keySpace: number): Promise<boolean> {
-  for (const kind of CONTEXT_KEY_KINDS)
-    if ((await firstUsed(store, kind, [keySpace])) !== undefined) return true
+export async function hasKeys(
+  store: KeyValueStore,
+  keyKinds: readonly number[],
+  keySpace: number
+): Promise<boolean> {
+  for (const kind of keyKinds) if ((await firstUsed(store, kind, [keySpace])) !== undefined) return true
   return false
 }
 

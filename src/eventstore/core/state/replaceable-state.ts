@@ -1,21 +1,28 @@
 import { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../context-state.js'
 
-/**
- * The state that client reads use. A state received from a peer may replace it during a read; the read then waits, and continues or begins
- * again with the new state.
- */
-export class ReplaceableState {
+/** A state that a transfer may replace at any time. Callers must not retain `current` across an `await` if they need the newest one. */
+export interface LiveState<State> {
+  readonly current: State
+  /**
+   * Reads from the state, and again if it is replaced meanwhile, because the result may be incomplete. Corrupt data fails with AXONIQ-9000.
+   */
+  read<T>(read: (state: State) => Promise<T>): Promise<T>
+  /** Like `read`, for a result in chunks. When `read` is called again, it must continue after the last chunk that was yielded here. */
+  readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
+}
+
+/** The state that client reads use. While a state received from a peer replaces it, reads wait, and then continue with the new state. */
+export class ReplaceableState<State> implements LiveState<State> {
   #replacing: Promise<void> | undefined
   #refusal: Error | undefined
 
   constructor(
-    private state: ContextState,
+    private state: State,
     /** Turns an error of a read into the one that the client gets. */
     private readonly failed: (error: unknown) => unknown
   ) {}
 
-  get current(): ContextState {
+  get current(): State {
     return this.state
   }
 
@@ -34,7 +41,7 @@ export class ReplaceableState {
   }
 
   /** Reads wait until the returned function is called with the state to use from then on. */
-  beginReplacement(): (state: ContextState) => void {
+  beginReplacement(): (state: State) => void {
     let finish: () => void = () => {}
     this.#replacing = new Promise(resolve => {
       finish = resolve
@@ -46,8 +53,7 @@ export class ReplaceableState {
     }
   }
 
-  /** Runs the read again when the state was replaced meanwhile, because its result may be incomplete. */
-  async read<T>(read: (state: ContextState) => Promise<T>): Promise<T> {
+  async read<T>(read: (state: State) => Promise<T>): Promise<T> {
     for (;;) {
       const state = await this.#settled()
       try {
@@ -59,8 +65,7 @@ export class ReplaceableState {
     }
   }
 
-  /** Calls `read` again when the state was replaced. It must then continue after the last piece that was yielded here. */
-  async *readPieces<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
+  async *readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
     for (;;) {
       const state = await this.#settled()
       try {
@@ -75,13 +80,33 @@ export class ReplaceableState {
     }
   }
 
-  async #settled(): Promise<ContextState> {
+  async #settled(): Promise<State> {
     if (this.#replacing !== undefined) await this.#replacing
     if (this.#refusal !== undefined) throw this.#refusal
     return this.state
   }
 
-  #isCurrent(state: ContextState): boolean {
+  #isCurrent(state: State): boolean {
     return state === this.state && this.#replacing === undefined && this.#refusal === undefined
+  }
+}
+
+/** One component of a live state, such as the state of one feature within that of its context. */
+export class SelectedState<Whole, State> implements LiveState<State> {
+  constructor(
+    private readonly whole: LiveState<Whole>,
+    private readonly select: (whole: Whole) => State
+  ) {}
+
+  get current(): State {
+    return this.select(this.whole.current)
+  }
+
+  read<T>(read: (state: State) => Promise<T>): Promise<T> {
+    return this.whole.read(whole => read(this.select(whole)))
+  }
+
+  readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
+    return this.whole.readPieces(whole => read(this.select(whole)))
   }
 }

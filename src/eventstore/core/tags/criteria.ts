@@ -1,4 +1,5 @@
 import { encodeInt64Fields, encodePair, FieldReader, ServerError, wrapMessage } from '../../../wire/index.js'
+import type { Pace } from '../read/pace.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
 /** An event meets a criterion when it has all of the tags, and one of the names if there are any. */
@@ -14,6 +15,36 @@ export type Criteria = readonly Criterion[]
 export interface Selection {
   readonly from: number
   readonly criteria: Criteria
+}
+
+/** No selected event may exist. */
+export interface Condition extends Selection {
+  /** The `ConsistencyCondition` as the client sent it. */
+  readonly bytes: Buffer
+}
+
+/** A moment in the history of a context. It means the same on every member, because it counts only applied entries. */
+export interface Checked {
+  /** No event below this token broke the condition. */
+  readonly head: number
+  /** Number of tag changes that were applied before the check began. */
+  readonly tagChanges: number
+}
+
+/** A stored event with its position in the context. */
+export interface FoundEvent {
+  readonly token: number
+  readonly event: Buffer
+}
+
+/** Evaluates criteria on events that retention has deleted. */
+export interface DeletedEvents {
+  /** Whether deleted events count. False if there are none, or if the context ignores them. */
+  readonly areInForce: boolean
+  /** Returns a token after which no deleted event has matched; undefined if none at or after `from` has. */
+  lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined>
+  /** Returns the error for a read that would have returned the deleted event with this token. `subject` names what is being read. */
+  readError(subject: string, token: number): ServerError
 }
 
 /** dcb.proto: protobuf tags. Conditions and all requests for events have their position and their criteria in the same fields. */

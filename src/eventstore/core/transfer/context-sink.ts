@@ -2,9 +2,8 @@ import assert from 'node:assert'
 import type { GroupPosition, StateSink } from '../../../consensus/index.js'
 import { isSameSegment, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { savedFeatures } from '../../assemble.js'
-import type { ContextCheckpoint } from '../context-state.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
+import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
 import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
 import { decodePiece } from './pieces.js'
 import type { SegmentStaging } from './segment-staging.js'
@@ -20,6 +19,7 @@ export interface ContextSinkOptions {
   readonly contextId: number
   readonly staging: Staging
   readonly store: KeyValueStore
+  readonly schema: StateSchema
   /** Segments of this node, after all their data was written to the files. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
   readonly isDropped: (segment: number) => boolean
@@ -121,7 +121,7 @@ export class ContextSink implements StateSink {
       await SegmentManifest.create(this.options.store, state.keySpace, this.#manifest.segments.slice(0, -1))
       await this.options.install(position, {
         segments: { segment, length, nextToken, recordsCrc },
-        ...savedFeatures(this.#manifest),
+        ...this.options.schema.savedFeatures(this.#manifest),
         keySpace: state.keySpace,
         installed: await segments.seal()
       })

@@ -4,9 +4,9 @@ import { type Clock, withTimeout } from '../../../kernel/index.js'
 import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
+import type { SegmentPlace } from '../state-schema.js'
 import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
 import { encodePiece } from './pieces.js'
-import type { SegmentPlace } from './segment-install.js'
 import type { StateWalk } from './state-walk.js'
 
 export interface ContextSourceOptions extends SegmentPlace {

@@ -3,17 +3,16 @@ import type { GroupPosition, StateSink, StateSource, StateTransfer } from '../..
 import { type Clock, type Logger, Mutex, type Timer } from '../../../kernel/index.js'
 import { type KeyValueStore, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { savedFeatures } from '../../assemble.js'
-import { firstTokenOf } from '../../features/retention/retention-state.js'
 import type { PinnedContext } from '../backup/pinned-state.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import type { ContextCheckpoint, ContextState } from '../context-state.js'
+import type { ContextState } from '../context-state.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
 import { firstKeySpace, otherKeySpace } from '../state/keys.js'
+import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
 import { requireContinuation } from './continuation.js'
-import { decodeManifest, MANIFEST_FORMAT, PLAIN_FORMAT } from './manifest.js'
+import { decodeManifest, PLAIN_FORMAT } from './manifest.js'
 import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
 import { StateStaging } from './state-staging.js'
@@ -31,6 +30,7 @@ export interface TransferableContext {
 
 export interface ContextTransferOptions {
   readonly store: KeyValueStore
+  readonly schema: StateSchema
   readonly checkpointer: Checkpointer
   /** Removes all keys of a key space. */
   readonly purge: (keySpace: number) => Promise<void>
@@ -122,17 +122,19 @@ export class ContextTransfer implements StateTransfer {
       ...checkpoint
     } = newest.payload as ContextCheckpoint
     const { retention: old, integrity } = state.segments
-    const segments = this.#segmentsAt(checkpoint.segments, firstTokenOf(checkpoint)).map(summary => ({
-      path: join(directory, segmentFileName(summary.segment, suffix)),
-      summary,
-      isIntact: () => !integrity.isCorrupt(summary.segment),
-      verify: async () => {
-        await integrity.check(summary.segment)
-        if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
-        return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
-      },
-      ...(old.isOffloaded(summary.segment) && { fetch: (from: number) => old.chunks(summary, from) })
-    }))
+    const segments = this.#segmentsAt(checkpoint.segments, this.options.schema.firstToken(checkpoint)).map(
+      summary => ({
+        path: join(directory, segmentFileName(summary.segment, suffix)),
+        summary,
+        isIntact: () => !integrity.isCorrupt(summary.segment),
+        verify: async () => {
+          await integrity.check(summary.segment)
+          if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
+          return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
+        },
+        ...(old.isOffloaded(summary.segment) && { fetch: (from: number) => old.chunks(summary, from) })
+      })
+    )
     return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
   }
 
@@ -150,7 +152,8 @@ export class ContextTransfer implements StateTransfer {
     const sink = new ContextSink({
       contextId: this.context.state.options.contextId,
       staging,
-      store: this.context.state.options.store,
+      store: this.options.store,
+      schema: this.options.schema,
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
       isDropped: segment =>
         returned?.dropped.has(segment) ?? this.context.state.segments.retention.isOffloaded(segment),
@@ -193,19 +196,19 @@ export class ContextTransfer implements StateTransfer {
 
   #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
     const { state } = this.context
-    const { contextId } = state.options
-    const walk = new StateWalk(this.options.store, keySpace)
+    const { contextId, store, schema } = state.options
+    const walk = new StateWalk(store, schema.keyKinds, keySpace)
     const release = hold()
     return new ContextSource({
       ...state.options,
       pinned: segments,
       position,
       manifest: {
-        format: checkpoint.retention === undefined ? PLAIN_FORMAT : MANIFEST_FORMAT,
+        format: Math.max(PLAIN_FORMAT, schema.manifestFormat(checkpoint)),
         contextId,
         segments: segments.map(({ summary }) => summary),
         dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
-        ...savedFeatures(checkpoint)
+        ...schema.savedFeatures(checkpoint)
       },
       walk,
       slots: state.options.cache.limiter,
@@ -256,7 +259,12 @@ export class ContextTransfer implements StateTransfer {
     const incoming = incomingName(nextIncoming(newest?.installed))
     this.#staging = {
       segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
-      state: new StateStaging(this.options.store, otherKeySpace(state.keySpace), this.options.purge)
+      state: new StateStaging(
+        this.options.store,
+        this.options.schema.keyKinds,
+        otherKeySpace(state.keySpace),
+        this.options.purge
+      )
     }
     return this.#staging
   }

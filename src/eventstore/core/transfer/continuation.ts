@@ -7,7 +7,7 @@ import {
   StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
-import type { SegmentPlace } from './segment-install.js'
+import type { SegmentPlace } from '../state-schema.js'
 import type { SegmentStaging } from './segment-staging.js'
 
 export interface OwnEvents {

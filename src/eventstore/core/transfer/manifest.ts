@@ -1,6 +1,6 @@
 import type { SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { SavedFeatures } from '../../assemble.js'
+import type { SavedFeatures } from '../state-schema.js'
 
 /** Describes the checkpoint of a context, without its keys. */
 export interface Manifest extends SavedFeatures {
@@ -29,7 +29,7 @@ export interface Have {
 
 /** Since format 2, keys may hold indexes of segment parts. States of older formats are accepted. */
 export const PLAIN_FORMAT = 2
-/** For states that release 0.2.0 could not open, and so has to refuse. */
+/** The newest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
 export const MANIFEST_FORMAT = 3
 
 /** Maximum number of ranges in an answer. Keys after these ranges are sent again. */

@@ -11,26 +11,7 @@ import {
   unlinkEventFile
 } from '../../../storage/index.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-
-export interface SegmentPlace {
-  readonly fs: FileSystem
-  /** Directory of the context. */
-  readonly directory: string
-  readonly suffix: string
-}
-
-/**
- * Stored in a checkpoint whose state came from a peer. The files were received in a separate directory, and some may still have to be moved
- * to the directory of the context.
- */
-export interface InstalledSegments {
-  /** Name below the directory of the context. */
-  readonly directory: string
-  /** First tokens of all segments of the state. */
-  readonly segments: readonly number[]
-  /** Those of them that are taken from the folder `RETURNED`. */
-  readonly returned?: readonly number[]
-}
+import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
 
 /** The folder with the files that a member has brought back from a preserved store. */
 export const RETURNED = 'returned'

@@ -16,8 +16,8 @@ import {
   writeStub
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
+import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
 import type { SegmentPiece } from './pieces.js'
-import type { InstalledSegments, SegmentPlace } from './segment-install.js'
 
 export interface SegmentStagingOptions extends SegmentPlace {
   /** Name of a directory below the context's. Events are never read from there. */

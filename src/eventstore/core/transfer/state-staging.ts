@@ -1,6 +1,5 @@
 import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
 import { purgeKeySpaces, purgeRange } from '../state/purge.js'
 import type { StateRange } from './manifest.js'
@@ -23,8 +22,9 @@ export class StateStaging {
 
   constructor(
     private readonly store: KeyValueStore,
+    private readonly keyKinds: readonly number[],
     readonly keySpace: number,
-    private readonly purge = (keySpace: number) => purgeKeySpaces(store, [keySpace])
+    private readonly purge = (keySpace: number) => purgeKeySpaces(store, keyKinds, [keySpace])
   ) {}
 
   /** Everything was received, up to the end. */
@@ -79,7 +79,7 @@ export class StateStaging {
   async #removeEarlier(start: Buffer, end: Buffer): Promise<void> {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++
-    for (const kind of CONTEXT_KEY_KINDS) {
+    for (const kind of this.keyKinds) {
       const bucket = contextBucket(kind, this.keySpace)
       const startsAbove = start.length > 0 && start[0]! > kind
       const endsBelow = !isLast(end) && end[0]! < kind

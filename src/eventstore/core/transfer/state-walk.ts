@@ -1,7 +1,6 @@
 import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
-import { CONTEXT_KEY_KINDS } from '../../assemble.js'
 import { BUCKET_BYTES, contextBucket, prefixEnd } from '../state/keys.js'
 import type { StateRange } from './manifest.js'
 import { encodeItem, PIECE_BYTES_MAX, type RangePiece } from './pieces.js'
@@ -40,8 +39,8 @@ export class StateWalk {
   #closed = false
 
   /** Creates all iterators without waiting in between, so that they show the same state. Must run between two checkpoints. */
-  constructor(store: KeyValueStore, keySpace: number) {
-    this.#iterators = CONTEXT_KEY_KINDS.map(kind => {
+  constructor(store: KeyValueStore, keyKinds: readonly number[], keySpace: number) {
+    this.#iterators = keyKinds.map(kind => {
       const gte = contextBucket(kind, keySpace)
       return store.iterate({ gte, lt: prefixEnd(gte) })[Symbol.asyncIterator]()
     })

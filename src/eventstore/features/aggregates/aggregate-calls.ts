@@ -1,16 +1,18 @@
 import { checkEvents, markSnapshot } from '../../../wire/index.js'
 import { checkAggregates, checkSize, mayExist } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import type { ContextStore } from '../../core/context-store.js'
-import { type Caller, Pace } from '../../core/read/pace.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { Caller } from '../../core/read/pace.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import {
   type AggregateEventsRequest,
   firstRemainingSequence,
   readAggregateEvents
 } from './aggregate-reader.js'
-import { CONVERTED } from './aggregate-state.js'
+import { type AggregateState, CONVERTED } from './aggregate-state.js'
 import { AggregateEntry, encodeAppendEntry } from './append-entry.js'
+import type { ConditionalAppender } from './positioned-append.js'
 import { PositionedAppend } from './positioned-append.js'
 import { type Reserved, SequenceCheck } from './sequence-check.js'
 import { invalidSequence } from './sequence-rule.js'
@@ -18,12 +20,32 @@ import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
 const PATIENT: Caller = { cancelled: false }
 
+export interface AggregateNeeds {
+  readonly snapshots: {
+    newest(
+      aggregateId: string,
+      to: number
+    ): Promise<{ readonly sequenceNumber: number; readonly event: Buffer } | undefined>
+  }
+  readonly dcb: { readonly isActive: boolean; readonly appends: ConditionalAppender }
+}
+
 /** The operations of the service EventStore on the events of aggregates. */
 export class AggregateCalls {
   readonly #sequences: SequenceCheck
 
-  constructor(private readonly store: ContextStore) {
-    this.#sequences = new SequenceCheck({ index: () => store.state.index, caughtUp: () => store.caughtUp() })
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      'limits' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'pace'
+    >,
+    private readonly state: LiveState<AggregateState>,
+    private readonly needs: AggregateNeeds
+  ) {
+    this.#sequences = new SequenceCheck({
+      index: () => state.current.context.index,
+      caughtUp: () => store.caughtUp()
+    })
   }
 
   /**
@@ -32,16 +54,21 @@ export class AggregateCalls {
    */
   async append(events: readonly Buffer[], caller = PATIENT): Promise<number | undefined> {
     if (events.length === 0) return undefined
-    const { store } = this
+    const { store, state } = this
+    const { dcb } = this.needs
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
     throwIfRefused(checkSize(events.length, bytes, store.limits))
     checkEvents(events)
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
-    const scan = store.state.parts.aggregates.scan(entry)
+    const scan = state.current.scan(entry)
     throwIfRefused(checkAggregates(scan))
     if (scan.conflict !== undefined) throw invalidSequence(scan.conflict)
-    if (!store.isDcb && (await this.#appendClassic(entry, scan))) return undefined
-    return new PositionedAppend(store, { events, scan }, this.#pace(caller)).run()
+    if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
+    return new PositionedAppend(
+      { store, state, appends: dcb.appends },
+      { events, scan },
+      this.store.pace(caller)
+    ).run()
   }
 
   /** EventStore.ListAggregateEvents, in pieces. A read from 0 that allows snapshots begins with the newest snapshot. */
@@ -53,26 +80,26 @@ export class AggregateCalls {
     const to = maxSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
     let from = Math.max(0, request.initialSequence)
     if (request.allowSnapshots && from === 0) {
-      const snapshot = await store.read(state => state.parts.snapshots.stored.newest(aggregateId, to))
+      const snapshot = await this.needs.snapshots.newest(aggregateId, to)
       if (snapshot !== undefined) {
         yield [markSnapshot(snapshot.event)]
         from = snapshot.sequenceNumber + 1
       }
     }
     // Taken before the classic events are read: if they ended only during that read, the last ones would be missing in between.
-    const { classicEnd } = store.state.parts.aggregates
+    const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
-      for await (const events of store.readPieces(state =>
-        readAggregateEvents(state, { aggregateId, from, to })
+      for await (const events of this.state.readPieces(state =>
+        readAggregateEvents(state.context, { aggregateId, from, to })
       )) {
         from += events.length
         yield events
       }
     }
     if (classicEnd === undefined) return
-    for await (const found of store.readPieces(state =>
-      new TaggedAggregate(state, aggregateId, this.#pace(caller)).events(from, end)
+    for await (const found of this.state.readPieces(state =>
+      new TaggedAggregate(state, aggregateId, this.store.pace(caller)).events(from, end)
     )) {
       if (found.length > 0) from = found.at(-1)!.token + 1
       yield found.map(({ event }) => event)
@@ -83,8 +110,8 @@ export class AggregateCalls {
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {
     await this.store.caughtUp()
     let next = fromToken
-    for await (const found of this.store.readPieces(state =>
-      new TaggedAggregate(state, aggregateId, this.#pace(PATIENT)).withTokens(next)
+    for await (const found of this.state.readPieces(state =>
+      new TaggedAggregate(state, aggregateId, this.store.pace(PATIENT)).withTokens(next)
     )) {
       if (found.length === 0) continue
       next = found.at(-1)!.token + 1
@@ -94,17 +121,19 @@ export class AggregateCalls {
 
   /** The sequence number that follows the deleted events of an aggregate of a classic context; 0 when none is deleted. */
   async firstRemainingSequence(aggregateId: string): Promise<number> {
-    return mayExist(aggregateId) ? this.store.read(state => firstRemainingSequence(state, aggregateId)) : 0
+    return mayExist(aggregateId)
+      ? this.state.read(state => firstRemainingSequence(state.context, aggregateId))
+      : 0
   }
 
   /** EventStore.ReadHighestSequenceNr: −1 for an unknown aggregate. */
   async highestSequence(aggregateId: string, caller = PATIENT): Promise<number> {
-    const { store } = this
-    await store.caughtUp()
-    if (store.isDcb) return this.readTagged(aggregateId, aggregate => aggregate.highestSequence(), caller)
+    await this.store.caughtUp()
+    if (this.needs.dcb.isActive)
+      return this.readTagged(aggregateId, aggregate => aggregate.highestSequence(), caller)
     return (
-      store.state.index.highestSequence(aggregateId) ??
-      store.read(state => state.parts.aggregates.highestClassic(aggregateId))
+      this.state.current.context.index.highestSequence(aggregateId) ??
+      this.state.read(state => state.highestClassic(aggregateId))
     )
   }
 
@@ -114,7 +143,7 @@ export class AggregateCalls {
     read: (aggregate: TaggedAggregate) => Promise<T>,
     caller = PATIENT
   ): Promise<T> {
-    return this.store.read(state => read(new TaggedAggregate(state, aggregateId, this.#pace(caller))))
+    return this.state.read(state => read(new TaggedAggregate(state, aggregateId, this.store.pace(caller))))
   }
 
   /** False: the context has become a DCB context meanwhile, and nothing was stored. */
@@ -124,7 +153,7 @@ export class AggregateCalls {
       const reserving = this.#sequences.reserve(scan)
       reserved = reserving instanceof Promise ? await reserving : reserving
     } catch (error) {
-      if (this.store.isDcb) return false
+      if (this.needs.dcb.isActive) return false
       throw error
     }
     let isStored = false
@@ -136,9 +165,5 @@ export class AggregateCalls {
     } finally {
       this.#sequences.release(reserved, !isStored)
     }
-  }
-
-  #pace(caller: Caller): Pace {
-    return new Pace(caller, this.store.options.clock, this.store.parts.dcb.turns)
   }
 }

@@ -1,5 +1,5 @@
 import { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
+import type { StateCore } from '../../core/feature.js'
 import type { AggregateRun, RunRead } from '../../core/index/segment-index.js'
 
 /** EventStore.ListAggregateEvents */
@@ -19,6 +19,8 @@ export interface AggregateRequest {
   readonly to: number
 }
 
+export type AggregateSource = Pick<StateCore, 'index' | 'segments' | 'options'>
+
 const EVENTS_PER_READ = 128
 /** For so long after a read, its events are taken to be in the page cache of the operating system. */
 const PAGE_CACHE_MS = 60_000
@@ -29,7 +31,7 @@ const BYTES_PER_READ = 512 * 1024
  * A piece has at most 512 KiB, or is one larger event. An empty piece announces such an event, so that the caller can wait for memory.
  */
 export async function* readAggregateEvents(
-  state: ContextState,
+  state: AggregateSource,
   request: AggregateRequest
 ): AsyncGenerator<Buffer[]> {
   const { aggregateId, from, to } = request
@@ -72,7 +74,7 @@ export async function* readAggregateEvents(
 
 /** The sequence number that follows the deleted classic events of an aggregate; 0 when none is deleted. */
 export async function firstRemainingSequence(
-  { index, segments }: ContextState,
+  { index, segments }: AggregateSource,
   aggregateId: string
 ): Promise<number> {
   if (segments.firstToken === 0) return 0

@@ -2,11 +2,37 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { TransactionRecord } from '../../../storage/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import { areClassic, scanFrames, type TransactionScan } from '../../core/append/transaction-scan.js'
-import type { AppendResult, ContextState, Transaction } from '../../core/context-state.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { FeatureState } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
+import type { Pace } from '../../core/read/pace.js'
+import type { Checked, Criteria, DeletedEvents, FoundEvent } from '../../core/tags/criteria.js'
+import type { AggregateSource } from './aggregate-reader.js'
 import { appendedCount, appendedFrames } from './append-entry.js'
 import { checkSequences } from './sequence-rule.js'
+
+/** What aggregates need from other features in a DCB context, where their events are found by tag. */
+export interface AggregateStateNeeds {
+  readonly dcb: {
+    readonly now: Checked
+    search(criteria: Criteria, pace: Pace): EventSearch
+    keysWithValue(value: Buffer, range: { from: number; to: number; pace: Pace }): Promise<Buffer[]>
+  }
+  readonly retention: { readonly tombstones: DeletedAggregates }
+}
+
+/** Finds the matching events with `from` ≤ token < `to`. */
+export interface EventSearch {
+  first(from: number, to: number): Promise<number | undefined>
+  last(from: number, to: number): Promise<number | undefined>
+  firstEvent(from: number, to: number): Promise<Buffer | undefined>
+  events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<FoundEvent[]>
+}
+
+/** What is still known about the deleted events of aggregates. */
+export interface DeletedAggregates extends DeletedEvents {
+  aggregateType(id: Buffer): Promise<Buffer | undefined>
+  keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
+}
 
 /** The answer to a classic append that the conversion of its context has overtaken. Nothing was stored. */
 export const CONVERTED = 'converted'
@@ -16,9 +42,10 @@ export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
   constructor(
-    private readonly context: ContextState,
+    readonly context: AggregateSource & Pick<StateCore, 'storeEvents'>,
     /** Token of the first event that was stored as in a DCB context; undefined: none yet. No aggregate has a classic event after it. */
-    public classicEnd: number | undefined
+    public classicEnd: number | undefined,
+    readonly needs: AggregateStateNeeds
   ) {}
 
   prepare(_header: EntryHeader, data: Buffer): Promise<void> | undefined {

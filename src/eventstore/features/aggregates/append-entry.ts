@@ -1,5 +1,6 @@
 import { encodeEventFrames, type TransactionRecord } from '../../../storage/index.js'
 import { ENTRY_HEADER_BYTES, type EntryHeader, writeEntryHeader } from '../../core/entry.js'
+import type { RestoredEntry } from '../../core/feature.js'
 
 export const AggregateEntry = {
   /** Body: `u32 count`, then the event frames as a segment stores them. */
@@ -17,7 +18,7 @@ export function encodeAppendEntry(header: EntryHeader, events: readonly Buffer[]
 }
 
 /** Kind and body of an entry that stores a transaction from a segment file again. */
-export function appendOf({ count, events }: TransactionRecord): { kind: number; body: Buffer } {
+export function appendOf({ count, events }: TransactionRecord): RestoredEntry {
   const head = Buffer.allocUnsafe(COUNT_BYTES)
   head.writeUInt32BE(count, 0)
   return { kind: AggregateEntry.append, body: Buffer.concat([head, events]) }

@@ -2,16 +2,33 @@ import { readAggregateKey, ServerError } from '../../../wire/index.js'
 import { checkSize } from '../../core/append/append-limits.js'
 import { storePositioned } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import type { ContextState } from '../../core/context-state.js'
-import type { ContextStore } from '../../core/context-store.js'
+import type { AppendResult, StoreCore } from '../../core/feature.js'
 import type { Pace } from '../../core/read/pace.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
+import type { Checked, Condition } from '../../core/tags/criteria.js'
 import { encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY } from '../../core/tags/terms.js'
-import type { Condition } from '../dcb/append-request.js'
-import type { Checked } from '../dcb/dcb-entries.js'
+import type { AggregateState } from './aggregate-state.js'
 import { invalidSequence } from './sequence-rule.js'
 import { distinct, TaggedAggregate } from './tagged-aggregate.js'
+
+/** The conditional append of the DCB feature. */
+export interface ConditionalAppender {
+  /** Stores events unless the condition, which the caller has checked up to `since`, is broken by the event `conflict`. */
+  append(
+    request: { condition: Condition | undefined; events: Buffer[] },
+    pace: Pace,
+    since: Checked
+  ): Promise<AppendResult | { readonly conflict: number }>
+  readonly conflicts: { note(token: number, marker: number): void }
+}
+
+interface PositionedAppendNeeds {
+  readonly store: Pick<StoreCore, 'limits' | 'caughtUp'>
+  readonly state: LiveState<AggregateState>
+  readonly appends: ConditionalAppender
+}
 
 interface Passed {
   readonly checked: Checked
@@ -32,7 +49,7 @@ export class PositionedAppend {
   readonly #types = new Map<string, Buffer[]>()
 
   constructor(
-    private readonly store: ContextStore,
+    private readonly needs: PositionedAppendNeeds,
     private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
     private readonly pace: Pace
   ) {
@@ -45,13 +62,13 @@ export class PositionedAppend {
 
   /** Resolves with the consistency marker: the token behind the last event. A conflict fails with AXONIQ-2000. */
   async run(): Promise<number> {
-    const { store } = this
+    const { store, appends } = this.needs
     const { events } = this.transaction
     const { checked, condition } = await this.#check()
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
     throwIfRefused(checkSize(events.length, bytes, store.limits))
     const request = { condition, events: events.map(storePositioned) }
-    const outcome = await store.parts.dcb.appends.append(request, this.pace, checked)
+    const outcome = await appends.append(request, this.pace, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The event is applied now, so the check names its aggregate.
     await this.#check()
@@ -62,20 +79,20 @@ export class PositionedAppend {
   }
 
   async #check(): Promise<Passed> {
-    const { store } = this
-    let outcome = await store.read(state => this.#checkAll(state))
+    const { store, appends } = this.needs
+    let outcome = await this.needs.state.read(state => this.#checkAll(state))
     if ('refusal' in outcome) {
       // A new leader may not have applied yet what the client has read from another node.
       await store.caughtUp()
-      outcome = await store.read(state => this.#checkAll(state))
+      outcome = await this.needs.state.read(state => this.#checkAll(state))
     }
     if (!('refusal' in outcome)) return outcome
-    if (outcome.broken) store.parts.dcb.appends.conflicts.note(outcome.broken.token, outcome.broken.marker)
+    if (outcome.broken) appends.conflicts.note(outcome.broken.token, outcome.broken.marker)
     throw outcome.refusal
   }
 
-  async #checkAll(state: ContextState): Promise<Passed | Refused> {
-    const checked = state.parts.dcb.now
+  async #checkAll(state: AggregateState): Promise<Passed | Refused> {
+    const checked = state.needs.dcb.now
     const tags: { key: Buffer; value: Buffer }[] = []
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {

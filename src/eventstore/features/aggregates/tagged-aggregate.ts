@@ -1,14 +1,11 @@
 import { isAggregateType, readAggregateKey } from '../../../wire/index.js'
 import { asEventOf } from '../../core/append/event-views.js'
 import { withoutMark } from '../../core/append/stored-event.js'
-import type { ContextState } from '../../core/context-state.js'
 import type { Pace } from '../../core/read/pace.js'
 import type { Criteria } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY, termOf } from '../../core/tags/terms.js'
-import { keysWithValue } from '../dcb/tag-keys.js'
-import { TagSearch } from '../dcb/tag-search.js'
-import { readReachesDeleted, type Tombstones } from '../retention/tombstones.js'
 import { firstRemainingSequence, readAggregateEvents } from './aggregate-reader.js'
+import type { AggregateState, DeletedAggregates, EventSearch } from './aggregate-state.js'
 
 export interface AggregateEvent {
   readonly token: number
@@ -29,13 +26,13 @@ export class TaggedAggregate {
   readonly start: number
 
   constructor(
-    private readonly state: ContextState,
+    private readonly state: AggregateState,
     private readonly aggregateId: string,
     private readonly pace: Pace
   ) {
     this.id = Buffer.from(aggregateId)
-    this.head = state.segments.nextToken
-    this.start = state.parts.aggregates.classicEnd ?? this.head
+    this.head = state.context.segments.nextToken
+    this.start = state.classicEnd ?? this.head
   }
 
   /**
@@ -50,7 +47,7 @@ export class TaggedAggregate {
     const types = await this.types()
     const onDeleted = async (at: number) => {
       const token = deleted === 'fail' ? await this.#lastDeleted(types, at) : undefined
-      if (token !== undefined) throw readReachesDeleted(`aggregate ${this.aggregateId}`, token)
+      if (token !== undefined) throw this.#tombstones.readError(`aggregate ${this.aggregateId}`, token)
     }
     if (types[0] === undefined) return await onDeleted(Math.max(from, this.start))
     const name = { type: types[0], id: this.id }
@@ -95,7 +92,7 @@ export class TaggedAggregate {
 
   /** The sequence number of its last classic event; −1 when it has none. */
   async highestClassic(): Promise<number> {
-    return this.start === 0 ? -1 : this.state.parts.aggregates.highestClassic(this.aggregateId)
+    return this.start === 0 ? -1 : this.state.highestClassic(this.aggregateId)
   }
 
   /** The keys of its tags. A read names no type, so every key counts until an aggregate call has stated one. */
@@ -103,7 +100,7 @@ export class TaggedAggregate {
     const stated = await this.statedTypes()
     if (stated.length > 0) return stated
     const range = { from: this.start, to: this.head, pace: this.pace }
-    const remaining = await keysWithValue(this.state.parts.dcb, this.id, range)
+    const remaining = await this.state.needs.dcb.keysWithValue(this.id, range)
     const deleted = await this.#tombstones.keysWithValue(this.id, this.start)
     return distinct([...remaining, ...deleted])
       .filter(isAggregateType)
@@ -118,8 +115,8 @@ export class TaggedAggregate {
     return distinct(types.filter(type => type !== undefined))
   }
 
-  get #tombstones(): Tombstones {
-    return this.state.parts.retention.tombstones
+  get #tombstones(): DeletedAggregates {
+    return this.state.needs.retention.tombstones
   }
 
   /** Matches what aggregate calls have appended to it, and the events that have its identifier under one of these keys. */
@@ -127,22 +124,23 @@ export class TaggedAggregate {
     return [AGGREGATE_KEY, ...types].map(key => ({ tags: [termOf(this.id, key)], names: [] }))
   }
 
-  #search(types: readonly Buffer[]): TagSearch {
-    return new TagSearch(this.state.parts.dcb, this.#criteria(types), this.pace)
+  #search(types: readonly Buffer[]): EventSearch {
+    return this.state.needs.dcb.search(this.#criteria(types), this.pace)
   }
 
   /** Must follow the search of the remaining events, so that it covers those that were deleted meanwhile. */
   #lastDeleted(types: readonly Buffer[], from: number): Promise<number | undefined> | undefined {
-    if (from >= this.state.segments.firstToken) return undefined
+    if (from >= this.state.context.segments.firstToken) return undefined
     return this.#tombstones.lastMatch(this.#criteria(types), from, this.pace)
   }
 
   /** Undefined when there is none, or retention has deleted it. */
   async #lastClassic(): Promise<Buffer | undefined> {
     const last = await this.highestClassic()
-    if (last < 0 || last < (await firstRemainingSequence(this.state, this.aggregateId))) return undefined
+    if (last < 0 || last < (await firstRemainingSequence(this.state.context, this.aggregateId)))
+      return undefined
     const request = { aggregateId: this.aggregateId, from: last, to: last }
-    for await (const [event] of readAggregateEvents(this.state, request))
+    for await (const [event] of readAggregateEvents(this.state.context, request))
       if (event !== undefined) return event
     return undefined
   }

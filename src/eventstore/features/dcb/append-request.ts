@@ -2,18 +2,13 @@ import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../.
 import { type AppendLimits, checkSize } from '../../core/append/append-limits.js'
 import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { readSelection, type Selection } from '../../core/tags/criteria.js'
+import type { Condition } from '../../core/tags/criteria.js'
+import { readSelection } from '../../core/tags/criteria.js'
 import type { DcbOptions } from './dcb-options.js'
 import { checkTagged } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto: only nodes send it. */
 const RequestField = { condition: 10, event: 18, repeatedFrom: 80_000 } as const
-
-/** No selected event may exist. */
-export interface Condition extends Selection {
-  /** The `ConsistencyCondition` as the client sent it. */
-  readonly bytes: Buffer
-}
 
 /** Collects the messages of one DcbEventStore.Append. */
 export class AppendRequest {

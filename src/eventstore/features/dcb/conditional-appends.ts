@@ -1,13 +1,14 @@
 import { ServerError } from '../../../wire/index.js'
-import { requireDcb } from '../../core/context-kind.js'
-import type { AppendResult } from '../../core/context-state.js'
-import type { ContextStore } from '../../core/context-store.js'
-import { type Caller, Pace, type SearchTurns } from '../../core/read/pace.js'
+import type { AppendResult, StoreCore } from '../../core/feature.js'
+import type { Caller, Pace } from '../../core/read/pace.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { Checked, Condition } from '../../core/tags/criteria.js'
 import { matchesTerms } from '../../core/tags/criteria.js'
 import { termsOf } from '../../core/tags/terms.js'
-import { AppendRequest, type Condition } from './append-request.js'
+import { AppendRequest } from './append-request.js'
 import { Conflicts } from './conflicts.js'
-import { type Checked, DcbEntry, encodeAppendIf } from './dcb-entries.js'
+import { DcbEntry, encodeAppendIf } from './dcb-entries.js'
+import type { DcbOptions } from './dcb-options.js'
 import type { Conflict, DcbState } from './dcb-state.js'
 import { findTransaction, identifierOf } from './find-transaction.js'
 import { LongChecks } from './long-checks.js'
@@ -27,8 +28,12 @@ export class ConditionalAppends {
   repeats = 0
 
   constructor(
-    private readonly store: ContextStore,
-    private readonly turns: SearchTurns
+    private readonly store: Pick<
+      StoreCore,
+      'options' | 'limits' | 'header' | 'propose' | 'caughtUp' | 'currentLastToken' | 'pace'
+    >,
+    private readonly state: LiveState<DcbState>,
+    private readonly options: DcbOptions
   ) {
     this.conflicts = new Conflicts(store.options)
     this.longChecks = new LongChecks(store.options)
@@ -36,8 +41,8 @@ export class ConditionalAppends {
 
   /** An empty transaction, to which the caller adds the messages of the client. */
   begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
-    requireDcb(this.store)
-    return new AppendRequest(this.store.limits, this.store.options.tags, accept)
+    this.#state.requireActive()
+    return new AppendRequest(this.store.limits, this.options, accept)
   }
 
   /** Stores all events or none. When it resolves, they are durable and visible. `isConflict` recognises a failed condition. */
@@ -45,7 +50,7 @@ export class ConditionalAppends {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.repeatedFrom === undefined
-      ? this.append(request, this.#pace(caller))
+      ? this.append(request, this.store.pace(caller))
       : this.#repeat(request, caller))
     if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
     return outcome
@@ -90,12 +95,8 @@ export class ConditionalAppends {
     }
   }
 
-  #pace(caller: Caller): Pace {
-    return new Pace(caller, this.store.options.clock, this.turns)
-  }
-
   get #state(): DcbState {
-    return this.store.state.parts.dcb
+    return this.state.current
   }
 
   async #check(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
@@ -108,18 +109,14 @@ export class ConditionalAppends {
   }
 
   #search(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
-    return this.store.read(async ({ parts: { dcb, retention } }) => {
+    return this.state.read(async dcb => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
         const { now } = dcb
         // The tombstones come second, so that they cover the events that were deleted during the search.
         const conflict =
           (await dcb.findConflict(condition, checked, pace)) ??
-          (await retention.tombstones.lastMatch(
-            condition.criteria,
-            Math.max(condition.from, checked.head),
-            pace
-          ))
+          (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), pace))
         if (conflict !== undefined) return { conflict }
         checked = now
         const left = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
@@ -140,14 +137,14 @@ export class ConditionalAppends {
     const head = (await this.store.currentLastToken()) + 1
     if (condition.from > head) throw cannotRepeat()
     const find = (from: number) =>
-      this.store.read(state => findTransaction(state.parts.dcb, events, { from, pace: this.#pace(caller) }))
+      this.state.read(state => findTransaction(state, events, { from, pace: this.store.pace(caller) }))
     const stored = await find(Math.max(condition.from, repeatedFrom))
     if (stored !== undefined) return stored
     if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
     // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
     const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
-    const outcome = await this.append(request, this.#pace(caller))
+    const outcome = await this.append(request, this.store.pace(caller))
     return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
   }
 }

@@ -6,16 +6,9 @@ import {
   entryBody,
   writeEntryHeader
 } from '../../core/entry.js'
+import type { Checked } from '../../core/tags/criteria.js'
 
 export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
-
-/** A moment in the history of a context. It means the same on every member, because it counts only applied entries. */
-export interface Checked {
-  /** No event below this token broke the condition. */
-  readonly head: number
-  /** Number of tag changes that were applied before the check began. */
-  readonly tagChanges: number
-}
 
 export interface AppendIf {
   readonly checked: Checked

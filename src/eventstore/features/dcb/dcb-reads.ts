@@ -1,14 +1,13 @@
 import { ServerError } from '../../../wire/index.js'
 import { scanStored } from '../../core/append/stored-event.js'
-import { requireDcb } from '../../core/context-kind.js'
-import type { ContextStore } from '../../core/context-store.js'
-import { type Caller, Pace, type SearchTurns } from '../../core/read/pace.js'
-import type { EventReader } from '../../core/read/readers-ahead.js'
-import { searchToken } from '../../core/read/token-search.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { Caller } from '../../core/read/pace.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { FoundEvent } from '../../core/tags/criteria.js'
 import { readSelection, type Selection } from '../../core/tags/criteria.js'
-import { readReachesDeleted } from '../retention/tombstones.js'
-import { eventAt, type FoundEvent } from './match-reader.js'
-import { TagSearch } from './tag-search.js'
+import type { DcbOptions } from './dcb-options.js'
+import type { DcbState } from './dcb-state.js'
+import { eventAt } from './match-reader.js'
 
 /** A stream has reached the head. Its reader must wait before it asks for the next piece. */
 interface Idle {
@@ -17,14 +16,26 @@ interface Idle {
 
 /** The reading operations of the service DcbEventStore. Positions are tokens. */
 export class DcbReads {
-  readonly #streams = new Map<AbortController, EventReader>()
+  readonly #streams = new Set<AbortController>()
 
   constructor(
-    private readonly store: ContextStore,
-    private readonly turns: SearchTurns
+    private readonly store: Pick<
+      StoreCore,
+      | 'name'
+      | 'options'
+      | 'streamsEnded'
+      | 'caughtUp'
+      | 'firstToken'
+      | 'lastToken'
+      | 'currentLastToken'
+      | 'pace'
+      | 'addReader'
+    >,
+    private readonly state: LiveState<DcbState>,
+    private readonly options: DcbOptions
   ) {
     store.streamsEnded.addEventListener('abort', () => {
-      for (const stream of this.#streams.keys()) stream.abort(this.#ended())
+      for (const stream of this.#streams) stream.abort(this.#ended())
     })
   }
 
@@ -32,33 +43,29 @@ export class DcbReads {
     return this.#streams.size
   }
 
-  get readers(): Iterable<EventReader> {
-    return this.#streams.values()
-  }
-
   /** Position and criteria of an encoded request for events. Throws when they are beyond the limit. */
   selectionOf(request: Buffer): Selection {
-    requireDcb(this.store)
-    return readSelection(request, this.store.options.tags.criteriaTermsMax)
+    this.state.current.requireActive()
+    return readSelection(request, this.options.criteriaTermsMax)
   }
 
   /** GetHead: the position of the next event. Every append that any node has confirmed is below it. */
   async head(): Promise<number> {
-    requireDcb(this.store)
+    this.state.current.requireActive()
     return (await this.store.currentLastToken()) + 1
   }
 
   /** GetTail: the position of the first stored event. */
   tail(): number {
-    requireDcb(this.store)
+    this.state.current.requireActive()
     return this.store.firstToken()
   }
 
   /** GetSequenceAt. Between two events it is the earlier one, as the tests of released clients expect; after the last one, the head. */
   async sequenceAt(instantMs: number): Promise<number> {
     const head = await this.head()
-    return this.store.read(async state => {
-      const token = await searchToken(state, instantMs)
+    return this.state.read(async state => {
+      const token = await state.context.tokenAt(instantMs)
       if (token < 0 || token >= head) return head
       const isExact = scanStored(await eventAt(state.segments, token)).timestampMs === instantMs
       return isExact || token === state.segments.firstToken ? token : token - 1
@@ -90,9 +97,8 @@ export class DcbReads {
       caller.cancelled = true
       wake()
     })
-    const open = { reader }
-    this.#streams.set(life, open)
-    void store.readersAhead.check(open, from)
+    this.#streams.add(life)
+    const removeReader = store.addReader({ reader }, from)
     try {
       // The stream must know all tag changes that were confirmed. Without a leader it still delivers what this node has.
       await store.caughtUp()?.catch(() => {})
@@ -113,6 +119,7 @@ export class DcbReads {
     } finally {
       store.options.tail.forget(wake)
       this.#streams.delete(life)
+      removeReader()
     }
   }
 
@@ -122,14 +129,13 @@ export class DcbReads {
     caller: Caller,
     deleted: 'fail' | 'skip'
   ): AsyncGenerator<FoundEvent[]> {
-    const pace = new Pace(caller, this.store.options.clock, this.turns)
+    const pace = this.store.pace(caller)
     let next = from
-    for await (const events of this.store.readPieces(({ parts }) =>
-      new TagSearch(parts.dcb, criteria, pace).events(next, head, async at => {
-        const token =
-          deleted === 'fail' ? await parts.retention.tombstones.lastMatch(criteria, at, pace) : undefined
+    for await (const events of this.state.readPieces(state =>
+      state.search(criteria, pace).events(next, head, async at => {
+        const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, pace) : undefined
         if (token !== undefined)
-          throw readReachesDeleted(`context ${this.store.name} that match these criteria`, token)
+          throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)
       })
     )) {
       if (events.length > 0) next = events.at(-1)!.token + 1

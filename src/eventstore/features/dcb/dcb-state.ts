@@ -1,17 +1,21 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
-import type { EventSegments, RecordLocation, TransactionRecord } from '../../../storage/index.js'
+import type { BeforeRead, EventSegments, RecordLocation, TransactionRecord } from '../../../storage/index.js'
+import { GrpcStatus, ServerError } from '../../../wire/index.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
-import type { AppendResult, ContextCheckpoint, ContextState } from '../../core/context-state.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { FeatureState } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateCore } from '../../core/feature.js'
 import { Cost, Pace } from '../../core/read/pace.js'
+import type { ContextCheckpoint } from '../../core/state-schema.js'
+import type { Checked, DeletedEvents } from '../../core/tags/criteria.js'
 import { type Criteria, matches, readSelection, type Selection } from '../../core/tags/criteria.js'
-import { type Checked, DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
+import { DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
+import type { AppliedTransformations } from './index/index-versions.js'
 import { IndexVersions } from './index/index-versions.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
+import { keysWithValue } from './tag-keys.js'
 import { type Searched, TagSearch } from './tag-search.js'
 
 /** The answer to an append whose condition is not met: the token of an event that breaks it. */
@@ -20,6 +24,15 @@ export interface Conflict {
   /** The event was not compared: it came or got other tags after the leader's check, and may have been transformed or has expired. */
   readonly isUnchecked?: true
 }
+
+export interface DcbStateNeeds {
+  readonly aggregates: { readonly classicEnd: number | undefined }
+  readonly transformations: AppliedTransformations
+  readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEvents }
+}
+
+/** A context that is being converted stays classic while its index of tags lacks more events: every call would have to read them all. */
+const UNINDEXED_EVENTS_MAX = 10_000
 
 /** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
 export class DcbState implements FeatureState<SavedTagChanges | undefined>, Searched {
@@ -33,11 +46,15 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly #life = { cancelled: false }
 
   constructor(
-    private readonly context: ContextState,
-    saved: SavedTagChanges | undefined
+    readonly context: Pick<
+      StateCore,
+      'options' | 'segments' | 'overlay' | 'keySpace' | 'storeEvents' | 'tokenAt'
+    >,
+    saved: SavedTagChanges | undefined,
+    private readonly needs: DcbStateNeeds
   ) {
     this.segments = context.segments
-    this.indexes = new IndexVersions(context)
+    this.indexes = new IndexVersions(context, needs.transformations)
     this.changes = new TagChanges(context.overlay, context.keySpace, saved)
   }
 
@@ -46,7 +63,37 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   get transformedBefore(): number {
-    return this.context.parts.transformations.saved.extent.to
+    return this.needs.transformations.transformedBefore
+  }
+
+  get tombstones(): DeletedEvents {
+    return this.needs.retention.tombstones
+  }
+
+  /** See `DcbCalls.isActive`. */
+  get isActive(): boolean {
+    if (this.needs.aggregates.classicEnd !== undefined) return true
+    return this.context.options.dcb === true && this.index.stats.unindexedEvents <= UNINDEXED_EVENTS_MAX
+  }
+
+  /** Rejects a DCB call on a classic context. A newcomer with Axon Framework 5 sees this error first, so it explains what to do. */
+  requireActive(): void {
+    if (this.isActive) return
+    const { name, dcb } = this.context.options
+    const message = dcb
+      ? `Context ${name} is becoming a DCB context, and this node has ${this.index.stats.unindexedEvents} events left to index (myelin.dcb.index.behind): try again later`
+      : `Context ${name} stores events by aggregate, but this call needs a DCB context, as Axon Framework 5 does. Turn it into one with "myelin convert-context -c ${name}". Or create one with "myelin register-context -c NAME --dcb" and connect to it, or start a new server with axoniq.axonserver.standalone-dcb=true`
+    // With this status, clients try again slowly.
+    throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
+  }
+
+  search(criteria: Criteria, pace: Pace): TagSearch {
+    return new TagSearch(this, criteria, pace)
+  }
+
+  /** See `keysWithValue` in `tag-keys.ts`. */
+  keysWithValue(value: Buffer, range: { from: number; to: number; pace: Pace }): Promise<Buffer[]> {
+    return keysWithValue(this, value, range)
   }
 
   /** How far a check that begins now will have looked. */
@@ -73,7 +120,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
     // The changed tags of an event outlive its deletion.
-    const oldest = this.context.parts.retention.tombstones.areInForce ? 0 : this.segments.firstToken
+    const oldest = this.tombstones.areInForce ? 0 : this.segments.firstToken
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
         const token = await this.changes.tokenOf(change)
@@ -112,6 +159,27 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     this.indexes.next?.eventsStored(record, at)
   }
 
+  eventsDeleted(): void {
+    this.indexes.forgetDeleted()
+  }
+
+  eventsLost(fromToken: number): Promise<void> {
+    return this.indexes.discardFrom(fromToken)
+  }
+
+  /** Called when a transformation has been applied, which may have changed the names of events. */
+  eventsTransformed(): void {
+    this.indexes.renew()
+  }
+
+  contextConverted(): Promise<void> {
+    return this.indexes.open()
+  }
+
+  verifyFiles(throttle: BeforeRead): Promise<void> {
+    return this.index.verify(throttle)
+  }
+
   save(): SavedTagChanges | undefined {
     return this.changes.save()
   }
@@ -139,7 +207,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
     // Members may see different names of an event that is being transformed, and may be unable to read one that has expired.
-    const comparableFrom = Math.max(this.transformedBefore, this.context.parts.retention.expiredBefore)
+    const comparableFrom = Math.max(this.transformedBefore, this.needs.retention.expiredBefore)
     if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {
       this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }
       return undefined

@@ -1,7 +1,7 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader } from '../../../wire/index.js'
 import { isTagged, scanStored, withoutTags } from '../../core/append/stored-event.js'
-import type { AppendResult } from '../../core/context-state.js'
+import type { AppendResult } from '../../core/feature.js'
 import type { Pace } from '../../core/read/pace.js'
 import { termsOf } from '../../core/tags/terms.js'
 import { BYTES_PER_READ } from './match-reader.js'

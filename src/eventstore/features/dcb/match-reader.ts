@@ -1,11 +1,6 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
+import type { FoundEvent } from '../../core/tags/criteria.js'
 import { bytesMaxAt, type Match, positionAt } from './index/postings.js'
-
-/** A stored event with its position in the context. */
-export interface FoundEvent {
-  readonly token: number
-  readonly event: Buffer
-}
 
 /** A reader that does not take its events holds this much, or one event. */
 export const EVENTS_PER_READ = 128

@@ -1,8 +1,10 @@
 import { FieldReader, GrpcStatus, readTagText, ServerError } from '../../../wire/index.js'
-import { requireDcb } from '../../core/context-kind.js'
-import type { ContextStore } from '../../core/context-store.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
+import type { DcbOptions } from './dcb-options.js'
+import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { eventAt } from './match-reader.js'
 import { checkTagged } from './tag-limits.js'
@@ -12,20 +14,32 @@ const SEQUENCE = 8
 
 /** The operations of the service DcbEventStore on the tags of a stored event. Each takes its encoded request. */
 export class TagCalls {
-  constructor(private readonly store: ContextStore) {}
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      'name' | 'header' | 'propose' | 'firstToken' | 'currentLastToken'
+    >,
+    private readonly state: LiveState<DcbState>,
+    private readonly options: DcbOptions
+  ) {}
 
   /** GetTags: each tag once, as an encoded `Tag`. */
   async get(request: Buffer): Promise<Buffer[]> {
     const token = readPosition(request)
     const stored = await this.#stored(token)
-    const changed = await this.store.read(state => state.parts.dcb.changes.current(token))
+    const changed = await this.state.read(state => state.changes.current(token))
     return visibleTags(changed ?? stored)
   }
 
   /** The tags that an event has now, as `key=value`. Undefined when it still has those with which it was stored. */
   async changed(token: number): Promise<string[] | undefined> {
-    const now = await this.store.read(state => state.parts.dcb.changes.current(token))
+    const now = await this.state.read(state => state.changes.current(token))
     return now && visibleTags(now).map(readTagText)
+  }
+
+  /** Whether any event at or after this token has had its tags changed. */
+  hasChangesFrom(token: number): boolean {
+    return token < this.state.current.changes.unchangedFrom
   }
 
   /** AddTags: a tag that the event has is no error. */
@@ -40,16 +54,16 @@ export class TagCalls {
 
   async #change(kind: number, request: Buffer): Promise<void> {
     const { store } = this
-    checkTagged(request, store.options.tags)
+    checkTagged(request, this.options)
     const token = readPosition(request)
     const original = encodeEventTags(await this.#stored(token))
-    const change = { token, tagsMax: store.options.tags.eventTagsMax, original, request }
+    const change = { token, tagsMax: this.options.eventTagsMax, original, request }
     throwIfRefused(await store.propose(encodeTagChange(store.header(kind), change)))
   }
 
   async #stored(token: number): Promise<EventTags> {
     const { store } = this
-    requireDcb(store)
+    this.state.current.requireActive()
     const head = (await store.currentLastToken()) + 1
     if (token < store.firstToken() || token >= head)
       throw new ServerError(
@@ -57,7 +71,7 @@ export class TagCalls {
         `Context ${store.name} has no event ${token}: name a sequence of at least ${store.firstToken()} and below the head, ${head}`,
         { status: GrpcStatus.NOT_FOUND }
       )
-    return store.read(async ({ segments }) => storedTags(await eventAt(segments, token)))
+    return this.state.read(async ({ segments }) => storedTags(await eventAt(segments, token)))
   }
 }
 

@@ -1,12 +1,13 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
+import type { FoundEvent } from '../../core/tags/criteria.js'
 import { type Criteria, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
 import { type Term, termsOf } from '../../core/tags/terms.js'
 import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
 import { possibleIn, SourceSearch } from './index/source-search.js'
 import type { TagIndex } from './index/tag-index.js'
 import { UnusableTableError } from './index/tag-table.js'
-import { BYTES_PER_READ, EVENTS_PER_READ, type FoundEvent, isLarge, readMatches } from './match-reader.js'
+import { BYTES_PER_READ, EVENTS_PER_READ, isLarge, readMatches } from './match-reader.js'
 import type { TagChanges } from './tag-changes.js'
 
 export interface Searched {

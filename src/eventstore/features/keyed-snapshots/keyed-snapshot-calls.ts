@@ -1,19 +1,27 @@
 import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
 import { checkSize } from '../../core/append/append-limits.js'
-import { requireDcb } from '../../core/context-kind.js'
-import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry } from '../../core/entry.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeSequence, idOf, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
-import type { KeyedSnapshot } from './keyed-snapshot-state.js'
+import type { KeyedSnapshot, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
 /** After a larger snapshot, the next one is read alone. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 
+export interface KeyedSnapshotNeeds {
+  readonly dcb: { requireActive(): void }
+}
+
 /** The operations of the service DcbSnapshotStore. */
 export class KeyedSnapshotCalls {
-  constructor(private readonly store: ContextStore) {}
+  constructor(
+    private readonly store: Pick<StoreCore, 'limits' | 'header' | 'propose' | 'caughtUp'>,
+    private readonly state: LiveState<KeyedSnapshotState>,
+    private readonly needs: KeyedSnapshotNeeds
+  ) {}
 
   /** Add: replaces a snapshot with the same key and sequence. With `prune`, those with a lower sequence are deleted. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
@@ -32,9 +40,9 @@ export class KeyedSnapshotCalls {
 
   /** GetLast: the snapshot with the highest sequence. */
   async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
-    requireDcb(this.store)
+    this.needs.dcb.requireActive()
     await this.store.caughtUp()
-    return this.store.read(state => state.parts.keyedSnapshots.newest(idOf(key)))
+    return this.state.read(state => state.newest(idOf(key)))
   }
 
   /** List: `from` ≤ sequence < `to`, descending, in pieces. */
@@ -45,7 +53,7 @@ export class KeyedSnapshotCalls {
     let limit = 1
     for (let below = newest.sequence < to ? newest.sequence : to; from < below; ) {
       const range = { from, to: below, limit }
-      const older = await this.store.read(state => state.parts.keyedSnapshots.older(idOf(key), range))
+      const older = await this.state.read(state => state.older(idOf(key), range))
       if (older.length > 0) yield older
       if (older.length < limit) return
       limit = older.every(({ snapshot }) => snapshot.length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
@@ -54,7 +62,7 @@ export class KeyedSnapshotCalls {
   }
 
   async #propose(kind: number, ...body: Buffer[]): Promise<boolean> {
-    requireDcb(this.store)
+    this.needs.dcb.requireActive()
     return (await this.store.propose(encodeEntry(this.store.header(kind), ...body))) !== false
   }
 }

@@ -1,26 +1,28 @@
 import assert from 'node:assert'
 import { isTagged } from '../../core/append/stored-event.js'
-import type { ContextState } from '../../core/context-state.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
 import { type Term, termsOf } from '../../core/tags/terms.js'
-import { BYTES_PER_READ, EVENTS_PER_READ } from '../dcb/match-reader.js'
 import type { Deletion } from './retention-entries.js'
+import type { RetentionState } from './retention-state.js'
 import { type Tombstone, tombstoneOf } from './tombstones.js'
 
 /** One log entry ends with the event that reaches one of these limits. A tombstone has about 25 bytes, and at most 422. */
 const TOMBSTONES_MAX = 2048
 const EVENT_BYTES_MAX = 16 * 1024 * 1024
+const EVENTS_PER_READ = 128
+const BYTES_PER_READ = 512 * 1024
 
 /**
  * The next step in deleting the events before a token: reads the first remaining events, and derives their tombstones. Classic contexts
  * get tombstones too, because they may be converted later. Rejects if an event cannot be read.
  */
-export async function prepareDeletion(state: ContextState, before: number, pace: Pace): Promise<Deletion> {
-  const { segments, parts } = state
+export async function prepareDeletion(state: RetentionState, before: number, pace: Pace): Promise<Deletion> {
+  const { segments } = state.context
+  const { dcb, transformations } = state.needs
   const from = segments.firstToken
   assert(before <= segments.nextToken, 'only stored events are deleted')
-  const seen = { from, tagChanges: parts.dcb.changes.count, transformations: parts.transformations.effective }
-  if (parts.retention.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
+  const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effective }
+  if (state.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
   const last = new Map<Term, readonly [token: number, typeTag: Term | undefined]>()
   const cursor = segments.cursor(from)
   let to = from
@@ -34,7 +36,7 @@ export async function prepareDeletion(state: ContextState, before: number, pace:
         if (!hasRoom()) break
         const stored = termsOf(event)
         const [name, typeTag, aggregateTag] = stored
-        const changed = to < parts.dcb.changes.unchangedFrom ? await parts.dcb.changes.current(to) : undefined
+        const changed = to < dcb.changes.unchangedFrom ? await dcb.changes.current(to) : undefined
         for (const term of changed === undefined ? stored : [name!, ...changed.tags.keys()])
           last.set(term, [to, term === aggregateTag && !isTagged(event) ? typeTag : undefined])
         to++

@@ -1,8 +1,9 @@
-import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry } from '../../core/entry.js'
-import type { Feature } from '../../core/feature.js'
-import { Pace } from '../../core/read/pace.js'
+import type { StoreCore } from '../../core/feature.js'
+import { defineFeature } from '../../core/feature.js'
 import { encodeOrdered } from '../../core/state/keys.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { SavedFeatures } from '../../core/state-schema.js'
 import { prepareDeletion } from './prepare-deletion.js'
 import {
   DELETION_FEATURE_VERSION,
@@ -12,21 +13,39 @@ import {
   RetentionEntry,
   type TimeMark
 } from './retention-entries.js'
-import { RetentionKey, RetentionState, type SavedRetention } from './retention-state.js'
+import type { RetentionStateNeeds } from './retention-state.js'
+import { deletedWithoutTrace, RetentionKey, RetentionState, type SavedRetention } from './retention-state.js'
+
+const NAME = 'retention'
 
 /** From this feature version on, every member can open a store with stubs, or without its first files. */
 const RETENTION_FEATURE_VERSION = 3
 
-/**
- * The steps of retention that go through the log. `src/cluster/tiering` decides when to take them. Each rejects while a member runs a
+/** How far retention has come in one state of a context. The values follow the log until a state transfer replaces that state. */
+export type RetentionProgress = Pick<
+  RetentionState,
+  'expiredBefore' | 'markedBefore' | 'lastSeal' | 'tombstonesWritten' | 'ignoresDeleted' | 'oldestMark'
+>
+
+/** The steps of retention that go through the log. `src/cluster/tiering` decides when to take them. Each rejects while a member runs a
  * release that does not know it.
  */
 export class RetentionCalls {
-  constructor(private readonly store: ContextStore) {}
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      'options' | 'featureVersion' | 'streamsEnded' | 'header' | 'pace'
+    >,
+    private readonly state: LiveState<RetentionState>
+  ) {}
+
+  get progress(): RetentionProgress {
+    return this.state.current
+  }
 
   /** True when all members know every step. */
   get isSupported(): boolean {
-    return this.store.state.featureVersion >= DELETION_FEATURE_VERSION
+    return this.store.featureVersion >= DELETION_FEATURE_VERSION
   }
 
   /** Allows primaries to drop the segments before this token that the secondaries have. */
@@ -46,15 +65,13 @@ export class RetentionCalls {
 
   /** A bounded step towards deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
   prepareDeletion(before: number): Promise<Deletion> {
-    const { streamsEnded, parts, options } = this.store
+    const { streamsEnded } = this.store
     const caller = {
       get cancelled() {
         return streamsEnded.aborted
       }
     }
-    return this.store.read(state =>
-      prepareDeletion(state, before, new Pace(caller, options.clock, parts.dcb.turns))
-    )
+    return this.state.read(state => prepareDeletion(state, before, this.store.pace(caller)))
   }
 
   /** Deletes events on all members, for good. False: they have changed since `prepareDeletion`, and nothing was deleted. */
@@ -67,9 +84,9 @@ export class RetentionCalls {
     await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
   }
 
-  async #propose(kind: number, body: Buffer, rules = DELETION_FEATURE_VERSION): Promise<unknown> {
-    const { state, options } = this.store
-    if (state.featureVersion < rules)
+  async #propose(kind: number, body: Buffer, version = DELETION_FEATURE_VERSION): Promise<unknown> {
+    const { featureVersion, options } = this.store
+    if (featureVersion < version)
       throw new Error(
         'Old events are kept, because not all members have confirmed that their version has retention: update and start all of them'
       )
@@ -78,10 +95,22 @@ export class RetentionCalls {
   }
 }
 
-export const retentionFeature: Feature<RetentionState, RetentionCalls, SavedRetention | undefined> = {
+/** Records how old the events are, which of them may be offloaded, and which are deleted (ADR 29). */
+export const retentionFeature = defineFeature({
+  name: NAME,
   entryKinds: RetentionEntry,
   keyKinds: RetentionKey,
   featureVersion: DELETION_FEATURE_VERSION,
-  open: (context, saved) => new RetentionState(context, saved),
-  serve: store => new RetentionCalls(store)
+  // Release 0.2.0 could not open a state with stubs, or without its first files.
+  manifestFormat: 3,
+  open: (context, saved: SavedRetention | undefined, needs: RetentionStateNeeds) =>
+    new RetentionState(context, saved, needs),
+  serve: (store, state) => new RetentionCalls(store, state),
+  firstToken: saved => saved?.deletedBefore ?? 0,
+  recoverDeleted: deletedWithoutTrace
+})
+
+/** Returns the token before which the events of a checkpoint or a manifest are deleted. For tools that have no event store. */
+export function firstTokenOf(saved: SavedFeatures | undefined): number {
+  return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
 }

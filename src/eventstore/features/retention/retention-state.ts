@@ -1,9 +1,8 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
-import type { SavedFeatures } from '../../assemble.js'
-import type { ContextState } from '../../core/context-state.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState, MemberServices } from '../../core/feature.js'
+import type { FeatureState, MemberServices, StateCore } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
+import type { Term } from '../../core/tags/terms.js'
 import {
   type Deletion,
   decodeDeletion,
@@ -41,14 +40,22 @@ const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
 /** Tombstones take several times their size in the log while they wait for a checkpoint, so they ask for one at this size. */
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
-/** The first token of a checkpoint or a manifest. */
-export function firstTokenOf(saved: SavedFeatures | undefined): number {
-  return ((saved?.retention as SavedRetention | undefined) ?? UNUSED).deletedBefore
-}
-
 /** The saved value of a context of which nothing is left but event files, which begin with this token. */
 export function deletedWithoutTrace(token: number): SavedRetention {
   return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
+}
+
+/** A tombstone records the name and the tags of an event, and these two features can change them. */
+export interface RetentionStateNeeds {
+  readonly transformations: { readonly effective: number }
+  readonly dcb: {
+    readonly changes: {
+      readonly count: number
+      readonly unchangedFrom: number
+      tokenOf(change: number): Promise<number>
+      current(token: number): Promise<{ readonly tags: ReadonlyMap<Term, unknown> } | undefined>
+    }
+  }
 }
 
 /** How old events are, and which are deleted. A deletion takes effect at its entry, and `apply` reads no event for it. */
@@ -61,10 +68,14 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #services: MemberServices | undefined
 
   constructor(
-    private readonly context: ContextState,
-    private saved = UNUSED
+    readonly context: Pick<
+      StateCore,
+      'options' | 'segments' | 'overlay' | 'keySpace' | 'sealSegment' | 'deleteEventsBefore'
+    >,
+    private saved = UNUSED,
+    readonly needs: RetentionStateNeeds
   ) {
-    this.tombstones = new Tombstones(context)
+    this.tombstones = new Tombstones(context, this)
   }
 
   get expiredBefore(): number {
@@ -161,7 +172,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   async #findRetagged({ from, to, tagChanges }: Deletion): Promise<void> {
-    const { changes } = this.context.parts.dcb
+    const { changes } = this.needs.dcb
     this.#wasRetagged = false
     if (from >= changes.unchangedFrom) return
     for (let change = tagChanges; change < changes.count && !this.#wasRetagged; change++) {
@@ -172,8 +183,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
 
   /** False: the events have changed since the leader derived the tombstones, and nothing is deleted. */
   #delete({ from, to, transformations, tombstones }: Deletion): boolean {
-    const { segments, parts, overlay } = this.context
-    const isCurrent = !this.#wasRetagged && transformations === parts.transformations.effective
+    const { segments, overlay } = this.context
+    const isCurrent = !this.#wasRetagged && transformations === this.needs.transformations.effective
     if (!isCurrent || from !== segments.firstToken || to <= from) return false
     let { tombstonesWritten } = this
     for (const tombstone of tombstones) {
@@ -196,8 +207,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   #deleteBefore(token: number): void {
     if (token <= this.saved.deletedBefore) return
     this.saved = { ...this.saved, deletedBefore: token }
-    this.context.segments.retention.deleteBefore(token)
-    this.context.parts.dcb.indexes.forgetDeleted()
+    this.context.deleteEventsBefore(token)
   }
 
   #checkpointSoon(): void {

@@ -1,9 +1,9 @@
 import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
+import type { StateCore } from '../../core/feature.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
 import { contextBucket } from '../../core/state/keys.js'
-import type { Criteria } from '../../core/tags/criteria.js'
+import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY, decodeKeyPiece, keyPiece, type Term, termOf } from '../../core/tags/terms.js'
 
 /**
@@ -34,21 +34,19 @@ export function tombstoneOf(term: Term, token: number, typeTag?: Term): Tombston
   }
 }
 
-/** The error of a read that would have returned the deleted event with this token. `what`: the subject of the read. */
-export function readReachesDeleted(what: string, token: number): ServerError {
-  return new ServerError(
-    'AXONIQ-9000',
-    `Retention has deleted events of ${what}, up to position ${token}: read from position ${token + 1}, or from a snapshot. To read without them, set event.deleted-events=ignore on the context`
-  )
-}
-
 /** Tells an entity whose events were deleted from one that never had any. Part of the replicated state. */
-export class Tombstones {
-  constructor(private readonly context: ContextState) {}
+export class Tombstones implements DeletedEvents {
+  constructor(
+    private readonly context: Pick<StateCore, 'segments' | 'overlay' | 'keySpace'>,
+    private readonly retention: {
+      readonly tombstonesWritten: number
+      readonly tombstonesLostBefore: number
+      readonly ignoresDeleted: boolean
+    }
+  ) {}
 
-  /** False when there are none, or the context ignores them. */
   get areInForce(): boolean {
-    const { tombstonesWritten, ignoresDeleted } = this.context.parts.retention
+    const { tombstonesWritten, ignoresDeleted } = this.retention
     return tombstonesWritten > 0 && !ignoresDeleted
   }
 
@@ -63,10 +61,10 @@ export class Tombstones {
    * tombstones are lost counts as a match.
    */
   async lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined> {
-    const { segments, parts } = this.context
-    if (from >= segments.firstToken || parts.retention.ignoresDeleted) return undefined
+    const { segments } = this.context
+    if (from >= segments.firstToken || this.retention.ignoresDeleted) return undefined
     if (criteria.length === 0) return segments.firstToken - 1
-    let last = parts.retention.tombstonesLostBefore - 1
+    let last = this.retention.tombstonesLostBefore - 1
     try {
       for (const { tags, names } of this.areInForce ? criteria : []) {
         let token = names.length === 0 ? Number.POSITIVE_INFINITY : -1
@@ -78,6 +76,13 @@ export class Tombstones {
       pace.release()
     }
     return last >= Math.max(from, 0) ? last : undefined
+  }
+
+  readError(subject: string, token: number): ServerError {
+    return new ServerError(
+      'AXONIQ-9000',
+      `Retention has deleted events of ${subject}, up to position ${token}: read from position ${token + 1}, or from a snapshot. To read without them, set event.deleted-events=ignore on the context`
+    )
   }
 
   /** The type that the last deleted event from an aggregate call stated for this aggregate. */

@@ -8,18 +8,37 @@ import {
 } from '../../../wire/index.js'
 import { checkAggregate, checkSize } from '../../core/append/append-limits.js'
 import { storePositioned, storeWithoutTags } from '../../core/append/stored-event.js'
-import { requireDcb } from '../../core/context-kind.js'
-import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry } from '../../core/entry.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeScheduleBody, encodeTokenBody, type ScheduleBody, ScheduleEntry } from './schedule-entries.js'
+import type { ScheduleState } from './schedule-state.js'
 
 /** Schedule tokens are never longer. A longer one is treated like any unknown token, which is no error. */
 const TOKEN_CHARACTERS_MAX = 255
 
+export interface ScheduleNeeds {
+  readonly dcb: { readonly isActive: boolean; requireActive(): void }
+}
+
 /** The operations of the services EventScheduler and DcbEventScheduler. */
 export class ScheduleCalls {
-  constructor(private readonly store: ContextStore) {}
+  constructor(
+    private readonly store: Pick<StoreCore, 'options' | 'limits' | 'stats' | 'header' | 'propose'>,
+    private readonly state: LiveState<ScheduleState>,
+    private readonly needs: ScheduleNeeds
+  ) {}
+
+  /** The number of events that wait to be published. */
+  get count(): number {
+    return this.state.current.stored.count
+  }
+
+  /** Lists the first `limit` waiting events that this node knows, soonest first. */
+  upcoming(limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
+    return this.state.read(({ stored }) => stored.due(Number.MAX_SAFE_INTEGER, limit))
+  }
 
   /** EventScheduler.ScheduleEvent and RescheduleEvent; returns the token of the new entry. */
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
@@ -27,13 +46,13 @@ export class ScheduleCalls {
     checkEvents([event])
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
-    const stored = this.store.isDcb ? storePositioned(event) : event
+    const stored = this.needs.dcb.isActive ? storePositioned(event) : event
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
   /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
   async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
-    requireDcb(this.store)
+    this.needs.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
     throwIfRefused(checkSize(1, event.length, this.store.limits))
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
@@ -41,7 +60,7 @@ export class ScheduleCalls {
 
   /** DcbEventScheduler.RescheduleEvent without an event. Fails with AXONIQ-2610 when no event waits under the token. */
   async move(dueMs: number, replaces: string): Promise<string> {
-    requireDcb(this.store)
+    this.needs.dcb.requireActive()
     return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 

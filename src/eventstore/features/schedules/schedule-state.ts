@@ -3,11 +3,18 @@ import { encodeEventFrames } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { isClassic, publishedAt, scanStored, storePositioned } from '../../core/append/stored-event.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
-import type { ContextState } from '../../core/context-state.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState } from '../../core/feature.js'
+import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
 import { decodeScheduleBody, decodeTokenBody, ScheduleEntry } from './schedule-entries.js'
 import { ScheduleStore } from './schedule-store.js'
+
+export interface ScheduleStateNeeds {
+  /** A scheduled event is appended under the same conditions as any other. */
+  readonly aggregates: {
+    readonly classicEnd: number | undefined
+    append(entry: CommittedEntry, transaction: Transaction): AppendResult | ServerError
+  }
+}
 
 /** Applies the entries that schedule, cancel and publish events. */
 export class ScheduleState implements FeatureState<number> {
@@ -16,8 +23,9 @@ export class ScheduleState implements FeatureState<number> {
   onScheduled: ((dueMs: number) => void) | undefined
 
   constructor(
-    private readonly context: ContextState,
-    count: number
+    private readonly context: Pick<StateCore, 'overlay' | 'keySpace' | 'index'>,
+    count: number,
+    private readonly needs: ScheduleStateNeeds
   ) {
     this.stored = new ScheduleStore({ keySpace: context.keySpace, state: context.overlay }, count)
   }
@@ -61,9 +69,9 @@ export class ScheduleState implements FeatureState<number> {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined
     const event = publishedAt(scheduled.event, storedAtMs)
-    const isConverted = isClassic(event) && this.context.parts.aggregates.classicEnd !== undefined
+    const isConverted = isClassic(event) && this.needs.aggregates.classicEnd !== undefined
     const frames = encodeEventFrames([isConverted ? storePositioned(event) : event])
-    const result = this.context.parts.aggregates.append(entry, {
+    const result = this.needs.aggregates.append(entry, {
       storedAtMs,
       frames,
       scan: scanFrames(frames, 1)

@@ -1,6 +1,7 @@
 import { type Clock, DelayedTask } from '../../../kernel/index.js'
-import type { ContextStore } from '../../core/context-store.js'
-import type { LeaderWork } from '../../core/feature.js'
+import type { ServerError } from '../../../wire/index.js'
+import type { LeaderWork, StoreCore } from '../../core/feature.js'
+import type { ScheduleState } from './schedule-state.js'
 
 /** Timers do not follow the wall clock, so events are late by up to this time when a clock that was behind is corrected. */
 const SLEEP_MS_MAX = 10_000
@@ -21,10 +22,14 @@ export class Scheduler implements LeaderWork {
   #running = false
 
   /** The first run finds all due events in the state. */
-  constructor(private readonly store: ContextStore) {
+  constructor(
+    private readonly store: Pick<StoreCore, 'name' | 'options'>,
+    private readonly state: Pick<ScheduleState, 'stored' | 'onScheduled'>,
+    private readonly fire: (token: string) => Promise<ServerError | undefined>
+  ) {
     this.#clock = store.options.clock
     this.#nextRun = new DelayedTask(this.#clock, () => void this.#run())
-    store.state.parts.schedules.onScheduled = dueMs => {
+    state.onScheduled = dueMs => {
       if (dueMs < this.#wakeMs) this.#wakeAt(dueMs)
     }
     this.#wakeAt(this.#clock.now())
@@ -63,7 +68,7 @@ export class Scheduler implements LeaderWork {
   /** Returns the due time of the first event that is not due yet. */
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
-      const entries = await this.store.state.parts.schedules.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
+      const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
       if (this.#nextRun.isStopped) return undefined
       // All at once and in order, so that they share syncs. An event that is tried again after a failure is still published only once.
@@ -73,7 +78,7 @@ export class Scheduler implements LeaderWork {
   }
 
   async #publish(token: string): Promise<void> {
-    const failure = await this.store.parts.schedules.fire(token)
+    const failure = await this.fire(token)
     if (failure === undefined) return
     this.store.options.log.error(
       { context: this.store.name, token, reason: failure.message },

@@ -1,9 +1,8 @@
 import assert from 'node:assert'
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState } from '../../core/feature.js'
+import type { FeatureState, StateCore } from '../../core/feature.js'
 import { KNOWN_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { SnapshotStore } from './snapshot-store.js'
 
@@ -11,23 +10,37 @@ import { SnapshotStore } from './snapshot-store.js'
 export const SnapshotEntry = {
   /** Refused when its sequence number is higher than that of the aggregate's last event. */
   checked: 2,
-  /** The proposing node has checked it, in a DCB context. Or it has the check switched off, from rules version `CHECK_IN_ENTRY` on. */
+  /** The proposing node has checked it, in a DCB context. Or it has the check switched off, from feature version `CHECK_IN_ENTRY` on. */
   unchecked: 6
 } as const
 
 /**
- * From this version of the rules of `apply` on, the kind of a snapshot's entry says whether its sequence number is checked. Before, each
+ * From this feature version on, the kind of a snapshot's entry says whether its sequence number is checked. Before, each
  * member used its own setting.
  */
 export const CHECK_IN_ENTRY = 2
+
+export interface SnapshotOptions {
+  /** axoniq.axonserver.check-sequence-nr-for-snapshots */
+  readonly checkSnapshotSequence: boolean
+}
+
+export interface SnapshotStateNeeds {
+  readonly options: SnapshotOptions
+  readonly aggregates: { prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined }
+}
 
 /** Applies the entries that store snapshots. */
 export class SnapshotState implements FeatureState<number> {
   readonly stored: SnapshotStore
 
   constructor(
-    private readonly context: ContextState,
-    count: number
+    private readonly context: Pick<
+      StateCore,
+      'options' | 'overlay' | 'keySpace' | 'index' | 'featureVersion'
+    >,
+    count: number,
+    private readonly needs: SnapshotStateNeeds
   ) {
     const { keySpace, overlay } = context
     const budget = context.options.indexMemory.known
@@ -39,7 +52,7 @@ export class SnapshotState implements FeatureState<number> {
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
     if (kind === SnapshotEntry.unchecked) return undefined
-    return this.context.parts.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
+    return this.needs.aggregates.prepareSequences([scanEvent(entryBody(data)).aggregateIdentifier])
   }
 
   apply({ kind }: EntryHeader, entry: CommittedEntry): ServerError | undefined {
@@ -59,8 +72,8 @@ export class SnapshotState implements FeatureState<number> {
   }
 
   #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
-    const { featureVersion: rules, options, index } = this.context
-    if (rules < CHECK_IN_ENTRY && !options.checkSnapshotSequence) return undefined
+    const { featureVersion, index } = this.context
+    if (featureVersion < CHECK_IN_ENTRY && !this.needs.options.checkSnapshotSequence) return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepared before apply')
     return sequenceNumber <= highest

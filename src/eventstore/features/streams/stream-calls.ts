@@ -3,15 +3,16 @@ import type {
   ResetStreamConfiguration
 } from '../../../wire/generated/persistent-streams.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry } from '../../core/entry.js'
-import { requireFeatureVersion } from '../../core/feature-version.js'
+import type { LeaderWork, StoreCore } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import type { Consumer, ConsumerSink } from './delivery/consumer.js'
 import { Deliveries } from './delivery/deliveries.js'
 import { EventHashes } from './event-hashes.js'
 import { invalidRequest } from './stream-errors.js'
-import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './stream-options.js'
+import type { StreamOptions } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
-import { STREAM_FEATURE_VERSION, type StreamChange, StreamEntry } from './stream-state.js'
+import { STREAM_FEATURE_VERSION, type StreamChange, StreamEntry, type StreamState } from './stream-state.js'
 import { type StreamStatus, streamStatuses } from './stream-status.js'
 
 /** The Java connector sends this initial position for "only events from now on". */
@@ -21,18 +22,67 @@ const DEFINITION_LENGTH_MAX = 32_768
 
 /** The operations of PersistentStreamService. Bad input fails with AXONIQ-2311, and a filter or path that cannot be read with AXONIQ-2511. */
 export class StreamCalls {
-  readonly deliveries: Deliveries
-  readonly options: StreamOptions
+  readonly #deliveries: Deliveries
 
-  constructor(private readonly store: ContextStore) {
-    this.options = store.options.streams ?? DEFAULT_STREAM_OPTIONS
-    this.deliveries = new Deliveries(store)
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      | 'name'
+      | 'options'
+      | 'streamsEnded'
+      | 'header'
+      | 'propose'
+      | 'caughtUp'
+      | 'requireFeatureVersion'
+      | 'firstToken'
+      | 'lastToken'
+      | 'tokenAt'
+    >,
+    private readonly state: LiveState<StreamState>,
+    readonly options: StreamOptions
+  ) {
+    this.#deliveries = new Deliveries(store, state, options, change => this.propose(change))
+  }
+
+  /** Whether this node delivers the streams of the context. */
+  get isLeader(): boolean {
+    return this.#deliveries.isLeader
+  }
+
+  /** The number of streams that this node is delivering, or whose progress it still has to store. */
+  get activeCount(): number {
+    return this.#deliveries.size
+  }
+
+  /** Counters since the context was opened on this node. */
+  get stats(): Readonly<Deliveries['counts']> {
+    return this.#deliveries.counts
+  }
+
+  /** Starts to accept clients. The core calls this when the node becomes the leader. */
+  lead(): LeaderWork {
+    return this.#deliveries.lead()
+  }
+
+  /** Adds a client to a stream. Call `ready` first. Throws if the stream is unknown or has too many clients, or if this node does not lead. */
+  join(id: string, clientId: string, sink: ConsumerSink): Consumer {
+    return this.#deliveries.join(id, clientId, sink)
+  }
+
+  /** Takes all segments from the clients, because the node stops. Resolves when they have let go. */
+  withdraw(): Promise<void> {
+    return this.#deliveries.withdraw()
+  }
+
+  /** Stores the progress that clients have reported on all streams. Never rejects. */
+  flush(): Promise<void> {
+    return this.#deliveries.flush()
   }
 
   /** Resolves when this node knows all streams. Rejects while a member runs a version without them. */
   async ready(): Promise<void> {
     await this.store.caughtUp()
-    await requireFeatureVersion(this.store, STREAM_FEATURE_VERSION, 'Persistent streams')
+    await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
   /** False: the stream exists, and stays as it is. */
@@ -45,7 +95,7 @@ export class StreamCalls {
       filter
     }
     await this.ready()
-    const existing = this.store.state.parts.streams.records.get(id)
+    const existing = this.state.current.records.get(id)
     if (existing !== undefined) {
       this.#compare(id, existing.definition, definition)
       return false
@@ -71,7 +121,7 @@ export class StreamCalls {
     if (name !== '') checkName('name', name)
     if (segments !== 0) this.#checkSegments(segments)
     await this.ready()
-    await this.deliveries.of(id)?.progress.flush()
+    await this.#deliveries.of(id)?.progress.flush()
     await this.#administer({ kind: 'update', id, name, segments })
   }
 
@@ -94,13 +144,13 @@ export class StreamCalls {
   /** Stores the acknowledgements that have arrived, so that the answer shows them. */
   async list(): Promise<StreamStatus[]> {
     await this.ready()
-    await this.deliveries.flush()
+    await this.flush()
     return this.statuses()
   }
 
   /** What this node knows now, by id. Only the leader knows the clients. */
   statuses(): StreamStatus[] {
-    return streamStatuses(this.store)
+    return streamStatuses(this.store, this.state.current, this.#deliveries)
   }
 
   async propose(change: StreamChange): Promise<boolean> {
@@ -116,7 +166,7 @@ export class StreamCalls {
     const { store } = this
     checkName('id', change.id)
     if (!(await this.propose(change))) return false
-    const positions = store.state.parts.streams.records.get(change.id)?.positions
+    const positions = this.state.current.records.get(change.id)?.positions
     store.options.log.info(
       {
         context: store.name,

@@ -1,13 +1,16 @@
-import type { Feature } from '../../core/feature.js'
+import { defineFeature } from '../../core/feature.js'
 import { StreamCalls } from './stream-calls.js'
+import type { StreamOptions } from './stream-options.js'
 import { STREAM_FEATURE_VERSION, StreamEntry, StreamKey, StreamState } from './stream-state.js'
 
-/** Persistent streams: event streams whose progress the server keeps. */
-export const streamFeature: Feature<StreamState, StreamCalls, number | undefined> = {
+/** Persistent streams: event streams whose progress the server stores. A checkpoint saves the newest generation. */
+export const streamFeature = defineFeature({
+  name: 'streams',
   entryKinds: StreamEntry,
   keyKinds: StreamKey,
   featureVersion: STREAM_FEATURE_VERSION,
-  open: (context, generation) => StreamState.open(context, generation),
-  serve: store => new StreamCalls(store),
-  lead: store => store.parts.streams.deliveries.lead()
-}
+  open: (context, generation: number | undefined) => StreamState.open(context, generation),
+  serve: (store, state, needs: { readonly options: StreamOptions }) =>
+    new StreamCalls(store, state, needs.options),
+  lead: ({ api }) => api.lead()
+})

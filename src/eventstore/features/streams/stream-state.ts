@@ -1,8 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
-import type { FeatureState } from '../../core/feature.js'
+import type { FeatureState, StateCore } from '../../core/feature.js'
 import { contextBucket } from '../../core/state/keys.js'
 import { unknownStream } from './stream-errors.js'
 import {
@@ -37,6 +36,8 @@ export type StreamChange = { readonly id: string } & (
   | { readonly kind: 'delete' }
 )
 
+type StreamContext = Pick<StateCore, 'options' | 'segments' | 'overlay' | 'keySpace'>
+
 /** The persistent streams of a context, all in memory. A checkpoint saves the newest generation; undefined before the first stream. */
 export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
@@ -44,11 +45,11 @@ export class StreamState implements FeatureState<number | undefined> {
   onChanged: ((id: string) => void) | undefined
 
   private constructor(
-    private readonly context: ContextState,
+    readonly context: StreamContext,
     private generation: number
   ) {}
 
-  static async open(context: ContextState, generation = 0): Promise<StreamState> {
+  static async open(context: StreamContext, generation = 0): Promise<StreamState> {
     const state = new StreamState(context, generation)
     if (generation === 0) return state
     const records = await context.overlay.range(state.#bucket('record'), {})

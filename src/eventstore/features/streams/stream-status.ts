@@ -1,5 +1,7 @@
-import type { ContextStore } from '../../core/context-store.js'
+import type { StoreCore } from '../../core/feature.js'
+import type { Deliveries } from './delivery/deliveries.js'
 import type { StreamDefinition } from './stream-record.js'
+import type { StreamState } from './stream-state.js'
 
 export interface SegmentStatus {
   readonly segment: number
@@ -18,10 +20,14 @@ export interface StreamStatus extends StreamDefinition {
   readonly segments: readonly SegmentStatus[]
 }
 
-export function streamStatuses(store: ContextStore): StreamStatus[] {
-  const records = [...store.state.parts.streams.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
+export function streamStatuses(
+  store: Pick<StoreCore, 'firstToken' | 'lastToken'>,
+  state: StreamState,
+  deliveries: Pick<Deliveries, 'of'>
+): StreamStatus[] {
+  const records = [...state.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
   return records.map(({ id, definition, generation, positions, errors }) => {
-    const delivery = store.parts.streams.deliveries.of(id)
+    const delivery = deliveries.of(id)
     const segments = positions.map((position, segment) => {
       const found = delivery?.leases.get(segment)
       const lease = found?.generation === generation ? found : undefined

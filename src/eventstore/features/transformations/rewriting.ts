@@ -1,18 +1,26 @@
 import { join } from 'node:path'
 import { StorageCorruptionError } from '../../../storage/index.js'
-import type { ContextState } from '../../core/context-state.js'
-import type { SegmentPlace } from '../../core/transfer/segment-install.js'
+import type { MemberServices, StateCore } from '../../core/feature.js'
+import type { SegmentPlace } from '../../core/state-schema.js'
 import type { Unfinished } from './backlog.js'
 import { checkSpace, rewrittenBytesMax } from './space.js'
 import type { Transformation } from './transformation.js'
-import type { Workplace } from './transformation-work.js'
+import type { TransformationStore } from './transformation-store.js'
+import type { Waits } from './waits.js'
+
+/** What the steps of the work need. */
+export interface Workplace extends MemberServices {
+  readonly context: Pick<StateCore, 'options' | 'segments' | 'manifest' | 'keySpace'>
+  readonly stored: TransformationStore
+  readonly waits: Waits
+}
 
 /** In the directory of the context: the next version of a segment, while it is being written. */
 const NEW_FILE = 'rewritten.unfinished'
 
 /** Rewrites the segments that lack changes of a transformation, one at a time. The version in each file tells how far the work is. */
 export async function rewriteSegments(place: Workplace, unfinished: Unfinished): Promise<void> {
-  const { stored, context } = place.state
+  const { stored, context } = place
   const { segments, options } = context
   const { transformation } = unfinished
   const { from, to } = transformation.extent
@@ -57,11 +65,11 @@ async function rewriteSegment(
   transformation: Transformation,
   segment: number
 ): Promise<void> {
-  const { state } = place
-  const { segments, options } = state.context
+  const { context } = place
+  const { segments, options } = context
   const wasCorrupt = segments.integrity.isCorrupt(segment)
   await checkSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
-  await withNewFile(state.context, async path => {
+  await withNewFile(context, async path => {
     const replace = await segments.versions.rewrite(segment, {
       version: transformation.number,
       path,
@@ -79,7 +87,7 @@ async function fetchRewritten(
   { number }: Transformation,
   segment: number
 ): Promise<boolean> {
-  const { context } = place.state
+  const { context } = place
   const { records: sources, summaries } = await place.repairSources()
   const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
   if (wanted === undefined || (wanted.version ?? 0) < number) return false
@@ -102,18 +110,18 @@ function replaceWhenUnused(
 
 /** A segment that retention has dropped here is rewritten where its file is. Gives up when retention fetches or deletes it meanwhile. */
 function adoptSegment(
-  { state, waits, repairSources }: Workplace,
+  { context, waits, repairSources }: Workplace,
   { number }: Transformation,
   segment: number
 ): Promise<void> {
-  const { segments } = state.context
+  const { segments } = context
   const { nextToken } = segments.segmentOf(segment)
   return waits.until(`no SECONDARY has rewritten the events from token ${segment} on yet`, async () => {
     const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
       copy => (copy.version ?? 0) >= number
     )
     if (newer === undefined) return !segments.retention.isOffloaded(segment)
-    await withNewFile(state.context, async path => {
+    await withNewFile(context, async path => {
       if (segments.retention.isOffloaded(segment)) await segments.versions.adopt(newer, path)
     })
     return true
@@ -122,7 +130,7 @@ function adoptSegment(
 
 /** Retention leaves the files alone meanwhile. */
 async function withNewFile(
-  { segments, options }: ContextState,
+  { segments, options }: Workplace['context'],
   work: (path: string) => Promise<void>
 ): Promise<void> {
   const release = segments.retention.hold()
@@ -136,7 +144,7 @@ async function withNewFile(
 }
 
 /** Holds the changes of one range in memory, and at most one page beyond it. */
-function replacementsOf({ state, waits }: Workplace, transformation: Transformation) {
+function replacementsOf({ stored, waits }: Workplace, transformation: Transformation) {
   const end = transformation.extent.to
   const events = new Map<number, Buffer>()
   let loadedTo = 0
@@ -144,7 +152,7 @@ function replacementsOf({ state, waits }: Workplace, transformation: Transformat
     await waits.throttle()
     for (const token of events.keys()) if (token < from) events.delete(token)
     while (loadedTo < Math.min(to, end)) {
-      const { changes, next } = await state.stored.changes(transformation, Math.max(from, loadedTo), end)
+      const { changes, next } = await stored.changes(transformation, Math.max(from, loadedTo), end)
       for (const { token, event } of changes) events.set(token, event)
       loadedTo = next
     }

@@ -1,7 +1,7 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
+import type { StateCore } from '../../core/feature.js'
 import type { Transformation } from './transformation.js'
 
 /** Positions in a file have 32 bits. This leaves room for appends to the active segment after the check. */
@@ -19,7 +19,7 @@ export function rewrittenBytesMax(
 
 /** Each new file replaces its old one at once. So the disk needs room for the largest segment, and for what all of them grow. */
 export async function checkSpaceToApply(
-  { segments, options }: ContextState,
+  { segments, options }: Pick<StateCore, 'segments' | 'options'>,
   transformation: Transformation
 ): Promise<void> {
   const { from, to, growthBytes } = transformation.extent

@@ -1,8 +1,7 @@
 import { sleep, type Throttle } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
-import type { ContextState } from '../../core/context-state.js'
-import type { ContextStore } from '../../core/context-store.js'
-import { requireFeatureVersion } from '../../core/feature-version.js'
+import type { StateCore, StoreCore } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { type CheckedChange, changeOf } from './event-change.js'
 import { checkSpaceToApply } from './space.js'
@@ -25,6 +24,20 @@ export interface ChangeRequest {
   readonly replacement: Buffer | undefined
 }
 
+/** How far transformations have come in one state of a context. The values follow the log until a state transfer replaces that state. */
+export type TransformationProgress = Pick<
+  TransformationState,
+  | 'newest'
+  | 'list'
+  | 'appliedCount'
+  | 'effective'
+  | 'eventsLeft'
+  | 'isCompacting'
+  | 'oldContent'
+  | 'obstacle'
+  | 'stall'
+>
+
 const DESCRIPTION_CHARACTERS_MAX = 2000
 /** An entry takes no further change beyond these, so that appends behind it hardly wait. */
 const ENTRY_CHANGES_MAX = 16
@@ -37,14 +50,25 @@ const LOOK_AGAIN_MS = 20
 export class TransformationCalls {
   readonly #throttle: Throttle
 
-  constructor(private readonly store: ContextStore) {
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      'name' | 'options' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'requireFeatureVersion'
+    >,
+    private readonly state: LiveState<TransformationState>
+  ) {
     this.#throttle = appendAwareThrottle(store)
+  }
+
+  /** What this node knows now, without a read barrier. */
+  get progress(): TransformationProgress {
+    return this.#state
   }
 
   /** All transformations of the context, the newest first. */
   async list(): Promise<Transformation[]> {
     await this.store.caughtUp()
-    return this.store.read(state => state.parts.transformations.list())
+    return this.state.read(state => state.list())
   }
 
   /** Returns the id of the new transformation. */
@@ -55,7 +79,7 @@ export class TransformationCalls {
       )
     await this.#awaitReadiness()
     const id = this.store.options.randomId()
-    const filesVersion = this.store.state.segments
+    const filesVersion = this.#state.context.segments
       .summaries()
       .reduce((max, { version = 0 }) => Math.max(max, version), 0)
     await proposeStep(this.store, { kind: 'start', id, filesVersion, description })
@@ -71,7 +95,9 @@ export class TransformationCalls {
     const beganMs = clock.monotonicMs()
     await this.store.caughtUp()
     throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
-    const changes = await this.store.read(state => checkFirst(state, requests.slice(0, ENTRY_CHANGES_MAX)))
+    const changes = await this.state.read(({ context }) =>
+      checkFirst(context, requests.slice(0, ENTRY_CHANGES_MAX))
+    )
     const tokens = changes.map(({ token }) => token)
     const extent = changes.map(change => change.extent).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
     await proposeStep(
@@ -94,7 +120,7 @@ export class TransformationCalls {
     await this.store.caughtUp()
     const { newest } = this.#state.saved
     throwIfRefused(refuseUnexpected(newest, { id, lastSequence }))
-    await checkSpaceToApply(this.store.state, newest!)
+    await checkSpaceToApply(this.#state.context, newest!)
     await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
   }
 
@@ -105,12 +131,12 @@ export class TransformationCalls {
   }
 
   get #state(): TransformationState {
-    return this.store.state.parts.transformations
+    return this.state.current
   }
 
   async #awaitReadiness(): Promise<void> {
     const { store } = this
-    await requireFeatureVersion(store, TRANSFORMATION_FEATURE_VERSION, 'Transformations')
+    await store.requireFeatureVersion(TRANSFORMATION_FEATURE_VERSION, 'Transformations')
     for (let waitedMs = 0; this.#state.isCompacting; waitedMs += LOOK_AGAIN_MS) {
       if (waitedMs >= COMPACTION_WAIT_MS)
         throw refusal(
@@ -122,14 +148,17 @@ export class TransformationCalls {
 }
 
 /** Ends before a request that is refused. The next call begins with that one, and throws. */
-async function checkFirst(state: ContextState, requests: readonly ChangeRequest[]): Promise<CheckedChange[]> {
+async function checkFirst(
+  context: Pick<StateCore, 'segments' | 'options'>,
+  requests: readonly ChangeRequest[]
+): Promise<CheckedChange[]> {
   const first = requests[0]!
   const changes: CheckedChange[] = []
   let bytes = 0
   for (const { id, sequence, token, replacement } of requests) {
     if (id !== first.id || sequence !== first.sequence + changes.length || bytes >= ENTRY_BYTES_MAX) break
     try {
-      changes.push(changeOf(token, await storedEvent(state, token), replacement))
+      changes.push(changeOf(token, await storedEvent(context, token), replacement))
     } catch (error) {
       if (changes.length === 0) throw error
       break
@@ -139,7 +168,10 @@ async function checkFirst(state: ContextState, requests: readonly ChangeRequest[
   return changes
 }
 
-async function storedEvent({ segments, options }: ContextState, token: number): Promise<Buffer> {
+async function storedEvent(
+  { segments, options }: Pick<StateCore, 'segments' | 'options'>,
+  token: number
+): Promise<Buffer> {
   const { firstToken, events } = await segments.cursor(token).next(1, 0)
   if (firstToken === token && events[0] !== undefined) return events[0]
   throw refusal(

@@ -1,10 +1,10 @@
 import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
-import type { ContextStore } from '../../core/context-store.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
+import type { StoreCore } from '../../core/feature.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import type { ChangeBounds, Expectation } from './transformation.js'
 
-/** The version of the rules of `apply` that has transformations. */
+/** The feature version that has transformations. */
 export const TRANSFORMATION_FEATURE_VERSION = 3
 
 /** body: `u32 length`, a `Step` as JSON, then the frames of its events */
@@ -34,7 +34,7 @@ const LENGTH_BYTES = 4
 
 /** Resolves when the step is durable and applied on this node. Throws its refusal. */
 export async function proposeStep(
-  store: ContextStore,
+  store: Pick<StoreCore, 'header' | 'propose'>,
   step: Step,
   events: readonly Buffer[] = []
 ): Promise<void> {

@@ -1,8 +1,7 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ServerError } from '../../../wire/index.js'
-import type { ContextState } from '../../core/context-state.js'
 import type { EntryHeader } from '../../core/entry.js'
-import type { FeatureState, MemberServices } from '../../core/feature.js'
+import type { FeatureState, MemberServices, StateCore } from '../../core/feature.js'
 import { Backlog } from './backlog.js'
 import {
   type ChangeBounds,
@@ -30,6 +29,10 @@ export interface SavedTransformations {
 
 const UNUSED: SavedTransformations = { version: 0, extent: NO_CHANGE_BOUNDS, compactions: 0 }
 
+export interface TransformationStateNeeds {
+  readonly dcb: { eventsTransformed(): void }
+}
+
 /** The replicated state of transformations. It decides what the events are; `TransformationWork` makes the files follow. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
@@ -41,8 +44,12 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   #work: TransformationWork | undefined
 
   constructor(
-    readonly context: ContextState,
-    public saved = UNUSED
+    readonly context: Pick<
+      StateCore,
+      'options' | 'segments' | 'manifest' | 'overlay' | 'keySpace' | 'sealSegment'
+    >,
+    public saved = UNUSED,
+    private readonly needs: TransformationStateNeeds
   ) {
     this.stored = new TransformationStore(context)
     this.backlog = new Backlog(this.stored)
@@ -58,6 +65,33 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     if (oldest === undefined && newest.state !== 'APPLYING') return
     const unfinished = await this.list(newest.number - (oldest ?? newest.number) + 1)
     for (const each of unfinished.toReversed()) this.backlog.update(each)
+  }
+
+  get newest(): Transformation | undefined {
+    return this.saved.newest
+  }
+
+  get appliedCount(): number {
+    return this.saved.version
+  }
+
+  /** No transformation has changed an event at or after this token. */
+  get transformedBefore(): number {
+    return this.saved.extent.to
+  }
+
+  /** How many events this member has yet to go through to bring its files up to date. */
+  get eventsLeft(): number {
+    return this.backlog.eventsLeft
+  }
+
+  get isRewritingSegments(): boolean {
+    return this.eventsLeft > 0
+  }
+
+  firstPostdated(instantMs: number): number | undefined {
+    const { postdated } = this.saved.extent
+    return postdated !== undefined && postdated.timestampMs >= instantMs ? postdated.token : undefined
   }
 
   /** How many transformations readers see: those that are applied or being applied. */
@@ -181,7 +215,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   #finish(applying: Transformation, appliedAtMs: number): void {
     this.saved = { ...this.saved, version: applying.version }
     this.#enter({ ...applying, state: 'APPLIED', appliedAtMs })
-    this.context.parts.dcb.indexes.renew()
+    this.needs.dcb.eventsTransformed()
   }
 
   #enter(newest: Transformation): void {

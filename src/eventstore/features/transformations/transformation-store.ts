@@ -1,4 +1,4 @@
-import type { ContextState } from '../../core/context-state.js'
+import type { StateCore } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
@@ -34,7 +34,7 @@ const PAGE_BYTES_MAX = 1024 * 1024
  * and files of one member always add up to the same events, also in a transfer or a backup.
  */
 export class TransformationStore {
-  constructor(private readonly context: ContextState) {}
+  constructor(private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>) {}
 
   putEnded(ended: Transformation): void {
     this.context.overlay.put(

@@ -1,32 +1,35 @@
 import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
 import type { MemberServices } from '../../core/feature.js'
-import type { Unfinished } from './backlog.js'
+import type { Backlog, Unfinished } from './backlog.js'
 import { eraseOldContent } from './erasure.js'
+import type { Workplace } from './rewriting.js'
 import { rewriteSegments } from './rewriting.js'
 import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
-import type { TransformationState } from './transformation-state.js'
 import { Waits } from './waits.js'
 
-/** What the steps of the work need. */
-export interface Workplace extends MemberServices {
-  readonly state: TransformationState
-  readonly waits: Waits
+/** What the work reads and updates in the state of transformations. */
+interface TransformationWorkNeeds extends Pick<Workplace, 'context' | 'stored'> {
+  readonly backlog: Backlog
+  readonly saved: { readonly compactions: number }
+  readonly isCompacting: boolean
+  readonly isLeading: boolean
+  erased: number
 }
 
 const FAILURES_TO_REPORT = 2
 
 /** The work of one member on its own disks. Each step can be repeated, so after a crash or a failure the work simply begins again. */
 export class TransformationWork {
-  readonly #place: Workplace
+  readonly #place: Workplace & { readonly state: TransformationWorkNeeds }
   readonly #task: BackgroundTask
   /** The steps that have failed in a row without rewriting an event. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
-  constructor(state: TransformationState, services: MemberServices) {
+  constructor(state: TransformationWorkNeeds, services: MemberServices) {
     const { clock, log, name: context } = state.context.options
     const waits = new Waits(services.store)
-    this.#place = { ...services, state, waits }
+    this.#place = { ...services, state, context: state.context, stored: state.stored, waits }
     this.#task = new BackgroundTask({
       clock,
       step: () =>

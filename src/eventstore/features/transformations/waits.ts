@@ -1,6 +1,6 @@
 import { sleep, type Throttle } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
-import type { ContextStore } from '../../core/context-store.js'
+import type { StoreCore } from '../../core/feature.js'
 
 const LOOK_AGAIN_MS = 500
 const REPORT_AFTER_MS = 5000
@@ -15,7 +15,7 @@ export class Waits {
   readonly #stopped = new AbortController()
   readonly #throttle: Throttle
 
-  constructor(private readonly store: ContextStore) {
+  constructor(private readonly store: Pick<StoreCore, 'name' | 'options' | 'streamsEnded' | 'lastToken'>) {
     this.#throttle = appendAwareThrottle(store, this.#stopped.signal)
   }
 

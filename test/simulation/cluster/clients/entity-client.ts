@@ -1,4 +1,10 @@
 import { isConflict } from '../../../../src/eventstore/features/dcb/conflicts.js'
+import {
+  aggregateFeature,
+  dcbFeature,
+  keyedSnapshotFeature,
+  scheduleFeature
+} from '../../../../src/eventstore/index.js'
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { ServerError } from '../../../../src/wire/index.js'
 import { sourceRequest } from '../../../support/dcb-messages.js'
@@ -68,7 +74,9 @@ export class EntityClient {
     }
     if (answer.isOk && history.isDcb && random.chance(0.1)) {
       const snapshot = { sequence: BigInt(events[0]!.sequence), snapshot: dcbSnapshot(events[0]!) }
-      await world.request(server, () => store.parts.keyedSnapshots.add(Buffer.from(entity), snapshot, true))
+      await world.request(server, () =>
+        store.feature(keyedSnapshotFeature).add(Buffer.from(entity), snapshot, true)
+      )
     }
     return answer.isOk
   }
@@ -117,7 +125,7 @@ export class EntityClient {
     const event = world.ledger.newEvent(leader.history, '', 0)
     const dueMs = world.wallMs + pick(random, [0, 500, 3000])
     const { isOk } = await world.request(leader.server, () =>
-      leader.store.parts.schedules.schedule(dueMs, classicEvent(event))
+      leader.store.feature(scheduleFeature).schedule(dueMs, classicEvent(event))
     )
     event.isScheduled = isOk
   }
@@ -127,11 +135,11 @@ export async function readEntity({ store, history }: Replica, entity: string) {
   const found: { event: Buffer; token?: number }[] = []
   if (!history.isDcb) {
     const request = { aggregateId: entity, initialSequence: 0, maxSequence: 0, allowSnapshots: false }
-    for await (const events of store.parts.aggregates.events(request))
+    for await (const events of store.feature(aggregateFeature).events(request))
       found.push(...events.map(event => ({ event })))
     return { found, marker: 0 }
   }
-  const { reads } = store.parts.dcb
+  const { reads } = store.feature(dcbFeature)
   const selection = reads.selectionOf(sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] }))
   const marker = await reads.head()
   for await (const events of reads.source(selection, marker, PATIENT)) found.push(...events)
@@ -144,10 +152,10 @@ async function append(
   events: readonly EventRecord[],
   marker: number
 ): Promise<number | undefined> {
-  if (!history.isDcb) return store.parts.aggregates.append(events.map(event => classicEvent(event)))
-  const request = store.parts.dcb.appends.begin()
+  if (!history.isDcb) return store.feature(aggregateFeature).append(events.map(event => classicEvent(event)))
+  const request = store.feature(dcbFeature).appends.begin()
   request.add(conditionalAppend(events, marker))
-  return (await store.parts.dcb.appends.commit(request, PATIENT)).firstToken
+  return (await store.feature(dcbFeature).appends.commit(request, PATIENT)).firstToken
 }
 
 function isRejection(error: unknown): boolean {

@@ -10,7 +10,8 @@ import {
   type NodeDescription
 } from '../../../../src/cluster/index.js'
 import { Consensus } from '../../../../src/consensus/index.js'
-import { EventStore } from '../../../../src/eventstore/index.js'
+import type { EventStore } from '../../../../src/eventstore/index.js'
+import { assembleEventStore } from '../../../../src/eventstore/index.js'
 import { settingsFrom } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
 import { type FileSystem, Journal } from '../../../../src/storage/index.js'
@@ -91,7 +92,7 @@ export class Server {
       onFatal,
       timing: TIMING
     })
-    this.eventStore = new EventStore(
+    this.eventStore = assembleEventStore(
       {
         directory: EVENTS_DIRECTORY,
         suffix: '.events',

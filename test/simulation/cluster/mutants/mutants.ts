@@ -25,7 +25,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'erasure-forgotten',
     description: 'purging the keys of a deleted context also removes it from the list of pending erasures',
-    patches: [{ file: 'src/eventstore/assemble', find: 'KeyKind.erasure,', replace: '' }],
+    patches: [{ file: 'src/eventstore/core/feature-set', find: 'KeyKind.erasure,', replace: '' }],
     with: ['contexts', 'powerLoss', 'schedules'],
     seed: 1
   },

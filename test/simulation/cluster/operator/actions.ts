@@ -6,6 +6,7 @@ import {
 } from '../../../../src/cluster/index.js'
 import type { ClusterMetadata } from '../../../../src/cluster/metadata/cluster-metadata.js'
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
+import { transformationFeature } from '../../../../src/eventstore/index.js'
 import { between, pick } from '../../world/randoms.js'
 import { classicEvent } from '../clients/messages.js'
 import { CONTEXT_NAMES, replicaOn } from '../clients/routing.js'
@@ -244,7 +245,7 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
     event => event.mustBeReadable && event.token !== undefined && random.chance(0.15)
   )
   if (events.length === 0) return
-  const calls = replica.store.parts.transformations
+  const calls = replica.store.feature(transformationFeature)
   const apply = async () => {
     for (const { id, state } of await calls.list()) if (state === 'ACTIVE') await calls.cancel(id)
     const id = await calls.start('erasure')
@@ -269,5 +270,7 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
   if ((await console.send(`compact ${name}`, () => calls.compact(), server)) !== 'done') return
   for (const event of history.events)
     if (event.transformation === 'applied') event.transformation = 'compacted'
-  world.spawn(watchCompaction(world, history, replica.store.state.parts.transformations.saved.compactions))
+  world.spawn(
+    watchCompaction(world, history, replica.store.state.stateOf(transformationFeature).saved.compactions)
+  )
 }

@@ -1,3 +1,4 @@
+import { transformationFeature } from '../../../../src/eventstore/index.js'
 import { demand } from '../../world/violation.js'
 import { replicaOn } from '../clients/routing.js'
 import { STEP_MS } from '../cluster-config.js'
@@ -42,7 +43,10 @@ export async function watchCompaction(
   ) {
     for (const server of world.servers.filter(({ machine }) => !checked.has(machine))) {
       const replica = replicaOn(server, history.name)
-      if (replica?.history !== history || replica.store.state.parts.transformations.erased < compaction)
+      if (
+        replica?.history !== history ||
+        replica.store.state.stateOf(transformationFeature).erased < compaction
+      )
         continue
       checked.add(server.machine)
       const found = findErasedContent(server.machine, event => erased.has(event))

@@ -1,7 +1,14 @@
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
-import type { ContextState } from '../../../core/context-state.js'
+import type { StateCore } from '../../../core/feature.js'
 import { removeTables, tableVersions } from './table-files.js'
 import { TagIndex } from './tag-index.js'
+
+/** What the index of tags has to know about transformations. */
+export interface AppliedTransformations {
+  readonly appliedCount: number
+  /** No transformation has changed an event at or after this token. */
+  readonly transformedBefore: number
+}
 
 /**
  * A transformation keeps the tags of events, but may change their names. So each applied one needs a new index. The old index answers by
@@ -15,7 +22,10 @@ export class IndexVersions {
   #opening: Promise<void> | undefined
   #renewal: BackgroundTask | undefined
 
-  constructor(private readonly context: ContextState) {
+  constructor(
+    private readonly context: Pick<StateCore, 'options' | 'segments'>,
+    private readonly transformations: AppliedTransformations
+  ) {
     this.current = this.#create(this.#wanted)
   }
 
@@ -31,7 +41,7 @@ export class IndexVersions {
   /** Called when a transformation is applied. */
   renew(): void {
     if (this.current.version < this.#wanted)
-      this.current.oldNamesBefore = this.context.parts.transformations.saved.extent.to
+      this.current.oldNamesBefore = this.transformations.transformedBefore
     this.#renewal?.wake()
   }
 
@@ -55,7 +65,7 @@ export class IndexVersions {
   }
 
   get #wanted(): number {
-    return this.context.parts.transformations.saved.version
+    return this.transformations.appliedCount
   }
 
   #create(version: number): TagIndex {

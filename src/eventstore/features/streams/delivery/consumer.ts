@@ -1,6 +1,6 @@
-import type { Timer } from '../../../../kernel/index.js'
-import type { Delivery } from './delivery.js'
-import type { Lease } from './lease.js'
+import type { Clock, Timer } from '../../../../kernel/index.js'
+import type { Lease, LeaseHolder } from './lease.js'
+import type { ProgressWriter } from './progress-writer.js'
 
 export interface ConsumerSink {
   /** Sends one encoded `StreamSignal`. False: events must wait for `resume`. */
@@ -9,6 +9,16 @@ export interface ConsumerSink {
   hasRoomFor(bytes: number): boolean
   /** Ends the call with an error, or with OK when it is undefined. */
   end(error?: unknown): void
+}
+
+/** The stream that a client has joined. */
+interface JoinedStream {
+  readonly clock: Clock
+  readonly leases: ReadonlyMap<number, Lease>
+  readonly progress: Pick<ProgressWriter, 'report' | 'watchSkipped' | 'flush'>
+  wake(): void
+  release(lease: Lease): void
+  remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
 
 /** A lease that ended before its client had let go. The timer holds back an acknowledgement that may still belong to it. */
@@ -23,14 +33,14 @@ const DOUBT_MS = 1000
 const TEXT_BYTES_MAX = 1000
 
 /** One call of OpenStream. What it says about a segment that it does not have is ignored, because messages cross. */
-export class Consumer {
+export class Consumer implements LeaseHolder {
   readonly clientId: string
   isBlocked = false
   isGone = false
   readonly #doubts = new Map<number, Doubt>()
 
   constructor(
-    private readonly delivery: Delivery,
+    private readonly delivery: JoinedStream,
     clientId: string,
     private readonly sink: ConsumerSink
   ) {
@@ -119,7 +129,7 @@ export class Consumer {
     const { generation, acknowledgedToken, sentToken } = doubt.overdue
     if (generation === lease.generation || position <= acknowledgedToken || position > sentToken) return false
     doubt.timer?.cancel()
-    doubt.timer = this.delivery.store.options.clock.after(DOUBT_MS, () => {
+    doubt.timer = this.delivery.clock.after(DOUBT_MS, () => {
       if (this.#leaseOf(lease.segment) === lease) this.#accept(lease, position)
     })
     return true

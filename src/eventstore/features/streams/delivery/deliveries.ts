@@ -1,20 +1,32 @@
-import type { ContextStore } from '../../../core/context-store.js'
-import type { LeaderWork } from '../../../core/feature.js'
+import type { LeaderWork, StoreCore } from '../../../core/feature.js'
+import type { LiveState } from '../../../core/state/replaceable-state.js'
 import { notServedHere, unknownStream } from '../stream-errors.js'
+import type { StreamOptions } from '../stream-options.js'
+import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
+import type { DeliveryNeeds } from './delivery.js'
 import { Delivery } from './delivery.js'
 
 /** The streams of a context that have clients. None of this is replicated: it ends with the leadership, and clients come again. */
-export class Deliveries {
+export class Deliveries implements DeliveryNeeds {
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, Delivery>()
   /** When this node began to lead, and the newest generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
-  constructor(private readonly store: ContextStore) {}
+  constructor(
+    readonly store: Pick<StoreCore, 'name' | 'options' | 'streamsEnded' | 'lastToken'>,
+    readonly state: LiveState<StreamState>,
+    readonly options: StreamOptions,
+    readonly propose: (change: StreamChange) => Promise<unknown>
+  ) {}
 
   get isLeader(): boolean {
     return this.#leadership !== undefined
+  }
+
+  get size(): number {
+    return this.#byId.size
   }
 
   of(id: string): Delivery | undefined {
@@ -22,7 +34,7 @@ export class Deliveries {
   }
 
   lead(): LeaderWork {
-    const state = this.store.state.parts.streams
+    const state = this.state.current
     this.#leadership = { sinceMs: this.store.options.clock.monotonicMs(), generation: state.save() ?? 0 }
     state.onChanged = id => {
       const delivery = this.of(id)
@@ -37,21 +49,18 @@ export class Deliveries {
     }
   }
 
-  /** Call `StreamCalls.ready` first. Throws if the stream is unknown or has too many clients, or if this node does not lead. */
   join(id: string, clientId: string, sink: ConsumerSink): Consumer {
     return (this.of(id) ?? this.#begin(id)).add(clientId, sink)
   }
 
-  forget({ id }: Delivery): void {
+  forget(id: string): void {
     this.#byId.delete(id)
   }
 
-  /** Stores the progress of all streams. Never rejects. */
   async flush(): Promise<void> {
     await Promise.all([...this.#byId.values()].map(({ progress }) => progress.flush()))
   }
 
-  /** The node stops. Resolves when all clients have let go of their segments. */
   async withdraw(): Promise<void> {
     this.#leadership = undefined
     await Promise.all([...this.#byId.values()].map(delivery => delivery.withdraw()))
@@ -60,12 +69,12 @@ export class Deliveries {
   #begin(id: string): Delivery {
     const { store } = this
     if (this.#leadership === undefined || store.streamsEnded.aborted) throw notServedHere(store.name)
-    const record = store.state.parts.streams.records.get(id)
+    const record = this.state.current.records.get(id)
     if (record === undefined) throw unknownStream(store.name, id)
     // The clients of the former leader count as lost since this one began.
     const { sinceMs, generation } = this.#leadership
-    const waitMs = sinceMs + store.parts.streams.options.lostClientMs - store.options.clock.monotonicMs()
-    const delivery = new Delivery(store, record, record.generation > generation ? 0 : waitMs)
+    const waitMs = sinceMs + this.options.lostClientMs - store.options.clock.monotonicMs()
+    const delivery = new Delivery(this, record, record.generation > generation ? 0 : waitMs)
     this.#byId.set(id, delivery)
     store.streamsEnded.addEventListener('abort', this.#endAll)
     return delivery

@@ -1,18 +1,27 @@
-import type { Timer } from '../../../../kernel/index.js'
+import type { Clock, Timer } from '../../../../kernel/index.js'
 import { StreamSignal } from '../../../../wire/generated/persistent-streams.js'
 import { encodeMessage, ServerError } from '../../../../wire/index.js'
-import type { ContextStore } from '../../../core/context-store.js'
 import { quoted } from '../stream-errors.js'
 import { type StreamRecord, withProgress } from '../stream-record.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
+import type { FeedNeeds } from './feed.js'
 import { Feed } from './feed.js'
 import { Lease } from './lease.js'
+import type { ProgressWriterNeeds } from './progress-writer.js'
 import { ProgressWriter } from './progress-writer.js'
 import { spread } from './spread.js'
+
+export type DeliveryNeeds = FeedNeeds &
+  ProgressWriterNeeds & {
+    readonly counts: { opened: number; overdue: number }
+    /** Called when a delivery has ended. */
+    forget(id: string): void
+  }
 
 /** A stream that has clients, on the leader. It gives each segment to one client at a time. */
 export class Delivery {
   readonly id: string
+  readonly clock: Clock
   /** By segment. All belong to the same generation. */
   readonly leases = new Map<number, Lease>()
   readonly progress: ProgressWriter
@@ -28,15 +37,16 @@ export class Delivery {
 
   /** No segment is opened during `waitMs`. */
   constructor(
-    readonly store: ContextStore,
+    private readonly needs: DeliveryNeeds,
     record: StreamRecord,
     waitMs: number
   ) {
     this.id = record.id
-    this.progress = new ProgressWriter(store, this)
-    this.#feed = new Feed(store, this, record)
+    this.clock = needs.store.options.clock
+    this.progress = new ProgressWriter(needs, this)
+    this.#feed = new Feed(needs, this, record)
     if (waitMs <= 0) return
-    this.#firstWait = store.options.clock.after(waitMs, () => {
+    this.#firstWait = this.clock.after(waitMs, () => {
       this.#firstWait = undefined
       this.settle()
     })
@@ -47,7 +57,7 @@ export class Delivery {
   }
 
   add(clientId: string, sink: ConsumerSink): Consumer {
-    const { clientsMax } = this.store.parts.streams.options
+    const { clientsMax } = this.needs.options
     if (this.clients >= clientsMax)
       throw new ServerError(
         'AXONIQ-1900',
@@ -62,12 +72,12 @@ export class Delivery {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void {
     if (!this.#consumers.delete(consumer)) return
     consumer.isGone = true
-    const { lostClientMs } = this.store.parts.streams.options
+    const { lostClientMs } = this.needs.options
     for (const lease of this.leases.values()) {
       if (lease.consumer !== consumer) continue
       lease.closing?.cancel()
       if (how === 'finished') this.release(lease)
-      else lease.closing = this.store.options.clock.after(lostClientMs, () => this.release(lease))
+      else lease.closing = this.clock.after(lostClientMs, () => this.release(lease))
     }
     this.settle()
   }
@@ -92,7 +102,7 @@ export class Delivery {
     this.#isSettling = true
     queueMicrotask(() => {
       this.#isSettling = false
-      const record = this.store.state.parts.streams.records.get(this.id)
+      const record = this.needs.state.current.records.get(this.id)
       if (!this.#isEnded && record !== undefined) this.#assign(record)
     })
   }
@@ -108,7 +118,7 @@ export class Delivery {
   /** Ends all calls: with an error, after which clients come back, or with OK. */
   end(error?: ServerError): void {
     this.#isEnded = true
-    this.store.parts.streams.deliveries.forget(this)
+    this.needs.forget(this.id)
     this.#firstWait?.cancel()
     this.#feed.stop()
     this.progress.stop()
@@ -140,12 +150,12 @@ export class Delivery {
     const { generation, positions } = record
     if (this.#feed.record.generation !== generation) {
       this.#feed.stop()
-      this.#feed = new Feed(this.store, this, record)
+      this.#feed = new Feed(this.needs, this, record)
     }
     for (const [segment, owner] of this.#owners.entries()) {
       if (owner === undefined || owner.isGone || this.leases.has(segment)) continue
       this.leases.set(segment, new Lease(owner, { segment, generation, position: positions[segment]! }))
-      this.store.parts.streams.deliveries.counts.opened++
+      this.needs.counts.opened++
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
   }
@@ -153,9 +163,9 @@ export class Delivery {
   #close(lease: Lease): void {
     if (lease.closing !== undefined) return
     const { segment, consumer } = lease
-    const { options, deliveries } = this.store.parts.streams
-    lease.closing = this.store.options.clock.after(options.closeMs, () => {
-      deliveries.counts.overdue++
+    const { options, counts } = this.needs
+    lease.closing = this.clock.after(options.closeMs, () => {
+      counts.overdue++
       consumer.doubt(lease)
       this.release(lease)
     })

@@ -1,12 +1,20 @@
-import type { EventCursor, EventRun } from '../../../../storage/index.js'
+import type { EventCursor, EventRun, EventSegments } from '../../../../storage/index.js'
 import { encodeEventSignal } from '../../../../wire/index.js'
 import { asClassicEvent } from '../../../core/append/event-views.js'
-import type { ContextState } from '../../../core/context-state.js'
-import type { ContextStore } from '../../../core/context-store.js'
+import type { StoreCore } from '../../../core/feature.js'
+import type { LiveState } from '../../../core/state/replaceable-state.js'
 import { EVERY_SEGMENT, EventHashes, NO_SEGMENT } from '../event-hashes.js'
+import type { StreamOptions } from '../stream-options.js'
 import { type StreamRecord, treatmentOf } from '../stream-record.js'
-import type { Delivery } from './delivery.js'
+import type { StreamState } from '../stream-state.js'
 import type { Lease } from './lease.js'
+
+export interface FeedNeeds {
+  readonly store: Pick<StoreCore, 'name' | 'options' | 'lastToken'>
+  readonly state: LiveState<StreamState>
+  readonly options: StreamOptions
+  readonly counts: { events: number }
+}
 
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 256 * 1024
@@ -18,17 +26,21 @@ const ROUNDS_PER_ROTATION = 4
  */
 export class Feed {
   readonly #hashes: EventHashes
-  #reader: { readonly state: ContextState; readonly cursor: EventCursor } | undefined
+  #reader: { readonly segments: EventSegments; readonly cursor: EventCursor } | undefined
   #rounds = 0
   #isRunning = false
   #isStopped = false
 
   constructor(
-    private readonly store: ContextStore,
-    private readonly delivery: Pick<Delivery, 'leases' | 'progress'>,
+    private readonly needs: FeedNeeds,
+    private readonly delivery: {
+      readonly leases: ReadonlyMap<number, Lease>
+      readonly progress: { watchSkipped(): void }
+    },
     readonly record: StreamRecord
   ) {
-    this.#hashes = new EventHashes(record.definition, store.parts.streams.options.selector)
+    const { store, options } = needs
+    this.#hashes = new EventHashes(record.definition, options.selector)
     this.#hashes.onUndecided = token =>
       store.options.log.warn(
         { context: store.name, stream: record.id, token },
@@ -39,12 +51,12 @@ export class Feed {
   readonly wake = (): void => {
     if (this.#isRunning || this.#isStopped) return
     this.#isRunning = true
-    this.store.options.tail.rounds.add(() => this.#round())
+    this.needs.store.options.tail.rounds.add(() => this.#round())
   }
 
   stop(): void {
     this.#isStopped = true
-    this.store.options.tail.forget(this.wake)
+    this.needs.store.options.tail.forget(this.wake)
   }
 
   #round(): void {
@@ -52,13 +64,13 @@ export class Feed {
     const lease = this.#choose()
     if (lease === undefined) {
       this.#isRunning = false
-      this.store.options.tail.wait(this.wake)
+      this.needs.store.options.tail.wait(this.wake)
     } else void this.#serve(lease)
   }
 
   /** Mostly the last segment, so that it catches up and shares the reads of the others. Some rounds rotate, so that it does not starve them. */
   #choose(): Lease | undefined {
-    const lastToken = this.store.lastToken()
+    const lastToken = this.needs.store.lastToken()
     const due = [...this.delivery.leases.values()].filter(
       lease => lease.wantsEvents && lease.nextToken <= lastToken
     )
@@ -70,7 +82,7 @@ export class Feed {
 
   async #serve(lease: Lease): Promise<void> {
     try {
-      const run = await this.store.read(state => this.#read(state, lease.nextToken))
+      const run = await this.needs.state.read(({ context }) => this.#read(context.segments, lease.nextToken))
       if (run.firstToken > lease.nextToken) this.#passDeleted(lease, run.firstToken)
       const hashes = run.events.length === 0 ? [] : await this.#hashes.of(run)
       await this.#inTurn(() => this.#distribute(run, hashes))
@@ -84,7 +96,7 @@ export class Feed {
   /** Many streams may have read the same large event. They must not all send it in one turn of the event loop. */
   #inTurn(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
-      this.store.options.tail.rounds.add(() => {
+      this.needs.store.options.tail.rounds.add(() => {
         try {
           if (!this.#isStopped) send()
           resolve()
@@ -100,16 +112,16 @@ export class Feed {
     lease.nextToken = firstToken
     // Token 0 stands for the oldest event that there is.
     if (nextToken === 0) return
-    this.store.options.log.warn(
-      { context: this.store.name, stream: this.record.id, segment, fromToken: nextToken, firstToken },
+    this.needs.store.options.log.warn(
+      { context: this.needs.store.name, stream: this.record.id, segment, fromToken: nextToken, firstToken },
       'retention has deleted events before a persistent stream had passed them; it goes on with the oldest event that is left'
     )
   }
 
-  async #read(state: ContextState, fromToken: number): Promise<EventRun> {
-    const token = Math.max(fromToken, state.segments.firstToken)
-    if (this.#reader?.state !== state || this.#reader.cursor.token !== token)
-      this.#reader = { state, cursor: state.segments.cursor(token) }
+  async #read(segments: EventSegments, fromToken: number): Promise<EventRun> {
+    const token = Math.max(fromToken, segments.firstToken)
+    if (this.#reader?.segments !== segments || this.#reader.cursor.token !== token)
+      this.#reader = { segments, cursor: segments.cursor(token) }
     return this.#reader.cursor.next(EVENTS_PER_ROUND, BYTES_PER_ROUND)
   }
 
@@ -120,7 +132,7 @@ export class Feed {
       const lease = this.delivery.leases.get(segment)
       return lease?.wantsEvents && lease.nextToken >= firstToken ? lease : undefined
     })
-    const { counts } = this.store.parts.streams.deliveries
+    const { counts } = this.needs
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
       const lease = takers[segment]
@@ -153,7 +165,7 @@ export class Feed {
     }
     for (const lease of takers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
-    this.store.options.tail.rounds.sent(sentBytes)
+    this.needs.store.options.tail.rounds.sent(sentBytes)
     this.delivery.progress.watchSkipped()
   }
 }

@@ -1,5 +1,15 @@
 import type { Timer } from '../../../../kernel/index.js'
-import type { Consumer } from './consumer.js'
+
+/** The client that holds a lease. */
+export interface LeaseHolder {
+  readonly clientId: string
+  readonly isBlocked: boolean
+  readonly isGone: boolean
+  send(signal: Buffer): void
+  hasRoomFor(bytes: number): boolean
+  end(error?: unknown): void
+  doubt(overdue: Lease): void
+}
 
 /** A segment in the hands of one client, from the signal `open` until the client has let go. */
 export class Lease {
@@ -16,7 +26,7 @@ export class Lease {
   closing: Timer | undefined
 
   constructor(
-    readonly consumer: Consumer,
+    readonly consumer: LeaseHolder,
     { segment, generation, position }: { segment: number; generation: number; position: number }
   ) {
     this.segment = segment

@@ -1,7 +1,16 @@
 import { DelayedTask } from '../../../../kernel/index.js'
-import type { ContextStore } from '../../../core/context-store.js'
+import type { StoreCore } from '../../../core/feature.js'
+import type { StreamOptions } from '../stream-options.js'
 import type { Progress } from '../stream-record.js'
+import type { StreamChange } from '../stream-state.js'
 import type { Lease } from './lease.js'
+
+export interface ProgressWriterNeeds {
+  readonly store: Pick<StoreCore, 'name' | 'options'>
+  readonly options: StreamOptions
+  readonly counts: { failedWrites: number }
+  propose(change: StreamChange): Promise<unknown>
+}
 
 export interface WrittenStream {
   readonly id: string
@@ -23,10 +32,10 @@ export class ProgressWriter {
   #hasFailed = false
 
   constructor(
-    private readonly store: ContextStore,
+    private readonly needs: ProgressWriterNeeds,
     private readonly stream: WrittenStream
   ) {
-    const { clock } = store.options
+    const { clock } = needs.store.options
     this.#nextWrite = new DelayedTask(clock, () => void this.#write())
     this.#skippedCheck = new DelayedTask(clock, () => {
       for (const lease of stream.leases.values())
@@ -69,7 +78,7 @@ export class ProgressWriter {
 
   #plan(): void {
     if (this.#writing !== undefined || this.#nextWrite.isStopped) return
-    const delayMs = this.#hasFailed ? RETRY_MS : this.store.parts.streams.options.bufferMs
+    const delayMs = this.#hasFailed ? RETRY_MS : this.needs.options.bufferMs
     if (delayMs === 0) void this.#write()
     else this.#nextWrite.schedule(delayMs)
   }
@@ -86,15 +95,16 @@ export class ProgressWriter {
   }
 
   async #propose(): Promise<void> {
-    const { store, stream } = this
+    const { stream } = this
+    const { store, counts } = this.needs
     const written = [...this.#unstored]
     try {
-      await store.parts.streams.propose({ kind: 'progress', id: stream.id, progress: this.unstored })
+      await this.needs.propose({ kind: 'progress', id: stream.id, progress: this.unstored })
       for (const [key, progress] of written)
         if (this.#unstored.get(key) === progress) this.#unstored.delete(key)
       this.#hasFailed = false
     } catch (error) {
-      store.parts.streams.deliveries.counts.failedWrites++
+      counts.failedWrites++
       if (!this.#hasFailed && !this.#nextWrite.isStopped)
         store.options.log.warn(
           { context: store.name, stream: stream.id, error },

@@ -1,4 +1,22 @@
+import type { AppendLimits } from '../../src/eventstore/index.js'
+import type { Clock } from '../../src/kernel/index.js'
+import type { MemoryQuota } from '../../src/wire/grpc/index.js'
+import type { Interception } from '../../src/wire/index.js'
 import { ServerError } from '../../src/wire/index.js'
+import type { ReadLimits } from './read-limits.js'
+
+/** What the gRPC services of all features share. */
+export interface EventServiceOptions {
+  readonly clock: Clock
+  /** axoniq.axonserver.event.aggregate.timeout */
+  readonly stallTimeoutMs: number
+  readonly budget: MemoryQuota
+  readonly readLimits: ReadLimits
+  readonly limits: AppendLimits
+  /** axoniq.axonserver.max-message-size */
+  readonly messageBytesMax: number
+  readonly interception?: Interception
+}
 
 /** Bytes that are added to an event before a reader gets it: token, snapshot flag and time of publication, with their tags and lengths. */
 const ADDED_BYTES_MAX = 32

@@ -1,0 +1,137 @@
+import assert from 'node:assert'
+import type { Feature, FeatureState } from './feature.js'
+import { KeyKind } from './state/keys.js'
+import type { SavedFeatures, SegmentPlace, StateSchema } from './state-schema.js'
+
+/** A feature with the providers of its needs. */
+export interface WiredFeature {
+  readonly feature: Feature
+  readonly options: unknown
+  /** The other features that it uses, by the name that they have in its needs. */
+  readonly uses: Readonly<Record<string, Feature>>
+}
+
+type StateProviders<Needs> = {
+  readonly [Name in keyof Needs]: Name extends 'options'
+    ? Needs[Name]
+    : { open(...args: never[]): Needs[Name] | Promise<Needs[Name]> }
+}
+
+type ApiProviders<Needs> = {
+  readonly [Name in keyof Needs]: Name extends 'options'
+    ? Needs[Name]
+    : { serve(...args: never[]): Needs[Name] }
+}
+
+/**
+ * Names a provider for each need of a feature: the value itself for `options`, and another feature for anything else. The state of the
+ * feature receives the state of that provider, and its API the provider's API. The compiler checks that both have what is needed.
+ */
+export function wire<State extends FeatureState<Saved>, Api, Saved, StateNeeds, ApiNeeds>(
+  feature: Feature<State, Api, Saved, StateNeeds, ApiNeeds>,
+  providers: NoInfer<StateProviders<StateNeeds> & ApiProviders<ApiNeeds>>
+): WiredFeature {
+  const { options, ...uses } = providers as Record<string, Feature>
+  return { feature, options, uses }
+}
+
+/** Kinds of keys that describe this node, and are not replicated. */
+const NODE_KEY_KINDS: readonly number[] = [
+  KeyKind.checkpoint,
+  KeyKind.log,
+  KeyKind.erasure,
+  KeyKind.scrub,
+  KeyKind.manifest
+]
+
+/** Fields of checkpoints and manifests that belong to the core. */
+const CORE_FIELDS = ['segments', 'keySpace', 'installed', 'format', 'contextId', 'dropped']
+
+/** The features of an event store, in the order in which they are opened. Throws if two of them use the same name or kind. */
+export class FeatureSet implements StateSchema {
+  readonly all: readonly Feature[]
+  /** The newest feature version that this build knows. */
+  readonly featureVersionMax: number
+  readonly keyKinds: readonly number[]
+  readonly eventKeyKinds: readonly number[]
+
+  constructor(private readonly wired: readonly WiredFeature[]) {
+    const all = wired.map(({ feature }) => feature)
+    const keyKinds = [{ keyKinds: KeyKind }, ...all].flatMap(({ keyKinds = {} }) =>
+      Object.values<number>(keyKinds)
+    )
+    assertDistinct('name', [...CORE_FIELDS, ...all.map(({ name }) => name)])
+    assertDistinct('kind of key', keyKinds)
+    assertDistinct(
+      'kind of entry',
+      all.flatMap(({ entryKinds }) => Object.values(entryKinds))
+    )
+    for (const used of wired.flatMap(({ uses }) => Object.values(uses)))
+      assert(all.includes(used), `the feature ${used.name} is used by another, but is not in the list`)
+    this.all = all
+    this.featureVersionMax = Math.max(...all.map(({ featureVersion = 1 }) => featureVersion))
+    this.keyKinds = keyKinds.filter(kind => !NODE_KEY_KINDS.includes(kind)).sort((a, b) => a - b)
+    this.eventKeyKinds = all.flatMap(({ eventKeyKinds = [] }) => eventKeyKinds)
+  }
+
+  /** Returns an empty container for the states, or for the APIs, of one context. */
+  instances<T>(): FeatureInstances<T> {
+    return new FeatureInstances(this.wired)
+  }
+
+  savedFeatures(from: SavedFeatures | undefined): SavedFeatures {
+    return Object.fromEntries(this.all.map(({ name, initial }) => [name, from?.[name] ?? initial]))
+  }
+
+  firstToken(checkpoint: SavedFeatures | undefined): number {
+    let token = 0
+    for (const { name, initial, firstToken } of this.all)
+      token = Math.max(token, firstToken?.(checkpoint?.[name] ?? initial) ?? 0)
+    return token
+  }
+
+  manifestFormat(checkpoint: SavedFeatures): number {
+    const saved = this.all.filter(({ name }) => checkpoint[name] !== undefined)
+    return Math.max(0, ...saved.map(({ manifestFormat = 0 }) => manifestFormat))
+  }
+
+  async removeFiles(place: SegmentPlace): Promise<void> {
+    for (const { removeFiles } of this.all) await removeFiles?.(place)
+  }
+}
+
+/** One object for each feature of a context, by feature. Adding one hands it to the features that need it. */
+export class FeatureInstances<T> {
+  readonly #byFeature = new Map<unknown, T>()
+  readonly #needs: Record<string, unknown>[]
+
+  constructor(private readonly wired: readonly WiredFeature[]) {
+    this.#needs = wired.map(({ options }) => ({ options }))
+  }
+
+  /** Returns the object through which a feature reaches the others. It fills up as they are added, so features may need each other. */
+  needsOf(feature: Feature): unknown {
+    return this.#needs[this.wired.findIndex(one => one.feature === feature)]
+  }
+
+  add(feature: Feature, instance: T): void {
+    this.#byFeature.set(feature, instance)
+    for (const [i, { uses }] of this.wired.entries())
+      for (const name in uses) if (uses[name] === feature) this.#needs[i]![name] = instance
+  }
+
+  get(feature: { readonly name: string }): T {
+    return (
+      this.#byFeature.get(feature) ??
+      assert.fail(`the event store was assembled without the feature ${feature.name}`)
+    )
+  }
+}
+
+function assertDistinct(what: string, values: readonly (string | number)[]): void {
+  const repeated = values.find((value, i) => values.indexOf(value) !== i)
+  assert(
+    repeated === undefined,
+    `the ${what} ${repeated} is used twice among the core and the features of the event store`
+  )
+}
