@@ -1,4 +1,4 @@
-// The program of an evaluator. It ends when its channel to the node closes.
+// The entry point of an evaluator process. It exits when its IPC channel to the node closes.
 import { createContext, Script } from 'node:vm'
 import { compileSelection, Search, type Selection, type Verdict } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
@@ -51,7 +51,7 @@ function compiled(selection: Selection): ReturnType<typeof compileSelection> {
   return judge
 }
 
-// Only a script can be interrupted. The limit is kept here, so that it also holds when the node has been killed.
+// Only a vm script can be interrupted. The timeout is enforced in this process so that it still applies if the node is killed.
 const timed = new Script('step()')
 const context = createContext()
 
@@ -67,7 +67,7 @@ function answer({ step, input, timeoutMs }: StepRequest): StepAnswer {
     return {
       code: 'AXONIQ-2511',
       isInterrupted: true,
-      message: `The query took more than ${timeoutMs} ms for a few events. Simplify its paths and patterns, or raise myelin.search.step-timeout`
+      message: `The query took more than ${timeoutMs} ms to process one batch of events. Simplify its paths and patterns, or increase myelin.search.step-timeout`
     }
   }
 }

@@ -1,29 +1,29 @@
 import type { Scope, SearchOptions, Selection, Verdict } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
 
-/** What waits in an evaluator to be sent. */
+/** The amount of output that is buffered in an evaluator. */
 export interface Backlog {
   readonly rows: number
   readonly textLength: number
 }
 
-/** `bytes` holds events with consecutive tokens, one after the other. */
+/** A batch of events with consecutive tokens, concatenated in `bytes`. */
 export interface PackedEvents {
   readonly firstToken: number
   readonly bytes: Buffer
   readonly lengths: readonly number[]
-  /** For each event: its tags, if they are not those in its bytes. */
+  /** For each event, the tags that override its encoded tags, if any. */
   readonly tags?: readonly (readonly string[] | undefined)[] | undefined
 }
 
-/** What the node asks of an evaluator, one step at a time. */
+/** The operations that the node can request from an evaluator, one at a time. */
 export interface Steps {
-  /** Forgets the search before. */
+  /** Starts a new search, discarding the previous one. */
   start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
   add(events: PackedEvents): Backlog
-  /** For a persistent stream. It stops early when the events take long, so that other streams get their turn. */
+  /** Evaluates a persistent stream's selection. If evaluation is slow, returns results for only a prefix so that other streams can run. */
   select(events: PackedEvents & { readonly selection: Selection }): Verdict[]
-  /** Each message is an encoded `QueryEventsResponse`. */
+  /** Removes and returns buffered rows, each encoded as a `QueryEventsResponse`. */
   take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }
 }
 

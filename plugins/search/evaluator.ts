@@ -10,7 +10,7 @@ export interface EvaluatorLimits {
   readonly stepTimeoutMs: number
 }
 
-/** A process that evaluates one search at a time. Whatever a query does to it, the node goes on. */
+/** A child process that evaluates one search at a time, so that no query can crash or stall the node. */
 export class Evaluator {
   readonly #child: ChildProcess
   #pending: { resolve(result: never): void; reject(error: unknown): void } | undefined
@@ -22,20 +22,20 @@ export class Evaluator {
     const megabytes = Math.ceil(limits.heapBytesMax / 2 ** 20)
     const { TZ, LD_LIBRARY_PATH } = process.env
     this.#child = fork(new URL('./evaluator-main.js', import.meta.url), {
-      // One thread, so that a search takes one core at most and its priority holds for all of its work.
+      // Single-threaded, so that a search uses at most one core and its priority applies to all of its work.
       execArgv: [
         `--max-old-space-size=${megabytes}`,
         '--max-semi-space-size=4',
         '--single-threaded',
         '--disallow-code-generation-from-strings'
       ],
-      // The environment of the node has secrets, and options that are meant for the node alone.
+      // The node's environment contains secrets, and options that must not apply to the child.
       env: { TZ, LD_LIBRARY_PATH },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc']
     })
     this.#child.on('message', (answer: StepAnswer) => {
-      // A step that was interrupted may have left a library in any state.
+      // An interrupted step may have left a library in an inconsistent state.
       if ('isInterrupted' in answer) this.#isSpent = true
       if ('result' in answer) this.#pending?.resolve(answer.result as never)
       else this.#pending?.reject(new ServerError(answer.code, answer.message))
@@ -51,13 +51,14 @@ export class Evaluator {
     )
   }
 
-  /** Whether it can take another search. A priority that was lowered cannot be raised again. */
+  /** Whether the process can run another search. A process whose priority was lowered cannot, because raising it again needs privileges. */
   get isReusable(): boolean {
     return (
       this.#failure === undefined && this.#pending === undefined && !this.#isInBackground && !this.#isSpent
     )
   }
 
+  /** Runs one step in the process. Only one step may be in flight at a time. */
   ask<Step extends keyof Steps>(
     step: Step,
     input: Parameters<Steps[Step]>[0]
@@ -69,7 +70,7 @@ export class Evaluator {
     })
   }
 
-  /** From now on it gives way to the node when processors are scarce. */
+  /** Lowers the process's scheduling priority, so that the node takes precedence when CPU is scarce. */
   moveToBackground(): void {
     const { pid } = this.#child
     if (this.#isInBackground || this.#failure !== undefined || pid === undefined) return
@@ -77,12 +78,12 @@ export class Evaluator {
     try {
       setPriority(pid, constants.priority.PRIORITY_BELOW_NORMAL)
     } catch {
-      // Where the system forbids it, the search runs with the priority of the node.
+      // If the operating system does not allow it, the search keeps the node's priority.
     }
   }
 
   kill(): void {
-    // Right after a failed start, Node would send the signal to process 0, which is the whole group of this node.
+    // Right after a failed spawn, Node.js would signal pid 0, which is the node's whole process group.
     if (this.#child.pid !== undefined) this.#child.kill('SIGKILL')
   }
 
@@ -95,13 +96,13 @@ export class Evaluator {
 function lost(reason: string): ServerError {
   return new ServerError(
     'AXONIQ-0001',
-    `The process of the search has failed (${reason}). Search again; if it fails again, check the memory and process limits of the node`
+    `The search process failed (${reason}). Retry the search; if it fails again, check the node's memory and process limits`
   )
 }
 
 function outOfMemory(megabytes: number): ServerError {
   return new ServerError(
     'AXONIQ-2002',
-    `The search needs more than ${megabytes} MB of memory. Narrow the query, or raise myelin.search.memory-max`
+    `The search needs more than ${megabytes} MB of memory. Narrow the query, or increase myelin.search.memory-max`
   )
 }

@@ -7,7 +7,7 @@ import { SearchCall } from './search-call.js'
 import { Searches, SearchesToken, type SearchLimits } from './searches.js'
 import { StreamSelector, StreamSelectorToken } from './stream-selector.js'
 
-/** Searches in events and snapshots (EventStore.QueryEvents), and the filters of persistent streams. */
+/** Provides event and snapshot search (EventStore.QueryEvents), and evaluates the filters of persistent streams. */
 export default definePlugin({
   name: 'search',
   version: '1.0.0',

@@ -9,17 +9,17 @@ import type { Searches } from './searches.js'
 import { type Batch, eventSource, type Source, snapshotSource } from './sources.js'
 
 const FLUSH_INTERVAL_MS = 100
-/** While a search is behind, most rows are soon replaced. So each flush of many rows doubles the interval, up to this one. */
+/** While a search is catching up, most rows are soon superseded, so each large flush doubles the interval up to this maximum. */
 const FLUSH_INTERVAL_MS_MAX = 3200
-/** Few, so that other calls get their turn in between. */
+/** Small, so that other calls can run between steps. */
 const ROWS_PER_STEP = 8
 const WAITING_TEXT_LENGTH_MAX = 16 * 1024 * 1024
-/** A search with too many waiting rows pauses, and fails if its caller takes none for this long. */
+/** A search with too many buffered rows pauses, and fails if the client reads none of them for this long. */
 const FULL_MS_MAX = 3000
-/** A search that has read more gets a lower priority. */
+/** A search's priority is lowered once it has read this many bytes. */
 const FOREGROUND_BYTES_MAX = 8 * 1024 * 1024
 
-/** EventStore.QueryEvents: passes events to an evaluator, and its rows to the caller as permits allow. */
+/** Serves one EventStore.QueryEvents call: feeds events to an evaluator, and sends the resulting rows as the client's permits allow. */
 export class SearchCall implements StreamListener {
   readonly #over = new AbortController()
   #admitted: Evaluator | undefined
@@ -90,7 +90,7 @@ export class SearchCall implements StreamListener {
     this.call.fail(error)
   }
 
-  /** Throws once the call is over, because the evaluator may then serve another search. */
+  /** Throws once the call has ended, because the evaluator may already be serving another search. */
   get #evaluator(): Evaluator {
     this.#over.signal.throwIfAborted()
     return this.#admitted!
@@ -152,7 +152,7 @@ export class SearchCall implements StreamListener {
       if (!this.#canSend)
         throw new ServerError(
           'AXONIQ-2002',
-          `${this.waitingRows} rows wait, and the caller takes none. Read faster, or lower the limit of the query (myelin.search.waiting-rows-max)`
+          `${this.waitingRows} rows are buffered and the client is not reading them (myelin.search.waiting-rows-max). Read faster, or lower the query's limit`
         )
       await this.#flush()
     }
@@ -193,7 +193,7 @@ export class SearchCall implements StreamListener {
     if (!this.call.write(message)) this.#isWritable = false
   }
 
-  /** Waits for the caller, at most until the next flush is due. Throws if the call is over. */
+  /** Waits for permits or a drain, at most until the next flush is due. Throws if the call has ended. */
   async #wait(): Promise<void> {
     const timer = this.searches.clock.after(FLUSH_INTERVAL_MS, () => this.#wake())
     await new Promise<void>(resolve => {

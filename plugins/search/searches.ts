@@ -28,18 +28,18 @@ export interface SearchLimits extends EvaluatorLimits {
 }
 
 interface RunningSearch {
-  /** Id of the identity. Undefined without access control, where callers cannot be told apart. */
+  /** The caller's identity id. Undefined if access control is disabled, because callers cannot be distinguished then. */
   readonly caller?: string | undefined
   readonly waitingRows: number
   end(): void
 }
 
-/** People search several times in a row, so one evaluator stays for this long. */
+/** Users tend to run several searches in a row, so one idle evaluator is retained for this long. */
 const SPARE_MS = 60_000
-/** Starting a process blocks the node for milliseconds, and a caller can cancel and repeat a search without end. */
+/** Spawning a process blocks the event loop for milliseconds, and a client could cancel and restart searches indefinitely. */
 const RESTARTS_PER_SECOND_MAX = 10
 
-/** The searches of a node: admits them, gives each an evaluator, and counts. */
+/** Manages a node's searches: enforces the concurrency limits, assigns evaluators, and collects metrics. */
 export class Searches implements MetricsSource {
   readonly counts = { started: 0, refused: 0, failed: 0, events: 0, rows: 0, largestRowBytes: 0 }
   readonly #running = new Map<RunningSearch, Evaluator>()
@@ -52,18 +52,19 @@ export class Searches implements MetricsSource {
     readonly clock: Clock
   ) {}
 
-  /** Throws AXONIQ-1900 if too many searches run. */
+  /** Admits a search and returns its evaluator. Throws AXONIQ-1900 if a limit is reached, and AXONIQ-1500 during shutdown. */
   admit(search: RunningSearch): Evaluator {
     const { concurrentMax, concurrentPerCallerMax } = this.limits
-    if (this.#isStopped) throw new ServerError('AXONIQ-1500', 'This node is stopping. Search on another one')
+    if (this.#isStopped)
+      throw new ServerError('AXONIQ-1500', 'This node is shutting down. Run the search on another node')
     if (this.#running.size >= concurrentMax)
       throw this.#refuse(
-        `This node runs at most ${concurrentMax} searches at once. Try again later, or raise myelin.search.concurrent-max`
+        `This node runs at most ${concurrentMax} concurrent searches. Try again later, or increase myelin.search.concurrent-max`
       )
     const ofCaller = [...this.#running.keys()].filter(({ caller }) => caller === search.caller)
     if (search.caller !== undefined && ofCaller.length >= concurrentPerCallerMax)
       throw this.#refuse(
-        `This node runs at most ${concurrentPerCallerMax} searches at once for one caller. End one of yours, or raise myelin.search.concurrent-per-caller-max`
+        `This node runs at most ${concurrentPerCallerMax} concurrent searches per caller. Close one of your searches, or increase myelin.search.concurrent-per-caller-max`
       )
     const spare = this.#takeSpare()
     const evaluator = spare?.isReusable ? spare : this.#startEvaluator()
@@ -72,6 +73,7 @@ export class Searches implements MetricsSource {
     return evaluator
   }
 
+  /** Releases a search's evaluator, which either becomes the spare or is killed. */
   release(search: RunningSearch): void {
     const evaluator = this.#running.get(search)
     this.#running.delete(search)
@@ -89,16 +91,20 @@ export class Searches implements MetricsSource {
   *measurements(): Iterable<Measurement> {
     const { counts } = this
     const waiting = [...this.#running.keys()].reduce((sum, search) => sum + search.waitingRows, 0)
-    yield gauge('myelin.search.active', 'Searches that run', this.#running.size)
-    yield counter('myelin.search.started', 'Searches that were admitted', counts.started)
-    yield counter('myelin.search.refused', 'Searches that were refused because too many ran', counts.refused)
-    yield counter('myelin.search.failed', 'Searches that ended with an error', counts.failed)
-    yield counter('myelin.search.events', 'Events and snapshots that searches have read', counts.events)
-    yield counter('myelin.search.rows.sent', 'Rows that searches have sent', counts.rows)
-    yield gauge('myelin.search.rows.waiting', 'Rows that wait for their callers', waiting)
+    yield gauge('myelin.search.active', 'Searches in progress', this.#running.size)
+    yield counter('myelin.search.started', 'Searches started', counts.started)
+    yield counter(
+      'myelin.search.refused',
+      'Searches rejected because of a concurrency or rate limit',
+      counts.refused
+    )
+    yield counter('myelin.search.failed', 'Searches that failed', counts.failed)
+    yield counter('myelin.search.events', 'Events and snapshots read by searches', counts.events)
+    yield counter('myelin.search.rows.sent', 'Result rows sent to clients', counts.rows)
+    yield gauge('myelin.search.rows.waiting', 'Result rows waiting to be sent to clients', waiting)
     yield gauge(
       'myelin.search.rows.largest',
-      'The largest row that was sent',
+      'Size of the largest row sent',
       counts.largestRowBytes,
       {},
       'bytes'
@@ -110,7 +116,7 @@ export class Searches implements MetricsSource {
     if (second !== this.#starts.second) this.#starts = { second, count: 0 }
     if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
       return new Evaluator(this.limits)
-    throw this.#refuse('Too many searches have just begun on this node. Try again in a second')
+    throw this.#refuse('Searches are being started too quickly on this node. Try again in a second')
   }
 
   #refuse(message: string): ServerError {

@@ -3,25 +3,27 @@ import { aggregateFeature, dcbFeature, snapshotFeature } from '../../src/eventst
 import type { Scope } from '../../src/search/index.js'
 import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 
+/** Events with consecutive tokens, in their stored encoding. */
 export interface Batch {
   readonly firstToken: number
   readonly events: readonly Buffer[]
-  /** For each event: its tags, if they are not those in its bytes. */
+  /** For each event, the tags that override its encoded tags, if any. */
   readonly tags?: readonly (readonly string[] | undefined)[] | undefined
 }
 
 /**
- * What a search reads. The first `caughtUp` follows all that was stored when the search began, and each later one what has come since.
- * It ends when nothing more can match.
+ * The input of a search. It yields `caughtUp` after everything that was stored when the search started, and again whenever it has caught up
+ * with later appends. It ends when nothing more can match.
  */
 export type Source = AsyncGenerator<Batch | 'caughtUp'>
 
-/** Small, because the thread that orders reads and copies them. */
+/** Batches are small because they are read and copied on the thread that also sequences appends. */
 const BATCH = { events: 256, bytes: 64 * 1024 }
 const SNAPSHOTS_PER_READ = 4
 const AGGREGATES_PER_READ = 256
 const NEW_SNAPSHOTS_MAX = 10_000
 
+/** Reads the events within the scope. */
 export function eventSource(store: ContextStore, scope: Scope): Source {
   if (scope.aggregateId === undefined) return byToken(store, scope)
   return (store.feature(dcbFeature).isActive ? ofTaggedAggregate : ofAggregate)(store, scope.aggregateId)
@@ -83,7 +85,7 @@ async function* ofTaggedAggregate(store: ContextStore, aggregateId: string): Sou
   }
 }
 
-/** Snapshots have no tokens, so they are numbered as they are read. */
+/** Reads the snapshots of one aggregate or of all. Snapshots have no tokens, so they are numbered in read order. */
 export async function* snapshotSource(
   store: ContextStore,
   { aggregateId }: Pick<Scope, 'aggregateId'>,
@@ -94,7 +96,7 @@ export async function* snapshotSource(
   if (store.feature(dcbFeature).isActive && stored.count === 0)
     throw new ServerError(
       'AXONIQ-2311',
-      `The DCB context ${store.name} has no snapshots of aggregates, and snapshots by key cannot be searched. Search its events`
+      `DCB context ${store.name} has no aggregate snapshots, and snapshots stored by key cannot be searched. Search its events instead`
     )
   const added = new Map<string, { id: string; sequence: number }>()
   const watch = stored.watch((id, sequence) => {
@@ -114,7 +116,7 @@ export async function* snapshotSource(
       if (added.size > addedMax)
         throw new ServerError(
           'AXONIQ-2002',
-          'Snapshots are stored faster than the search reads them. Search one aggregate, or not live'
+          'Snapshots are being stored faster than the search can read them. Search a single aggregate, or turn off live updates'
         )
       const news = [...added.values()]
       added.clear()
@@ -157,7 +159,7 @@ function* batchesOf(events: readonly Buffer[], firstToken: number): Generator<Ba
   }
 }
 
-/** Splits the batch, because the tags of an event can be far larger than the event. */
+/** Attaches tags and splits the batch further, because an event's tags can be much larger than the event itself. */
 async function* withTags(
   { firstToken, events }: Batch,
   tagsOf: (token: number) => Promise<readonly string[] | undefined>

@@ -20,17 +20,17 @@ export interface SelectorLimits extends EvaluatorLimits {
 }
 
 const IDLE_MS = 60_000
-/** A step ends by itself much earlier, unless a single event takes long. */
+/** A step normally stops long before this, unless a single event is slow to evaluate. */
 const SLOW_STEP_MS = 1000
 const CHECKS_MAX = 1000
 
-/** Evaluates the filters and payload paths of all persistent streams of a node, in a few processes that start when they are needed. */
+/** Evaluates the filters and payload paths of all persistent streams on a node, in a small pool of processes that start on demand. */
 export class StreamSelector implements EventSelector, MetricsSource {
   readonly #slots: Semaphore
-  /** Streams whose last step was slow take turns here first, so that together they occupy only one evaluator. */
+  /** Streams whose last step was slow queue here first, so that together they occupy at most one evaluator. */
   readonly #slowLane = new Semaphore(1)
   readonly #slow = new WeakSet<Selection>()
-  /** Tokens of a run that was too costly. Its events are evaluated one by one, to find the cause. */
+  /** The token range of a batch that exceeded a limit. Its events are evaluated one at a time to isolate the cause. */
   readonly #suspects = new WeakMap<Selection, { readonly from: number; readonly to: number }>()
   readonly #evaluators = new Set<Evaluator>()
   #idle: { readonly evaluator: Evaluator; readonly timer: Timer }[] = []
@@ -73,23 +73,27 @@ export class StreamSelector implements EventSelector, MetricsSource {
     const waiting = this.#slots.waiting + this.#slowLane.waiting
     yield gauge(
       'myelin.streams.evaluators',
-      'Processes that evaluate filters and payload paths',
+      'Number of processes that evaluate filters and payload paths',
       this.#evaluators.size
     )
     yield gauge(
       'myelin.streams.evaluations.waiting',
-      'Persistent streams that wait for such a process',
+      'Persistent streams waiting for an evaluator process',
       waiting
     )
-    yield counter('myelin.streams.undecided', 'Events that were too costly to evaluate', this.#undecided)
+    yield counter(
+      'myelin.streams.undecided',
+      'Events whose evaluation exceeded the time or memory limit',
+      this.#undecided
+    )
   }
 
-  /** A stream has one step at a time, but any number of callers may ask for a new stream. */
+  /** Validates a new stream's selection. An existing stream has one step in flight, but stream creations are unbounded and need a limit. */
   async #check(selection: Selection, run: EventRun): Promise<readonly Verdict[]> {
     if (this.#checks >= CHECKS_MAX)
       throw new ServerError(
         'AXONIQ-1900',
-        `The filters of ${CHECKS_MAX} new persistent streams wait to be checked. Try again later`
+        `${CHECKS_MAX} new persistent streams are already waiting for filter validation. Try again later`
       )
     this.#checks++
     return this.#slots.run(() => this.#step(selection, run)).finally(() => this.#checks--)
@@ -110,7 +114,8 @@ export class StreamSelector implements EventSelector, MetricsSource {
   }
 
   #take(): Evaluator {
-    if (this.#isStopped) throw new ServerError('AXONIQ-1500', 'This node is stopping. Connect to another one')
+    if (this.#isStopped)
+      throw new ServerError('AXONIQ-1500', 'This node is shutting down. Connect to another node')
     for (const { evaluator } of this.#idle) if (!evaluator.isReusable) this.#dismiss(evaluator)
     const idle = this.#idle.pop()
     idle?.timer.cancel()
@@ -127,7 +132,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
   }
 }
 
-/** The selection was checked when its stream was created, so these codes mean the limits of time and memory. */
+/** The selection was validated when its stream was created, so these codes can only mean that the time or memory limit was exceeded. */
 function isTooCostly(error: unknown): boolean {
   return error instanceof ServerError && (error.code === 'AXONIQ-2511' || error.code === 'AXONIQ-2002')
 }

@@ -5,30 +5,33 @@ import type { CertificatesMade } from './certificates/make-certificates.js'
 const DEFAULT_DIRECTORY = 'certs'
 const DEFAULT_DAYS = '397'
 
-/** `myelin certs`: everything that TLS needs, for development. */
+/** `myelin certs`: creates the certificates and keys that TLS needs in development. */
 export const certsCommand: NamedCommand = {
   name: 'certs',
   group: 'Server',
   summary: 'create certificates for development',
   description:
-    'The first call also creates the authority (ca.pem) that issues them, and that all nodes and clients have to trust. For a node, give all names and addresses under which it is reached, separated by commas. Anyone who has ca.key can make valid certificates: for production, use an authority of your own.',
+    'The first run also creates the certificate authority (ca.pem) that signs them, which all nodes and clients must trust. For each node, list all of its host names and addresses, separated by commas. Anyone with ca.key can issue valid certificates, so use your own CA in production.',
   isLocal: true,
   operands: {
     usage: '[nodes...]',
-    description: 'create a certificate for each node, written as NAME[,NAME...]; default: this machine'
+    description: 'nodes to create a certificate for, each as NAME[,NAME...]; default: this machine'
   },
   options: [
-    { flags: '-c, --client <names...>', description: 'certificates for applications and people' },
     {
-      flags: '-d, --directory <folder>',
-      description: `directory for the files; default: ${DEFAULT_DIRECTORY}`
+      flags: '-c, --client <names...>',
+      description: 'create client certificates for these applications or users'
     },
-    { flags: '--days <count>', description: `how long the certificates are valid; default: ${DEFAULT_DAYS}` }
+    {
+      flags: '-d, --directory <directory>',
+      description: `output directory; default: ${DEFAULT_DIRECTORY}`
+    },
+    { flags: '--days <count>', description: `validity period in days; default: ${DEFAULT_DAYS}` }
   ],
   async run(given) {
     const nodes = given.operands.map(node => node.split(',').filter(name => name !== ''))
     const clients = given.list('client')
-    // Loaded late, because every verb loads this file.
+    // Imported lazily, because every CLI command loads this file.
     const { makeCertificates } = await import('./certificates/make-certificates.js')
     return describe(
       makeCertificates({
@@ -44,12 +47,12 @@ export const certsCommand: NamedCommand = {
 function wholeDays(text: string): number {
   const days = Number(text)
   if (Number.isInteger(days) && days >= 1 && days <= 3650) return days
-  throw new Error(`--days is "${text}": write a whole number from 1 to 3650`)
+  throw new Error(`--days is "${text}"; expected an integer from 1 to 3650`)
 }
 
-/** Lists the new files, with the properties and options that use them. */
+/** Lists the new files, along with the properties and command-line options that use them. */
 function describe({ authorityFile, isNewAuthority, nodes, clients }: CertificatesMade): string {
-  const isNew = isNewAuthority ? ' (new: give it to all that connect)' : ''
+  const isNew = isNewAuthority ? ' (new; distribute it to all nodes and clients)' : ''
   const ssl = 'axoniq.axonserver.ssl'
   return [
     `Authority: ${authorityFile}${isNew}`,

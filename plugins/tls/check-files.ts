@@ -5,7 +5,7 @@ import { materialOf, readFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
 import { portPlans } from './tls-ports.js'
 
-/** For `myelin config check`: checks the certificates as a start would, and reports how long they are valid. */
+/** Validates the certificates as startup would, and reports when they expire. Used by `myelin config check`. */
 export async function checkFiles(settings: Settings): Promise<Findings> {
   const findings = { problems: [] as string[], warnings: [] as string[], notes: [] as string[] }
   const nowMs = Date.now()
@@ -13,10 +13,10 @@ export async function checkFiles(settings: Settings): Promise<Findings> {
     for (const plan of portPlans(settings)) {
       const material = await materialOf(plan, await readFiles(plan), nowMs)
       for (const certificate of lifelinesOf(material)) {
-        const what = certificate === material.certificate ? 'Certificate' : 'Trusted authority'
-        const life = `good until ${dayOf(certificate.validTo)} (${daysLeft(certificate, nowMs)} days)`
+        const what = certificate === material.certificate ? 'Certificate' : 'Trusted CA'
+        const life = `valid until ${dayOf(certificate.validTo)} (${daysLeft(certificate, nowMs)} days)`
         findings[isExpiring(certificate, nowMs) ? 'warnings' : 'notes'].push(
-          `${what} of port ${plan.port}: ${subjectOf(certificate)}, ${life}`
+          `${what} for port ${plan.port}: ${subjectOf(certificate)}, ${life}`
         )
       }
       findings.warnings.push(...material.warnings)

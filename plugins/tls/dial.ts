@@ -9,7 +9,10 @@ interface Target {
   readonly port: number
 }
 
-/** Connects to another node. Its certificate must contain `host` and be from a trusted authority. If it asks, this node shows its own. */
+/**
+ * Opens a TLS connection to another node, whose certificate must be valid for `host` and signed by a trusted CA. This node presents its own
+ * certificate on request.
+ */
 export function dial({ host, port }: Target, plan: PortPlan, secureContext: SecureContext): Socket {
   const socket = connect({
     host,
@@ -21,7 +24,7 @@ export function dial({ host, port }: Target, plan: PortPlan, secureContext: Secu
     checkServerIdentity: (_, certificate) => identityProblem(host, certificate)
   })
   socket.setNoDelay(true)
-  // No data is sent before the certificate has been accepted.
+  // Send nothing until the peer's certificate has been verified.
   socket.cork()
   socket.once('secureConnect', () => socket.uncork())
   socket.prependOnceListener('error', (error: NodeJS.ErrnoException & { reason?: string }) => {
@@ -35,7 +38,7 @@ function identityProblem(host: string, certificate: PeerCertificate): Error | un
   const problem = checkServerIdentity(host, certificate)
   if (problem === undefined) return undefined
   const names = certificate.subjectaltname?.replaceAll(/DNS:|IP Address:/g, '') ?? certificate.subject.CN
-  problem.message = `${host} shows a certificate for ${names}, issued by ${certificate.issuer.CN}. Make one that names ${host}, or set axoniq.axonserver.internal-hostname and internal-domain of that node to a name that it has`
+  problem.message = `${host} presented a certificate for ${names}, issued by ${certificate.issuer.CN}. Issue one that includes ${host}, or set axoniq.axonserver.internal-hostname and internal-domain on that node to a name in the certificate`
   return problem
 }
 
@@ -49,19 +52,19 @@ function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string
     case 'SELF_SIGNED_CERT_IN_CHAIN':
     case 'DEPTH_ZERO_SELF_SIGNED_CERT':
     case 'CERT_SIGNATURE_FAILURE':
-      return `${address} shows a certificate whose authority is not in ${trust?.path ?? 'the list of public authorities'}. Add it to the file that axoniq.axonserver.ssl.internal-trust-manager-file names`
+      return `${address} presented a certificate whose CA is not in ${trust?.path ?? 'the list of public CAs'}. Add the CA to the file specified by axoniq.axonserver.ssl.internal-trust-manager-file`
     case 'CERT_HAS_EXPIRED':
-      return `The certificate of ${address}, or that of its authority, has expired. Renew it`
+      return `The certificate of ${address} or of its CA has expired. Renew it`
     case 'ERR_SSL_WRONG_VERSION_NUMBER':
     case 'ERR_SSL_PACKET_LENGTH_TOO_LONG':
-      return `${address} speaks no TLS. Set axoniq.axonserver.ssl.enabled on all nodes alike`
+      return `${address} does not use TLS. Set axoniq.axonserver.ssl.enabled to the same value on all nodes`
     case 'ECONNREFUSED':
     case 'ENOTFOUND':
     case 'ETIMEDOUT':
       return undefined
     default:
       return code.startsWith('ERR_SSL') || code === 'EPROTO' || message.includes('secure TLS connection')
-        ? `TLS with ${address} failed: ${message}`
+        ? `TLS connection to ${address} failed: ${message}`
         : undefined
   }
 }

@@ -8,24 +8,24 @@ import type { ServedPort } from './served-port.js'
 const DAY_MS = 24 * 60 * 60_000
 const WARNING_MS = 30 * DAY_MS
 
-/** Whole days until the certificate expires; negative after that. */
+/** Returns the number of whole days until the certificate expires; negative once it has expired. */
 export function daysLeft(certificate: X509Certificate, nowMs: number): number {
   return Math.floor((endOf(certificate) - nowMs) / DAY_MS)
 }
 
-/** True in the last 30 days, or in the last third of the lifetime if that is shorter: some certificates are valid for only a week. */
+/** Returns whether the certificate expires within 30 days, or within a third of its lifetime if that is shorter (some last only a week). */
 export function isExpiring(certificate: X509Certificate, nowMs: number): boolean {
   const endMs = endOf(certificate)
   const lifeMs = endMs - Date.parse(certificate.validFrom)
   return endMs - nowMs < Math.min(WARNING_MS, lifeMs / 3)
 }
 
-/** The certificates without which a port stops working: its own, and the trusted authority that expires last. */
+/** Returns the certificates whose expiry would break a port: its own, and the trusted CA that expires last. */
 export function lifelinesOf({ certificate, authority }: Material): readonly X509Certificate[] {
   return authority === undefined ? [certificate] : [certificate, authority]
 }
 
-/** Component `tls` of /actuator/health. It shows the certificates in use, which can differ from those in the files. */
+/** Creates the `tls` component of /actuator/health. It describes the certificates in use, which may differ from those on disk. */
 export function tlsHealth(ports: () => readonly ServedPort[], now: () => number): HealthCheck {
   return {
     name: 'tls',
@@ -46,9 +46,10 @@ export function tlsMetrics(ports: () => readonly ServedPort[], now: () => number
         const tags = { port: plan.port }
         const days = (endOf(material.certificate) - now()) / DAY_MS
         yield gauge('myelin.tls.certificate.days', 'Days until the certificate expires', days, tags)
-        const isRefused = '1: changed files are not used, because they do not fit together'
+        const isRefused =
+          '1 if updated certificate files were rejected as invalid or inconsistent, otherwise 0'
         yield gauge('myelin.tls.certificate.refused', isRefused, refusal === undefined ? 0 : 1, tags)
-        const failed = 'Connections that failed in the TLS handshake'
+        const failed = 'Failed TLS handshakes'
         yield counter('myelin.tls.handshakes.failed', failed, handshakes.failures, tags)
       }
     }

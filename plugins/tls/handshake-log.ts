@@ -6,29 +6,33 @@ import type { TlsPort } from '../../src/wire/index.js'
 const QUIET_MS = 60_000
 const REASONS_MAX = 100
 
-/** Explains error codes to operators. */
+/** Explanations of error codes, for operators. */
 const MEANINGS: Readonly<Record<string, string>> = {
-  ERR_SSL_WRONG_VERSION_NUMBER: 'the caller speaks no TLS',
-  ERR_SSL_HTTP_REQUEST: 'the caller speaks no TLS: its address begins with http:// instead of https://',
-  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE: 'the caller shows no certificate, and this port asks for one',
+  ERR_SSL_WRONG_VERSION_NUMBER: 'the client does not use TLS',
+  ERR_SSL_HTTP_REQUEST: 'the client does not use TLS: its URL starts with http:// instead of https://',
+  ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+    'the client presented no certificate, but this port requires one',
   ERR_SSL_TLSV1_ALERT_UNKNOWN_CA:
-    'the caller does not trust the authority that issued the certificate of this server: give it the certificate of that authority',
+    "the client does not trust the CA that issued this server's certificate: add that CA to its trust store",
   ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN:
-    'the caller refuses the certificate of this server: its names or its authority do not suit the caller',
+    "the client rejected this server's certificate, probably because of its host names or its CA",
   ERR_SSL_SSLV3_ALERT_BAD_CERTIFICATE:
-    'the caller refuses the certificate of this server: its names or its authority do not suit the caller',
-  ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: 'the caller finds the certificate of this server expired',
-  ERR_SSL_UNSUPPORTED_PROTOCOL: 'the caller knows only versions of TLS that are too old',
-  ERR_SSL_NO_SHARED_CIPHER: 'the caller and this server have no cipher in common',
-  ECONNRESET: 'the caller ended the handshake: it may not accept the certificate of this server',
-  ERR_TLS_HANDSHAKE_TIMEOUT: 'the caller did not finish the handshake within 10 s'
+    "the client rejected this server's certificate, probably because of its host names or its CA",
+  ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED: "the client reports that this server's certificate has expired",
+  ERR_SSL_UNSUPPORTED_PROTOCOL: 'the client supports only TLS versions that are too old',
+  ERR_SSL_NO_SHARED_CIPHER: 'the client and this server have no cipher suite in common',
+  ECONNRESET: "the client aborted the handshake, possibly because it rejected this server's certificate",
+  ERR_TLS_HANDSHAKE_TIMEOUT: 'the client did not complete the handshake within 10 s'
 }
 
-/** Counts callers whose handshake fails, and logs each reason at most once a minute. */
+/** Counts failed TLS handshakes, and logs each error code at most once a minute. */
 export class HandshakeLog {
   failures = 0
   readonly #loggedMs = new Map<string, number>()
-  /** The connection that closed last. A failed TLS socket no longer knows its peer address, and its connection has closed just before. */
+  /**
+   * The most recently closed TCP connection. A failed TLS socket has lost its peer address, but its connection closes just before the
+   * error.
+   */
   #closed: { readonly peer: string | undefined; readonly hasSpoken: boolean } | undefined
 
   constructor(
@@ -48,7 +52,7 @@ export class HandshakeLog {
 
   failed(error: NodeJS.ErrnoException | undefined | null, socket: TLSSocket): void {
     const code = String(socket.authorizationError ?? error?.code ?? error)
-    // A port check connects and disconnects without sending data. That is no failed handshake.
+    // A TCP health check connects and disconnects without sending data, which is not a failed handshake.
     if (code === 'ECONNRESET' && this.#closed?.hasSpoken === false) return
     this.failures++
     const nowMs = this.options.clock.monotonicMs()
@@ -57,11 +61,11 @@ export class HandshakeLog {
     this.#loggedMs.set(code, nowMs)
     const isRefused = socket.authorizationError !== null && socket.authorizationError !== undefined
     const reason = isRefused
-      ? `the certificate of the caller is not accepted (${code})`
+      ? `the client's certificate was rejected (${code})`
       : (meaningOf(code, this.port) ?? error?.message ?? code)
     this.options.log.warn(
       { port: this.port, peer: socket.remoteAddress ?? this.#closed?.peer, code, reason },
-      'a connection with TLS was not made'
+      'TLS handshake failed'
     )
   }
 }
@@ -69,6 +73,6 @@ export class HandshakeLog {
 function meaningOf(code: string, port: TlsPort): string | undefined {
   if (code !== 'ERR_SSL_NO_APPLICATION_PROTOCOL') return MEANINGS[code]
   return port === 'grpc'
-    ? 'the caller does not speak HTTP/2, which gRPC needs: browsers and scripts use server.port'
-    : 'the caller does not offer HTTP/1.1, which this port speaks: gRPC clients, which speak only HTTP/2, use axoniq.axonserver.port'
+    ? 'the client does not offer HTTP/2, which gRPC requires; browsers and scripts must use server.port'
+    : 'the client does not offer HTTP/1.1, which this port requires; gRPC clients must use axoniq.axonserver.port'
 }

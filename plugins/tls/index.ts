@@ -4,7 +4,7 @@ import { checkFiles } from './check-files.js'
 import { tlsHealth, tlsMetrics } from './expiry.js'
 import { asksForTls, portPlans, TlsPorts, TlsPortsToken } from './tls-ports.js'
 
-/** TLS for all ports that are configured for it, and for connections to other nodes. */
+/** Provides TLS for the ports that are configured for it, and for connections to other nodes. */
 export default definePlugin({
   name: 'tls',
   version: '1.0.0',

@@ -6,19 +6,19 @@ import type { KeyStoreFile } from './material/key-store.js'
 import type { NamedFile } from './material/named-file.js'
 import { type TlsPolicy, tlsPolicy } from './tls-policy.js'
 
-/** The TLS settings of one port. */
+/** The TLS configuration of one port. */
 export interface PortPlan {
   readonly port: TlsPort
   readonly pair: PairFiles
-  /** File with the trusted authorities. Undefined: the public authorities are trusted. */
+  /** The file of trusted CAs. If undefined, the public CAs are trusted. */
   readonly trust: NamedFile | undefined
   readonly clientAuth: 'none' | 'optional' | 'require'
-  /** Part of a client certificate that names the application. */
+  /** The field of a client certificate that identifies the application. */
   readonly principal: 'cn' | 'san-uri' | 'off'
   readonly purpose: Purpose
   readonly policy: TlsPolicy
   readonly protocols?: readonly string[]
-  /** Host name under which others reach the port, and the property that sets it. */
+  /** The advertised host name of the port, and the property that sets it. */
   readonly host: string
   readonly hostProperty: string
 }
@@ -29,7 +29,7 @@ export type PairFiles =
 
 const SSL = 'axoniq.axonserver.ssl'
 
-/** Undefined: the port has no TLS. Throws if a necessary property is missing. */
+/** Returns a port's TLS configuration, or undefined if the port does not use TLS. Throws if a required property is missing. */
 export function portPlan(settings: Settings, port: TlsPort): PortPlan | undefined {
   const demand = tlsDemand(settings, port)
   if (demand === undefined) return undefined
@@ -62,7 +62,7 @@ function grpcPlan(settings: Settings, demand: string): Plan {
   }
 }
 
-/** Both ends are Myelin nodes, so the newest allowed version of TLS is enough. */
+/** Both ends are Myelin nodes, so only the newest allowed TLS version is needed. */
 function internalPlan(settings: Settings, demand: string): Plan {
   const clientAuth = settings.string(`${SSL}.internal-client-auth`) as 'none' | 'require'
   const trust = fileOf(settings, `${SSL}.internal-trust-manager-file`)
@@ -86,9 +86,9 @@ function internalPlan(settings: Settings, demand: string): Plan {
 
 function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator'): Plan {
   if (settings.isSet('server.ssl.enabled') && !settings.boolean('server.ssl.enabled'))
-    throw new Error(`${demand} is true and server.ssl.enabled is false. Take one of them away`)
+    throw new Error(`${demand} is true, but server.ssl.enabled is false. Remove one of the two settings`)
   const { mode, property } = httpClientAuth(settings)
-  // Kubernetes probes cannot show a certificate.
+  // Kubernetes probes cannot present a client certificate.
   const clientAuth = port === 'actuator' ? 'none' : mode
   const trust =
     fileOf(settings, 'server.ssl.trust-certificate') ?? fileOf(settings, `${SSL}.trust-manager-file`)
@@ -116,7 +116,7 @@ function httpPair(settings: Settings, demand: string): PairFiles {
   const type = settings.string('server.ssl.key-store-type') ?? 'PKCS12'
   if (!/^(pkcs12|p12|pfx)$/i.test(type))
     throw new Error(
-      `server.ssl.key-store-type is ${type}, and only PKCS12 can be read. keytool -importkeystore converts ${store.path}: -destkeystore FILE.p12 -deststoretype pkcs12`
+      `server.ssl.key-store-type is ${type}, but only PKCS12 is supported. Convert the file with: keytool -importkeystore -srckeystore ${store.path} -destkeystore FILE.p12 -deststoretype pkcs12`
     )
   const password = settings.string('server.ssl.key-store-password') ?? ''
   return { kind: 'keyStore', store: { ...store, password, alias: settings.string('server.ssl.key-alias') } }
@@ -138,14 +138,14 @@ function pemOf(
     const file = fileOf(settings, property)
     if (file === undefined)
       throw new Error(
-        `${demand} needs ${property}, which is not set. For development, myelin certs makes the files`
+        `${demand} requires ${property}, which is not set. In development, run myelin certs to create the files`
       )
     return file
   }
   return { kind: 'pem', chain: first(chainProperties), key: first(keyProperties) }
 }
 
-/** Refuses client certificates without a file of authorities: otherwise any certificate from a public authority would be accepted. */
+/** Throws if client certificates are enabled without a trust file, because any certificate from a public CA would be accepted. */
 function refuseBlindTrust(
   clientAuth: PortPlan['clientAuth'],
   property: string,
@@ -154,7 +154,7 @@ function refuseBlindTrust(
 ): void {
   if (clientAuth === 'none' || trust !== undefined) return
   throw new Error(
-    `${property} asks for certificates, and ${trustProperty} is not set, so the server does not know which certificates to accept. Name the file with the certificate of your authority there`
+    `${property} enables client certificates, but ${trustProperty} is not set, so the server cannot verify them. Set it to the file that contains your CA certificate`
   )
 }
 

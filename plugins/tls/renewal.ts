@@ -9,15 +9,16 @@ export interface RenewalOptions {
   readonly ports: readonly ServedPort[]
   readonly clock: Clock
   readonly log: Logger
-  /** 0: never. */
+  /** The polling interval; 0 disables polling. */
   readonly intervalMs: number
 }
 
 const REMINDER_MS = 24 * 60 * 60_000
 
 /**
- * Checks the files regularly. Compares contents and not times, because Kubernetes replaces files by changing a link. Tools write key and
- * certificate one after the other, so a port keeps its old certificate until all its new files fit together.
+ * Polls the certificate files and reloads them when they change. It compares contents rather than modification times, because Kubernetes
+ * replaces files by switching a symlink. Tools write the key and the certificate separately, so a port keeps its old certificate until all
+ * of its new files are consistent.
  */
 export class Renewal {
   readonly #timer: Timer | undefined
@@ -34,9 +35,9 @@ export class Renewal {
     this.#timer?.cancel()
   }
 
-  /** Never fails: problems with files are logged. */
+  /** Checks all ports for changed files. Never rejects; problems are logged. */
   async look(): Promise<void> {
-    // Attempts must not accumulate when the disk does not respond.
+    // Polls must not pile up while the disk is unresponsive.
     if (this.#isLooking) return
     this.#isLooking = true
     for (const port of this.options.ports) await this.#renew(port)
@@ -58,7 +59,7 @@ export class Renewal {
       const { certificate, warnings } = material
       log.info(
         { port: plan.port, name: subjectOf(certificate), validUntil: dayOf(certificate.validTo) },
-        'new certificates are served'
+        'reloaded certificates'
       )
       for (const warning of warnings) log.warn({ port: plan.port }, warning)
     } catch (error) {
@@ -67,7 +68,7 @@ export class Renewal {
       port.refusal = reason
       log.warn(
         { port: plan.port, reason, validUntil: dayOf(served.certificate.validTo) },
-        'the changed certificates are not used, and the earlier ones stay until the files fit together'
+        'rejected the updated certificate files; serving the previous certificate until they are valid'
       )
     }
   }
@@ -87,10 +88,7 @@ export class Renewal {
         days,
         validUntil: dayOf(certificate.validTo)
       }
-      log.warn(
-        fields,
-        days < 0 ? 'the certificate has expired: renew it' : 'the certificate expires soon: renew it'
-      )
+      log.warn(fields, days < 0 ? 'certificate has expired; renew it' : 'certificate expires soon; renew it')
     }
   }
 }

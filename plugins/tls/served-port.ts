@@ -15,9 +15,9 @@ export interface ServedPortOptions {
 
 const HANDSHAKE_MS_MAX = 10_000
 
-/** TLS of one port: the certificate in use, and the servers that use it. */
+/** The TLS state of one port: its current certificate and the servers that use it. */
 export class ServedPort implements PortTls {
-  /** Why changed files are not used. Undefined: the port uses the current files. */
+  /** Why the updated files were rejected. Undefined if the port is serving the current files. */
   refusal: string | undefined
   readonly handshakes: HandshakeLog
   readonly #servers = new Set<Server>()
@@ -43,7 +43,7 @@ export class ServedPort implements PortTls {
     return {
       ...this.context,
       requestCert: clientAuth !== 'none',
-      // For nodes, `refusalOf` checks the certificate later, so that a refused node gets the reason.
+      // A peer node's certificate is verified later, in `refusalOf`, so that a rejected node can be told why.
       rejectUnauthorized: clientAuth === 'require' && port !== 'internal',
       handshakeTimeout: HANDSHAKE_MS_MAX,
       ...(protocols && { ALPNProtocols: [...protocols] })
@@ -55,7 +55,7 @@ export class ServedPort implements PortTls {
     server.once('close', () => this.#servers.delete(server))
     this.handshakes.watch(server)
     trustIssuers(server)
-    // A certificate is optional, but a wrong one is refused.
+    // The certificate is optional, but an invalid one is rejected.
     if (this.plan.clientAuth === 'optional')
       server.prependListener('secureConnection', (socket: TLSSocket) => {
         if (socket.getPeerX509Certificate() === undefined || socket.authorized) return
@@ -69,15 +69,15 @@ export class ServedPort implements PortTls {
     if (clientAuth === 'none') return undefined
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined)
-      return 'The node shows no certificate. Set axoniq.axonserver.ssl.internal-client-auth=require on all nodes'
+      return 'The node presented no certificate. Set axoniq.axonserver.ssl.internal-client-auth=require on all nodes'
     const name = subjectOf(certificate)
     if (!socket.authorized)
-      return `The certificate of ${name} is not accepted (${socket.authorizationError}): ${trust?.path} does not hold its authority, or it has expired`
-    // Checks the certificate of the calling node in the same way as clients check that of a server.
+      return `The certificate of ${name} was rejected (${socket.authorizationError}): its CA is not in ${trust?.path}, or it has expired`
+    // Verify the connecting node's certificate in the same way that a client verifies a server's.
     const problem = checkServerIdentity(host, socket.getPeerCertificate())
     return (
       problem &&
-      `The certificate of ${name} is not for ${host}, the internal address of the node that shows it`
+      `The certificate of ${name} is not valid for ${host}, the internal address of the node that presented it`
     )
   }
 
@@ -90,11 +90,11 @@ export class ServedPort implements PortTls {
     return principal === 'cn' ? commonNameOf(certificate) : uriOf(certificate)
   }
 
-  /** Uses new certificates for new connections. Open connections stay open. */
+  /** Switches new connections to the given certificates. Existing connections stay open. */
   serve(material: Material): void {
     this.served = material
     this.refusal = undefined
-    // `setSecureContext` resets all options that are missing, so it gets the complete context.
+    // `setSecureContext` resets any option that is omitted, so pass the complete context.
     for (const server of this.#servers) {
       server.setSecureContext(material.context)
       trustIssuers(server)
@@ -103,8 +103,8 @@ export class ServedPort implements PortTls {
 }
 
 /**
- * `allowPartialTrustChain` for servers: accepts certificates of an issuing authority whose own issuer is not in the trust file. Node
- * ignores this option in servers, though it sets it for outgoing connections.
+ * Applies `allowPartialTrustChain` to a server, so that it accepts certificates from an intermediate CA whose root is not in the trust
+ * file. Node.js honors the option for outgoing connections but ignores it for servers.
  */
 function trustIssuers(server: Server): void {
   const { _sharedCreds: shared } = server as { _sharedCreds?: SecureContext }

@@ -8,50 +8,50 @@ type Version = (typeof VERSIONS)[number]
 export interface TlsPolicy {
   readonly minVersion: Version
   readonly maxVersion: Version
-  /** OpenSSL names, joined with colons. Absent: the defaults of Node.js. */
+  /** Colon-separated OpenSSL names. If omitted, the Node.js defaults apply. */
   readonly ciphers?: string
   readonly warnings: readonly string[]
 }
 
-/** Versions that are never offered, also when a list names them. */
+/** Versions that are never offered, even if they are configured. */
 const OBSOLETE_VERSION = /^(SSL(v[23](Hello)?)?|TLSv1(\.[01])?)$/i
-/** Suites with authentication and a sound cipher. A list can narrow the defaults of Node.js, and never widen them. */
+/** Authenticated suites with a strong cipher. A configured list can narrow the Node.js defaults but never widen them. */
 const SOUND_SUITE = /^(TLS_(AES_\d+_GCM|CHACHA20)_|(ECDHE-(RSA|ECDSA)-)?(AES|CHACHA20))/
 
-/** Reads `enabled-protocols` and `ciphers` below the prefix. Throws if they cannot be read, or leave nothing to connect with. */
+/** Reads `enabled-protocols` and `ciphers` under the prefix. Throws if they are invalid or leave no usable cipher suite. */
 export function tlsPolicy(settings: Settings, prefix: 'axoniq.axonserver.ssl' | 'server.ssl'): TlsPolicy {
   const warnings: string[] = []
   const isSingle = prefix === 'server.ssl' && settings.list('server.ssl.enabled-protocols').length === 0
   const versionsProperty = isSingle ? 'server.ssl.protocol' : (`${prefix}.enabled-protocols` as const)
   const named = isSingle ? [settings.string(versionsProperty) || 'TLS'] : settings.list(versionsProperty)
   const listed = versionsOf(named, versionsProperty, warnings)
-  // `protocol` names the oldest version, where `enabled-protocols` names all.
+  // `protocol` gives the minimum version, whereas `enabled-protocols` lists every version.
   const allowed = isSingle ? VERSIONS.slice(VERSIONS.indexOf(listed[0]!)) : listed
   const suites = suitesOf(settings.list(`${prefix}.ciphers`), `${prefix}.ciphers`, warnings)
-  // OpenSSL would use its default suites for a version of which the list names none.
+  // OpenSSL would fall back to its default suites for a version that has none in the list.
   const versions = allowed.filter(version => suites?.some(suite => versionOf(suite) === version) ?? true)
   const [minVersion] = versions
   if (minVersion === undefined)
     throw new Error(
-      `${prefix}.ciphers names no cipher suite that this server offers for ${allowed.join(' or ')}. Name one, such as TLS_AES_256_GCM_SHA384 for TLSv1.3 or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2`
+      `${prefix}.ciphers contains no cipher suite that this server supports for ${allowed.join(' or ')}. Add one, such as TLS_AES_256_GCM_SHA384 for TLSv1.3 or TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384 for TLSv1.2`
     )
   return { minVersion, maxVersion: versions.at(-1)!, ...(suites && { ciphers: suites.join(':') }), warnings }
 }
 
-/** The oldest first; never empty. */
+/** Returns the enabled versions, oldest first. The list is never empty. */
 function versionsOf(names: readonly string[], property: string, warnings: string[]): readonly Version[] {
   const means = (name: string, version: Version) =>
     ['tls', 'all', version.toLowerCase()].includes(name.toLowerCase())
   for (const name of names.filter(name => !VERSIONS.some(version => means(name, version)))) {
     if (!OBSOLETE_VERSION.test(name))
-      throw new Error(`${property} names "${name}", which is no TLS version. Write TLSv1.2 or TLSv1.3`)
-    warnings.push(`${property} names ${name}, which is obsolete and not offered. Remove it`)
+      throw new Error(`${property} contains "${name}", which is not a TLS version. Use TLSv1.2 or TLSv1.3`)
+    warnings.push(`${property} contains ${name}, which is obsolete and ignored. Remove it`)
   }
   const versions = VERSIONS.filter(version => names.some(name => means(name, version)))
   return versions.length > 0 ? versions : VERSIONS
 }
 
-/** The OpenSSL names of the listed suites that this server offers. Undefined: there is no list. */
+/** Returns the OpenSSL names of the listed suites that this server supports, or undefined if the list is empty. */
 function suitesOf(list: readonly string[], property: string, warnings: string[]): string[] | undefined {
   if (list.length === 0) return undefined
   const available = new Set(getCiphers())
@@ -60,16 +60,19 @@ function suitesOf(list: readonly string[], property: string, warnings: string[])
     .flatMap(name => {
       if (!/^\w[\w-]*$/.test(name))
         throw new Error(
-          `${property} holds "${name}", and OpenSSL expressions are not supported. List the cipher suites by name`
+          `${property} contains "${name}", but OpenSSL expressions are not supported. List the cipher suites by name`
         )
       const suite = openSslName(name.toUpperCase())
       if (SOUND_SUITE.test(suite) && available.has(suite.toLowerCase())) return [suite]
-      warnings.push(`${property} names ${name}, which this server does not offer. Remove it`)
+      warnings.push(`${property} contains ${name}, which this server does not support. Remove it`)
       return []
     })
 }
 
-/** `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` is `ECDHE-RSA-AES128-GCM-SHA256`. The suites of TLS 1.3 have only one name. */
+/**
+ * Converts an IANA name such as `TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256` to OpenSSL's `ECDHE-RSA-AES128-GCM-SHA256`. TLS 1.3 names are the
+ * same in both.
+ */
 function openSslName(name: string): string {
   if (!name.includes('_WITH_')) return name
   return name

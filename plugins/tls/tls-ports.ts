@@ -13,7 +13,7 @@ export interface TlsPortsOptions {
   readonly checkIntervalMs: number
 }
 
-/** All ports with TLS of this node. */
+/** Manages all TLS ports of this node. */
 export class TlsPorts implements Tls {
   #ports: ReadonlyMap<TlsPort, ServedPort> = new Map()
   #renewal: Renewal | undefined
@@ -24,7 +24,7 @@ export class TlsPorts implements Tls {
     return [...this.#ports.values()]
   }
 
-  /** Throws if a file cannot be used. */
+  /** Loads each port's certificates and starts watching them for renewal. Throws if a file is unusable. */
   async start(plans: readonly PortPlan[]): Promise<void> {
     const { clock, log, checkIntervalMs } = this.options
     const ports = plans.map(async plan => {
@@ -47,29 +47,30 @@ export class TlsPorts implements Tls {
 
   connect(to: { readonly host: string; readonly port: number }): Socket {
     const internal = this.#ports.get('internal')
-    if (internal === undefined) throw new Error('This node has no TLS for the other nodes')
+    if (internal === undefined) throw new Error('TLS is not configured for connections between nodes')
     return dial(to, internal.plan, internal.material.secure)
   }
 }
 
-/** Node.js up to this major version gets no security fixes for TLS any more. */
+/** Node.js releases up to this major version no longer receive security fixes. */
 const UNSUPPORTED_NODE = 20
 
 function adviseNewerNode(log: Logger): void {
   if (Number.parseInt(process.versions.node, 10) > UNSUPPORTED_NODE) return
   log.info(
     { node: process.versions.node },
-    'this version of Node.js gets no security fixes any more: use a newer one if the ports can be reached from untrusted networks'
+    'this Node.js version no longer receives security fixes; upgrade if the ports are reachable from untrusted networks'
   )
 }
 
 export const TlsPortsToken = token<TlsPorts>('tls/TlsPorts@1')
 
+/** Returns whether the settings enable TLS for gRPC or HTTP. */
 export function asksForTls(settings: Settings): boolean {
   return (['grpc', 'http'] as const).some(port => tlsDemand(settings, port) !== undefined)
 }
 
-/** The TLS settings of all ports with TLS. Throws if a necessary property is missing. */
+/** Returns the configuration of every port that uses TLS. Throws if a required property is missing. */
 export function portPlans(settings: Settings): readonly PortPlan[] {
   const hasActuatorPort = settings.number('management.server.port') !== settings.number('server.port')
   const names: readonly TlsPort[] = [

@@ -3,35 +3,37 @@ import type { AccessState } from './access-records.js'
 import type { Grants } from './grants.js'
 import type { Passwords } from './passwords.js'
 
+/** Request to create or update an application. */
 export interface SaveApplication {
   readonly name: string
   readonly description: string
-  /** Absent: a new application gets a new token, and an existing one keeps its token. */
+  /** If omitted, a new application gets a generated token and an existing one keeps its token. */
   readonly token?: string | undefined
   readonly grants: Grants
   readonly metaData: Readonly<Record<string, string>>
 }
 
+/** Request to create or update a user. */
 export interface SaveUser {
   readonly name: string
-  /** Absent: an existing user keeps the password, and a new user cannot log in. */
+  /** If omitted, an existing user keeps their password and a new user cannot log in. */
   readonly password?: string | undefined
   readonly grants: Grants
 }
 
-/** Applications and users of the cluster. A change is replicated, and has been applied on this node when its promise resolves. */
+/** Manages the cluster's applications and users. Each method resolves once its change is committed and applied on this node. */
 export interface AccessAdministration {
   readonly state: AccessState
   readonly passwords: Passwords
-  /** Resolves with the new token, or with '' if the application keeps its token. */
+  /** Creates or updates an application. Resolves with its new token, or with '' if the token is unchanged. */
   saveApplication(application: SaveApplication): Promise<string>
-  /** Resolves with a new token. The old one is no longer valid. */
+  /** Replaces the application's token and resolves with the new one. The old token stops working. */
   renewToken(application: string): Promise<string>
   deleteApplication(name: string): Promise<void>
   saveUser(user: SaveUser): Promise<void>
-  /** Also succeeds if there is no such user. */
+  /** Deletes a user. Succeeds even if the user does not exist. */
   deleteUser(name: string): Promise<void>
-  /** Calls `listener` when `state` has changed. */
+  /** Registers a listener that is called whenever `state` changes. */
   onChange(listener: () => void): void
 }
 

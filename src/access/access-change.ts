@@ -2,16 +2,16 @@ import { ServerError } from '../wire/index.js'
 import type { AccessState, ApplicationRecord, UserRecord } from './access-records.js'
 import { EVERY_CONTEXT, type Grants } from './grants.js'
 
-/** A change of applications or users, as an entry in the log of `_admin`. Has only hashes of tokens and passwords, never secrets. */
+/** A change to applications or users, as stored in the `_admin` log. Contains token and password hashes, never the secrets themselves. */
 export type AccessChange =
-  /** Without token: the application must exist, and keeps its token. */
+  /** If the token is omitted, the application must already exist and keeps its token. */
   | {
       readonly kind: 'saveApplication'
       readonly application: Omit<ApplicationRecord, 'tokenHash' | 'tokenPrefix'> & Partial<ApplicationToken>
     }
   | ({ readonly kind: 'renewToken'; readonly name: string } & ApplicationToken)
   | { readonly kind: 'deleteApplication'; readonly name: string }
-  /** Without password: an existing user keeps the password. */
+  /** If the password is omitted, an existing user keeps their password. */
   | { readonly kind: 'saveUser'; readonly user: UserRecord }
   | { readonly kind: 'deleteUser'; readonly name: string }
 
@@ -19,7 +19,10 @@ export type ApplicationToken = Pick<ApplicationRecord, 'tokenHash' | 'tokenPrefi
 
 export const NAME_CHARACTERS_MAX = 255
 
-/** The state after the change. Throws a ServerError if the change is refused. `hasContext` is also true for `_admin`. */
+/**
+ * Returns the state that results from a change. `hasContext` must also return true for `_admin`. Throws AXONIQ-2311 for an invalid name or
+ * a duplicate token, AXONIQ-1300 for an unknown application, and AXONIQ-1302 for a role in an unknown context.
+ */
 export function changeAccess(
   state: AccessState,
   change: AccessChange,
@@ -54,7 +57,7 @@ export function changeAccess(
   }
 }
 
-/** Removes the roles in a deleted context: they must not apply to a later context of the same name. */
+/** Removes all grants for a deleted context, so that they do not apply to a future context with the same name. */
 export function withoutContext(state: AccessState, context: string): AccessState {
   const remaining = <T extends { readonly grants: Grants }>(record: T): T =>
     record.grants.some(grant => grant.context === context)
@@ -66,7 +69,10 @@ export function withoutContext(state: AccessState, context: string): AccessState
 function withApplication(state: AccessState, application: ApplicationRecord): AccessState {
   const { name, tokenHash } = application
   if (state.applications.some(other => other.tokenHash === tokenHash && other.name !== name))
-    throw new ServerError('AXONIQ-2311', `Another application has this token. Give ${name} one of its own`)
+    throw new ServerError(
+      'AXONIQ-2311',
+      `Another application already uses this token. Choose a different token for ${name}`
+    )
   return { ...state, applications: withRecord(state.applications, application) }
 }
 
@@ -83,7 +89,7 @@ function findApplication({ applications }: AccessState, name: string): Applicati
 }
 
 function unknownApplication(name: string): ServerError {
-  return new ServerError('AXONIQ-1300', `There is no application ${name}`)
+  return new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
 }
 
 function check(
@@ -91,11 +97,11 @@ function check(
   hasContext: (name: string) => boolean
 ): void {
   if (name === '' || name.length > NAME_CHARACTERS_MAX)
-    throw new ServerError('AXONIQ-2311', `A name has 1 to ${NAME_CHARACTERS_MAX} characters`)
+    throw new ServerError('AXONIQ-2311', `The name must be 1 to ${NAME_CHARACTERS_MAX} characters long`)
   const missing = grants.find(({ context }) => context !== EVERY_CONTEXT && !hasContext(context))
   if (missing !== undefined)
     throw new ServerError(
       'AXONIQ-1302',
-      `There is no context ${missing.context} in which ${name} could have a role`
+      `Cannot grant ${name} a role in context ${missing.context}: the context does not exist`
     )
 }

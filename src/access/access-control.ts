@@ -24,18 +24,18 @@ import { RefusalLines } from './refusal-lines.js'
 
 export interface AccessControlOptions {
   readonly isClosed: boolean
-  /** The applications and users of the cluster. Returns another object after each change. */
+  /** Returns the cluster's applications and users. Must return a new object after each change. */
   readonly state: () => AccessState
   readonly passwords: Passwords
   readonly authenticators?: readonly Authenticator[]
-  /** How long a correct password, or the answer of an authenticator, is remembered. */
+  /** How long a verified password or an authenticator's result is cached. */
   readonly loginTtlMs: number
   readonly clock: Clock
-  /** Gets a line for every login, and a limited number of lines for refusals. */
+  /** The audit log. Every login is logged; rejections are rate-limited. */
   readonly audit: Logger
 }
 
-/** The tag of the metric of refusals, and the `cause` of their errors. */
+/** Why a caller was rejected. Used as a metric tag and as the `cause` of the error. */
 export type RefusalReason =
   | 'no token'
   | 'unknown token'
@@ -43,16 +43,16 @@ export type RefusalReason =
   | 'wrong password'
   | 'too many attempts'
 
-/** Identifies callers and checks their rights, with the applications and users of the cluster and the authenticators of this node. */
+/** Authenticates and authorizes callers, using the cluster's applications and users and this node's authenticators. */
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
   readonly authenticated: AuthenticatedCallers
   readonly #attempts: Attempts
   readonly #names: GuessedNames
   readonly #held = new Set<HeldCall>()
-  /** Limits the log lines for unknown callers, separately, so that these cannot use up the lines for known ones. */
+  /** Rate-limits log lines about unauthenticated callers. It is separate so that they cannot crowd out lines about authenticated ones. */
   readonly #strangers: RefusalLines
-  /** Limits the log lines for known callers that lack a right. */
+  /** Rate-limits log lines about authenticated callers that lack a permission. */
   readonly #lacking: RefusalLines
   readonly #logins: LoginMemory
   #known: KnownCallers
@@ -72,6 +72,7 @@ export class AccessControl implements AccessGate {
     return this.options.isClosed
   }
 
+  /** Number of open calls whose permissions are being watched. */
   get held(): number {
     return this.#held.size
   }
@@ -87,29 +88,29 @@ export class AccessControl implements AccessGate {
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
-    // No user has such a long name, and `Attempts` would keep it in memory.
+    // No user can have such a long name, and `LoginBackoff` would retain it in memory.
     if (name.length > NAME_CHARACTERS_MAX)
-      throw this.#refuse('wrong password', { from }, 'User name or password is wrong')
+      throw this.#refuse('wrong password', { from }, 'Invalid user name or password')
     const user = this.#callers().user(name)
-    // Counted by network, so that guesses from another network do not lock the user out.
+    // Failures are counted per network, so that guesses from elsewhere cannot lock the user out.
     const network = networkOf(from)
     const key = `${name} from ${network}`
     const refuseHaste = () => {
       const waitMs = Math.max(this.#attempts.waitMs(key), this.#names.waitMs(network, key))
       if (waitMs <= 0) return
-      const message = `Too many logins from ${from} have failed: try again in ${Math.ceil(waitMs / 1000)} s`
+      const message = `Too many failed logins from ${from}. Try again in ${Math.ceil(waitMs / 1000)} s`
       throw this.#refuse('too many attempts', { user: name, from }, message)
     }
-    // This comes first, because a remembered password could otherwise be guessed at full speed.
+    // Check the backoff before the caches; otherwise a cached password could be guessed at full speed.
     refuseHaste()
     const question = { user: name, password, from }
     const remembered = user === undefined ? this.authenticated.remembered(question) : undefined
     if (remembered !== undefined) return remembered
     if (user !== undefined && this.#logins.knows(key, password, user.shown)) return user
     const isRight = await this.options.passwords.verify(password, user?.shown)
-    // Authenticators come after the slow check, so that guesses reach them no faster. They never get the password of a registered user.
+    // Authenticators run after the slow hash so that it throttles guesses for them too. They never see a registered user's password.
     const other = user === undefined ? await this.authenticated.ask(question) : undefined
-    // Checked again after the wait: otherwise an attacker could test many passwords at the same time.
+    // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
     refuseHaste()
     if (isRight || other !== undefined) {
       this.#attempts.succeeded(key)
@@ -120,7 +121,7 @@ export class AccessControl implements AccessGate {
     }
     this.#attempts.failed(key)
     this.#names.failed(network, key)
-    throw this.#refuse('wrong password', { user: name, from }, 'User name or password is wrong')
+    throw this.#refuse('wrong password', { user: name, from }, 'Invalid user name or password')
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
@@ -133,7 +134,7 @@ export class AccessControl implements AccessGate {
     throw this.#lackOf(identity, operation, context)
   }
 
-  /** Undefined: the identity is no longer valid. */
+  /** Returns the identity's current grants, or undefined if the identity is no longer valid. */
   grantsOf(identity: Identity): Grants | undefined {
     return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
   }
@@ -147,7 +148,7 @@ export class AccessControl implements AccessGate {
     return () => void this.#held.delete(call)
   }
 
-  /** Call this after the applications or users of the cluster have changed. Ends open calls whose callers have lost the right to them. */
+  /** Terminates open calls whose callers are no longer authorized. Must be called after every change to applications or users. */
   changed(): void {
     for (const call of [...this.#held]) {
       const { identity, operation, context } = call
@@ -157,7 +158,7 @@ export class AccessControl implements AccessGate {
     }
   }
 
-  /** Call this every few seconds. Asks the authenticators again about the callers of open calls, and ends those that they refuse now. */
+  /** Revalidates the callers of open calls with the authenticators, and terminates calls that are now rejected. Call every few seconds. */
   async recheck(): Promise<void> {
     const identities = new Set<Identity>()
     for (const { identity } of this.#held) if (identity.roles !== undefined) identities.add(identity)
@@ -171,8 +172,8 @@ export class AccessControl implements AccessGate {
   }
 
   #refuseStranger({ token, from }: Credentials): never {
-    if (token) throw this.#refuse('unknown token', { from }, 'The access token is not known here')
-    throw this.#refuse('no token', { from }, 'This server wants an access token', 'AXONIQ-1000')
+    if (token) throw this.#refuse('unknown token', { from }, 'The access token is not valid')
+    throw this.#refuse('no token', { from }, 'This server requires an access token', 'AXONIQ-1000')
   }
 
   #callers(): KnownCallers {
@@ -187,7 +188,7 @@ export class AccessControl implements AccessGate {
       return this.#refuse(
         'unknown token',
         { user: name },
-        `${name} is gone, or has another token or password`
+        `The credentials of ${name} are no longer valid: the account was deleted, or its token or password has changed`
       )
     const wanted: readonly string[] = OPERATIONS[operation]
     return this.#refuse(
@@ -195,7 +196,7 @@ export class AccessControl implements AccessGate {
       { user: name, operation, context },
       wanted.length === 0
         ? `${name} has no role in context ${context}`
-        : `${name} may not do ${operation} in context ${context}: it needs ${wanted.join(' or ')} there`
+        : `${name} is not authorized for ${operation} in context ${context}: it requires role ${wanted.join(' or ')}`
     )
   }
 
@@ -208,7 +209,8 @@ export class AccessControl implements AccessGate {
     this.refusals.set(reason, (this.refusals.get(reason) ?? 0) + 1)
     const { user = '<anonymous>', from } = fields
     const line = from === undefined ? this.#lacking.next(user) : this.#strangers.next(networkOf(from))
-    if (line !== undefined) this.options.audit.warn({ ...fields, ...line }, `[${user}] refused: ${reason}`)
+    if (line !== undefined)
+      this.options.audit.warn({ ...fields, ...line }, `[${user}] access denied: ${reason}`)
     return new ServerError(code, message, { cause: reason })
   }
 }

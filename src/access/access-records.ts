@@ -1,26 +1,28 @@
 import type { Grants } from './grants.js'
 
+/** A registered application. Stored and replicated as JSON. */
 export interface ApplicationRecord {
   readonly name: string
   readonly description: string
-  /** SHA-256 of the token, in hex. The token itself is shown once and kept nowhere. */
+  /** Hex-encoded SHA-256 of the token. The token itself is shown once and never stored. */
   readonly tokenHash: string
-  /** First characters of the token, so that people can tell tokens apart. */
+  /** The first characters of the token, which let operators tell tokens apart. */
   readonly tokenPrefix: string
   readonly grants: Grants
   readonly metaData: Readonly<Record<string, string>>
 }
 
+/** A registered user. Stored and replicated as JSON. */
 export interface UserRecord {
   readonly name: string
-  /** Hash of the password, as `Passwords` writes it. Absent: the user cannot log in. */
+  /** The password hash, from `Passwords.hash`. A user without one cannot log in. */
   readonly password?: string
   readonly grants: Grants
 }
 
-/** The applications and users of the cluster: a part of the configuration that `_admin` replicates, as JSON. */
+/** The cluster's applications and users. `_admin` replicates them as JSON, as part of the cluster metadata. */
 export interface AccessState {
-  /** Sorted by name, like the users. */
+  /** Both lists are sorted by name. */
   readonly applications: readonly ApplicationRecord[]
   readonly users: readonly UserRecord[]
 }

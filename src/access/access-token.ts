@@ -5,18 +5,19 @@ import type { ApplicationToken } from './access-change.js'
 const CHARACTERS_MIN = 16
 const PREFIX_CHARACTERS = 4
 
+/** Generates a random access token. */
 export function newToken(): string {
   return randomUUID()
 }
 
-/** Tokens are random, so a hash without salt protects them, and allows finding an application by its token. */
+/** Returns the hex-encoded SHA-256 of a token. Tokens are random, so no salt is needed, and the hash can serve as a lookup key. */
 export function hashToken(token: string): string {
   return createHash('sha256').update(token).digest('hex')
 }
 
-/** The parts of a token that are stored. Throws if the token is so short that it could be guessed. */
+/** Returns the hash and prefix that are stored for a token. Throws AXONIQ-2311 if the token is short enough to be guessed. */
 export function keptOf(token: string): ApplicationToken {
   if (token.length < CHARACTERS_MIN)
-    throw new ServerError('AXONIQ-2311', `A token has at least ${CHARACTERS_MIN} characters`)
+    throw new ServerError('AXONIQ-2311', `The token must be at least ${CHARACTERS_MIN} characters long`)
   return { tokenHash: hashToken(token), tokenPrefix: token.slice(0, PREFIX_CHARACTERS) }
 }

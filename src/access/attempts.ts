@@ -1,11 +1,11 @@
 import type { LRUCache } from 'lru-cache'
 import { type Clock, lruCache } from '../kernel/index.js'
 
-/** The first failures cause no wait, because people mistype passwords. */
+/** The first few failures incur no delay, because people mistype passwords. */
 const FREE_FAILURES = 5
 const FIRST_WAIT_MS = 1_000
 const WAIT_MS_MAX = 60_000
-/** The failures of a key are forgotten when there was no further one for this long. */
+/** A key's failures are forgotten this long after the last one. */
 export const FORGET_MS = 15 * 60_000
 const KEYS_MAX = 10_000
 
@@ -14,7 +14,7 @@ interface Failures {
   readonly lastMs: number
 }
 
-/** Counts failed logins by key. Each further failure doubles the wait before the next attempt. */
+/** Applies exponential backoff to failed logins, per key. */
 export class Attempts {
   readonly #failures: LRUCache<string, Failures>
 
@@ -22,12 +22,13 @@ export class Attempts {
     this.#failures = lruCache(KEYS_MAX, { clock, ttlMs: FORGET_MS })
   }
 
+  /** Number of keys with recent failures. */
   get size(): number {
     this.#failures.purgeStale()
     return this.#failures.size
   }
 
-  /** Time until an attempt with all of these keys is allowed; 0: now. */
+  /** Returns the time until all of these keys may try again, or 0 if they may try now. */
   waitMs(...keys: readonly string[]): number {
     const nowMs = this.clock.monotonicMs()
     return Math.max(0, ...keys.map(key => this.#untilMs(key) - nowMs))
@@ -49,7 +50,7 @@ export class Attempts {
   }
 }
 
-/** How long the next attempt has to wait after this many failures. */
+/** Returns the delay, in milliseconds, that follows this many failures. */
 export function waitMsAfter(failures: number): number {
   return failures <= FREE_FAILURES
     ? 0

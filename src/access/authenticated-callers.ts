@@ -10,25 +10,25 @@ import { NetworkQuota } from './network-quota.js'
 interface Caller {
   readonly identity: Identity
   readonly grants: Grants
-  /** For asking again. Undefined after a login, because passwords are not kept. */
+  /** The credentials, retained for revalidation. Undefined for a login, because passwords are never retained. */
   readonly question: Question | undefined
-  /** From then on, the authenticators have to be asked again. */
+  /** Monotonic time at which the identity must be revalidated. */
   staleMs: number
-  /** From then on, this identity has no rights. */
+  /** Monotonic time at which the identity loses all permissions. */
   endMs: number
 }
 
 const REMEMBERED_MAX = 10_000
 const WAITING_LIMITS = { totalMax: 20_000, perNetworkMax: 5_000 }
-/** A login cannot be checked again, so it ends: otherwise a browser that stays active would keep its roles forever. */
+/** A login cannot be revalidated, so it expires; otherwise an active browser session would keep its roles forever. */
 const LOGIN_MS_MAX = 60 * 60_000
 
-/** Remembers the callers that authenticators have identified, so that not every call has to wait for them. */
+/** Caches the identities that authenticators return, so that most calls do not have to wait for an authenticator. */
 export class AuthenticatedCallers {
-  /** Calls that wait for the answer to the question of an earlier call. */
+  /** Calls that are waiting for an authentication that an earlier call started. */
   readonly waiting = new NetworkQuota(WAITING_LIMITS)
   readonly #byKey = lruCache<string, Caller>(REMEMBERED_MAX)
-  /** Also has the callers that only an open stream or a session still uses. */
+  /** Also contains evicted callers that an open stream or a session still references. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
   readonly #secret = randomBytes(32)
@@ -43,6 +43,7 @@ export class AuthenticatedCallers {
     return this.#byKey.size
   }
 
+  /** Returns the cached identity for these credentials, or undefined if there is none or it is stale. */
   remembered(question: Question): Identity | undefined {
     const caller = this.#byKey.size === 0 ? undefined : this.#byKey.get(this.#keyOf(question))
     return caller !== undefined && this.clock.monotonicMs() < Math.min(caller.staleMs, caller.endMs)
@@ -50,7 +51,10 @@ export class AuthenticatedCallers {
       : undefined
   }
 
-  /** Undefined: no authenticator accepts the credentials. Calls with equal credentials share one question. */
+  /**
+   * Runs the authenticators and caches the result. Returns undefined if none accepts the credentials. Concurrent calls with the same
+   * credentials share one request.
+   */
   ask(question: Question): Identity | undefined | Promise<Identity | undefined> {
     const { token, authorization, certificate, password, from } = question
     if (!(token || authorization || certificate || password)) return undefined
@@ -68,14 +72,17 @@ export class AuthenticatedCallers {
     return identity
   }
 
-  /** Undefined: the identity has ended. One that is not known here came with a forwarded call, and its own node watches it. */
+  /**
+   * Returns the identity's grants, or undefined if it has expired or was revoked. An identity that is not in this cache arrived with a
+   * forwarded call, and the forwarding node revalidates it.
+   */
   grantsOf(identity: Identity): Grants | undefined {
     const caller = this.#byIdentity.get(identity)
     if (caller === undefined) return parseGrants(identity.roles ?? [])
     return this.clock.monotonicMs() < caller.endMs ? caller.grants : undefined
   }
 
-  /** Asks again if the answer is stale, and ends the identity if it is refused now or has other roles. */
+  /** Revalidates a stale identity, and revokes it if the authenticators now reject it or return different roles. */
   async recheck(identity: Identity): Promise<void> {
     const caller = this.#byIdentity.get(identity)
     if (caller?.question === undefined || this.clock.monotonicMs() < caller.staleMs) return
@@ -84,7 +91,7 @@ export class AuthenticatedCallers {
       if (isDeepStrictEqual(current, identity)) caller.staleMs = this.#byIdentity.get(current!)!.staleMs
       else caller.endMs = Number.NEGATIVE_INFINITY
     } catch (error) {
-      // An authenticator that is down does not end all open streams. The next check asks again.
+      // An authenticator outage must not terminate all open streams. The next check retries.
       if (!(error instanceof ServerError)) throw error
     }
   }
@@ -104,7 +111,7 @@ export class AuthenticatedCallers {
     return identity
   }
 
-  /** Covers all that an authenticator sees. The token comes last, because only it can contain the separator. */
+  /** The key covers everything that an authenticator sees. The token comes last because only it can contain the separator. */
   #keyOf({ from, certificate = '', authorization = '', token = '', user, password }: Question): string {
     if (password === undefined) return `${from}\n${certificate}\n${authorization}\n${token}`
     return createHmac('sha256', this.#secret)

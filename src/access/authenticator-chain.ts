@@ -16,16 +16,16 @@ export interface Answer {
 
 interface Link {
   readonly authenticator: Authenticator
-  /** Each authenticator has its own, so that one that hangs does not lock out the callers of those before it. */
+  /** The quota is per authenticator, so that a hung one cannot lock out the callers that earlier ones accept. */
   readonly pending: NetworkQuota
 }
 
 const DEADLINE_MS = 5_000
 const PENDING_LIMITS = { totalMax: 500, perNetworkMax: 100 }
 
-/** Asks the authenticators in order, each with a deadline and a bound on its open questions. */
+/** Runs the authenticators in order. Each has a timeout and a limit on its pending requests. */
 export class AuthenticatorChain {
-  /** Questions that ended with an error or too late. */
+  /** Number of requests that failed or timed out. */
   failures = 0
   readonly #links: readonly Link[]
   readonly #lines: RefusalLines
@@ -45,7 +45,10 @@ export class AuthenticatorChain {
     return this.#links.reduce((sum, { pending }) => sum + pending.total, 0)
   }
 
-  /** Undefined: none knows the caller, or one refuses it. Returns a promise only if an authenticator does. */
+  /**
+   * Returns the first authenticator's result that identifies the caller, or undefined if none does or one rejects the caller. Returns a
+   * promise only if an authenticator does. Throws AXONIQ-1500 if one fails, and AXONIQ-1900 if one has too many pending requests.
+   */
   ask(question: Question, index = 0): Answer | undefined | Promise<Answer | undefined> {
     const link = this.#links[index]
     if (link === undefined) return undefined
@@ -80,18 +83,18 @@ export class AuthenticatorChain {
     const result = await withTimeout({ clock: this.clock, timeoutMs: DEADLINE_MS }, () => answer)
     if (result !== TIMED_OUT) return result
     late.abort()
-    throw new Error(`no answer within ${DEADLINE_MS} ms`)
+    throw new Error(`timed out after ${DEADLINE_MS} ms`)
   }
 
-  /** The reason goes to the log only, because the caller is a stranger. */
+  /** The cause is only logged, because the caller is not authenticated. */
   #failed({ name }: Authenticator, error: unknown): undefined {
     if (error instanceof ServerError && error.code === 'AXONIQ-1001') return undefined
     this.failures++
     const line = this.#lines.next(name)
-    if (line !== undefined) this.log.error({ ...line, authenticator: name, error }, 'an authenticator failed')
+    if (line !== undefined) this.log.error({ ...line, authenticator: name, error }, 'authenticator failed')
     throw new ServerError(
       'AXONIQ-1500',
-      `The authenticator ${name} cannot check credentials now: try again, or see the log of the server`
+      `Authenticator ${name} is temporarily unable to verify credentials. Try again, or check the server log`
     )
   }
 }
@@ -107,7 +110,7 @@ function answerOf(authenticator: Authenticator, principal: Principal | undefined
     Number.isNaN(Number(ttlMs))
   )
     throw new Error(
-      `its answer must have a name of 1 to ${NAME_CHARACTERS_MAX} characters, a list of roles, and a number or nothing as ttlMs`
+      `invalid principal: expected a name of 1 to ${NAME_CHARACTERS_MAX} characters, an array of roles, and an optional numeric ttlMs`
     )
   const id = `authenticator/${authenticator.name}/${name}`
   return { identity: { id, name, roles: formatGrants(parseGrants(roles)) }, ttlMs }

@@ -1,35 +1,36 @@
 import { token } from '../kernel/index.js'
 import type { Credentials } from '../wire/index.js'
 
-/** Identifies callers that are no registered application or user, on the port for clients and over HTTP. */
+/** Extension point that authenticates gRPC and HTTP callers other than registered applications and users. */
 export interface Authenticator {
-  /** For errors and the log. */
+  /** The name that appears in errors and log lines. */
   readonly name: string
-  /** Lower numbers are asked first; 0, unless given. Equal ones keep the order of their plugins. */
+  /** Authenticators run in ascending order (default 0). Ties are resolved by plugin order. */
   readonly order?: number
   /**
-   * Returns the caller, or undefined to pass to the next authenticator. A thrown `ServerError` with AXONIQ-1001 refuses the caller
-   * without asking the next. After any other error, or 5 s without an answer, the caller is told to try again (AXONIQ-1500).
+   * Returns the caller, or undefined to defer to the next authenticator. Throw a `ServerError` with code AXONIQ-1001 to reject the caller
+   * without consulting the remaining authenticators. After any other error, or a timeout of 5 s, the caller gets the retryable AXONIQ-1500.
    */
   authenticate(request: AuthenticationRequest): Principal | undefined | Promise<Principal | undefined>
 }
 
 export const Authenticator = token<Authenticator>('access/Authenticator@1')
 
-/** Has `user` and `password`, or at least one of `token`, `authorization` and `certificate`. */
+/** The credentials to verify: either `user` and `password`, or at least one of `token`, `authorization` and `certificate`. */
 export interface AuthenticationRequest extends Credentials {
-  /** From the login page or HTTP Basic. The password is never empty. */
+  /** The user name from the login page or HTTP Basic authentication. The accompanying password is never empty. */
   readonly user?: string
   readonly password?: string
-  /** Aborted when the answer is too late. */
+  /** Aborted when the request times out. */
   readonly signal: AbortSignal
 }
 
+/** A caller that an authenticator has identified. */
 export interface Principal {
-  /** For the audit log and for errors; at most 255 characters. */
+  /** The name that appears in the audit log and in errors; at most 255 characters. */
   readonly name: string
-  /** `ROLE@context`, or `ROLE` for every context. */
+  /** Each entry is `ROLE@context`, or just `ROLE` for all contexts. */
   readonly roles: readonly string[]
-  /** Shortens the time for which this answer is remembered (`accesscontrol.cache-ttl`), for example to the end of a token. */
+  /** Caches this result for less than `accesscontrol.cache-ttl`, for example only until the token expires. */
   readonly ttlMs?: number
 }

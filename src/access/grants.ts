@@ -1,12 +1,12 @@
 import { isRole, OPERATIONS, type Operation, ROLES, type Role, ServerError } from '../wire/index.js'
 
-/** Context of a grant that counts in all contexts, also in future ones. */
+/** The wildcard context. Its grants apply to all contexts, including future ones. */
 export const EVERY_CONTEXT = '*'
 const ADMIN_CONTEXT = '_admin'
-/** Roles for the whole cluster. They count only if granted in `_admin`. */
+/** Cluster-wide roles, which take effect only if they are granted in `_admin`. */
 const CLUSTER_ROLES: ReadonlySet<Role> = new Set<Role>(['ADMIN', 'VIEW_CONFIGURATION'])
 
-/** Roles in one context, or in all. */
+/** The roles that a caller has in one context, or in all contexts. */
 export interface Grant {
   readonly context: string
   readonly roles: readonly Role[]
@@ -14,7 +14,7 @@ export interface Grant {
 
 export type Grants = readonly Grant[]
 
-/** Reads `ROLE@context`, or `ROLE` for every context. Throws AXONIQ-2510 for an unknown role. */
+/** Parses entries of the form `ROLE@context`, or `ROLE` for all contexts. Throws AXONIQ-2510 for an unknown role. */
 export function parseGrants(texts: readonly string[]): Grants {
   const byContext = new Map<string, Set<Role>>()
   for (const text of texts) {
@@ -25,18 +25,19 @@ export function parseGrants(texts: readonly string[]): Grants {
   return grantsOf(byContext)
 }
 
-/** Merges grants for the same context. */
+/** Merges entries for the same context; an empty context means all contexts. Throws AXONIQ-2510 for an unknown role. */
 export function joinGrants(
   given: readonly { readonly context: string; readonly roles: readonly string[] }[]
 ): Grants {
   return parseGrants(given.flatMap(({ context, roles }) => roles.map(role => `${role}@${context || '*'}`)))
 }
 
+/** Formats grants as a sorted list of `ROLE@context`. */
 export function formatGrants(grants: Grants): string[] {
   return grants.flatMap(({ context, roles }) => roles.map(role => `${role}@${context}`)).sort()
 }
 
-/** Whether these grants permit the operation in this context. Undefined: in at least one context. */
+/** Returns whether the grants permit the operation in the context or, if `context` is undefined, in at least one context. */
 export function allows(grants: Grants, operation: Operation, context: string | undefined): boolean {
   if (operation === 'OPEN' || (operation === 'AUTHENTICATED' && context === undefined)) return true
   if (operation === 'AUTHENTICATED') return seesContext(grants, context!)
@@ -44,7 +45,7 @@ export function allows(grants: Grants, operation: Operation, context: string | u
   return wanted.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
-/** Whether lists show this context: the caller has a role in it, or may see the configuration of the whole cluster. */
+/** Returns whether listings include the context: the caller has a role in it, or may view the whole cluster's configuration. */
 export function seesContext(grants: Grants, context: string): boolean {
   const isThere = grants.some(grant => grant.context === context || grant.context === EVERY_CONTEXT)
   return isThere || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))
@@ -57,7 +58,7 @@ function has(grants: Grants, role: Role, context: string | undefined): boolean {
 
 function roleOf(name: string): Role {
   if (isRole(name)) return name
-  throw new ServerError('AXONIQ-2510', `There is no role "${name}". Roles are ${ROLES.join(', ')}`)
+  throw new ServerError('AXONIQ-2510', `Unknown role "${name}". Valid roles are ${ROLES.join(', ')}`)
 }
 
 function splitAtFirst(text: string, separator: string): string[] {

@@ -2,7 +2,7 @@ import type { LRUCache } from 'lru-cache'
 import { type Clock, lruCache } from '../kernel/index.js'
 import { FORGET_MS, waitMsAfter } from './attempts.js'
 
-/** More names than these do not make the wait longer. */
+/** The backoff reaches its maximum at this many names. */
 const NAMES_MAX = 12
 const NETWORKS_MAX = 10_000
 
@@ -13,23 +13,27 @@ interface Guess {
 }
 
 /**
- * Slows a network that tries many names. It counts names and not failures, because all users behind a proxy have one address: a script
- * that repeats an old password must not hold up the others.
+ * Applies backoff to a network that tries many user names (password spraying). It counts distinct names rather than failures because all
+ * users behind a proxy share one address, and a script that retries an outdated password must not delay the others.
  */
 export class GuessedNames {
-  /** The names of each network are sorted by the time of their last failure. */
+  /** Each network's names, sorted by the time of their last failure. */
   readonly #networks: LRUCache<string, readonly Guess[]>
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
     this.#networks = lruCache(NETWORKS_MAX, { clock, ttlMs: FORGET_MS })
   }
 
+  /** Number of networks with recent failures. */
   get size(): number {
     this.#networks.purgeStale()
     return this.#networks.size
   }
 
-  /** Time until this name may be tried; 0: now. Names that have failed wait after each failure, others only after that of a new name. */
+  /**
+   * Returns the time until the network may try this name, or 0 if it may try now. For a name that has already failed, every failure
+   * restarts the delay; for other names, only the failure of a new name does.
+   */
   waitMs(network: string, name: string): number {
     const guesses = this.#recent(network)
     const hasFailed = guesses.some(guess => guess.name === name)
@@ -44,7 +48,7 @@ export class GuessedNames {
     this.#networks.set(network, guesses.slice(-NAMES_MAX))
   }
 
-  /** Forgets only this name. Otherwise the owner of one account could guess at all others. */
+  /** Clears the failures of this name only; otherwise the owner of one account could reset the backoff and attack all others. */
   succeeded(network: string, name: string): void {
     if (this.#networks.has(network))
       this.#networks.set(network, this.#without(network, name), { noUpdateTTL: true })

@@ -9,11 +9,11 @@ interface Caller extends Identity {
 
 const REMEMBERED_MAX = 10_000
 
-/** Index of the applications and users for one `AccessState`. A new state needs a new index. */
+/** An index of the applications and users in one `AccessState`. It must be rebuilt when the state changes. */
 export class KnownCallers {
   readonly #byHash = new Map<string, Caller>()
   readonly #byId = new Map<string, Caller>()
-  /** Valid tokens that were used before, so that they need not be hashed again. */
+  /** Caches valid tokens so that they are hashed only once. */
   readonly #byToken = new Map<string, Caller>()
 
   constructor(readonly state: AccessState) {
@@ -25,6 +25,7 @@ export class KnownCallers {
     }
   }
 
+  /** Returns the application that has this token, if any. */
   byToken(token: string): Identity | undefined {
     const remembered = this.#byToken.get(token)
     if (remembered !== undefined) return remembered
@@ -33,18 +34,18 @@ export class KnownCallers {
     return found
   }
 
-  /** An application that its certificate has identified, so that no token is needed. */
+  /** Returns the identity of an application that authenticated with a certificate. It is not bound to a token. */
   application(name: string): Identity | undefined {
     const id = applicationId(name)
     return this.#byId.has(id) ? { id, name } : undefined
   }
 
-  /** The user, with the stored hash of the password as `shown`. */
+  /** Returns the user's identity, which carries the stored password hash. */
   user(name: string): Identity | undefined {
     return this.#byId.get(userId(name))
   }
 
-  /** Undefined: the caller was deleted, or the token or password that it used is no longer valid. */
+  /** Returns the caller's grants, or undefined if the caller was deleted or its token or password has changed. */
   grantsOf({ id, shown }: Identity): Grants | undefined {
     const known = this.#byId.get(id)
     return shown === undefined || shown === known?.shown ? known?.grants : undefined

@@ -2,7 +2,7 @@ import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import { type Clock, lruCache } from '../kernel/index.js'
 
 interface Login {
-  /** Stored hash of the password at the time of the login. If it has changed, the password is checked again. */
+  /** The stored password hash at the time of the login. If it changes, the password must be verified again. */
   readonly kept: string
   readonly digest: Buffer
   readonly untilMs: number
@@ -10,7 +10,7 @@ interface Login {
 
 const USERS_MAX = 1_000
 
-/** Remembers correct passwords for a while, because scripts send name and password with every request and checking is slow. */
+/** Caches verified passwords as HMACs, because scripts send their credentials with every request and scrypt is slow. */
 export class LoginMemory {
   readonly #key = randomBytes(32)
   readonly #logins = lruCache<string, Login>(USERS_MAX)
@@ -20,6 +20,7 @@ export class LoginMemory {
     private readonly ttlMs: number
   ) {}
 
+  /** Returns whether this password was recently verified against this stored hash. */
   knows(user: string, password: string, kept: string | undefined): boolean {
     const login = this.#logins.get(user)
     if (login === undefined || login.kept !== kept || this.clock.monotonicMs() >= login.untilMs) return false

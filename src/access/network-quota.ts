@@ -1,20 +1,23 @@
 import { ServerError } from '../wire/index.js'
 
-/** Bounds the waits for authenticators, in total and for each network, so that one network cannot use up all places. */
+/** Limits pending authentications, in total and per network, so that one network cannot exhaust the capacity. */
 export class NetworkQuota {
   total = 0
   readonly #byNetwork = new Map<string, number>()
 
   constructor(private readonly limits: { readonly totalMax: number; readonly perNetworkMax: number }) {}
 
-  /** Throws AXONIQ-1900 if there is no place for this network. */
+  /** Throws AXONIQ-1900 if the total limit or this network's limit has been reached. */
   check(network: string): void {
     const { totalMax, perNetworkMax } = this.limits
     if (this.total < totalMax && (this.#byNetwork.get(network) ?? 0) < perNetworkMax) return
-    throw new ServerError('AXONIQ-1900', 'Too many callers wait for an authenticator: try again in a moment')
+    throw new ServerError(
+      'AXONIQ-1900',
+      'Too many callers are waiting for an authenticator. Try again shortly'
+    )
   }
 
-  /** Takes a place until `wait` has settled. */
+  /** Counts `wait` against the quota until it settles. */
   count<T>(network: string, wait: Promise<T>): Promise<T> {
     this.#change(network, 1)
     return wait.finally(() => this.#change(network, -1))

@@ -3,15 +3,15 @@ import type { AccessState } from './access-records.js'
 import { allows, type Grants } from './grants.js'
 import { applicationId, userId } from './known-callers.js'
 
-/** Throws AXONIQ-1001 if the caller is this user. Users neither change nor delete themselves, so the last administrator stays. */
+/** Throws AXONIQ-1001 if the caller is this user. Users cannot change or delete their own accounts, so the last administrator remains. */
 export function refuseOwnAccount(caller: Identity | undefined, user: string): void {
   if (caller?.id === userId(user))
-    throw new ServerError('AXONIQ-1001', 'You cannot change your own account: ask another administrator')
+    throw new ServerError('AXONIQ-1001', 'You cannot change your own account. Ask another administrator')
 }
 
 /**
- * Throws AXONIQ-1001 if an application gives up its own role ADMIN, and nobody else has it. `grants` are those after the change; an
- * application that is deleted has none.
+ * Throws AXONIQ-1001 if an application would give up its own ADMIN role while no other account has it. `grants` are the application's
+ * grants after the change; omit them for a deletion.
  */
 export function keepLastAdministrator(
   { applications, users }: AccessState,
@@ -25,5 +25,8 @@ export function keepLastAdministrator(
     ...users.filter(({ password }) => password !== undefined)
   ]
   if (remaining.some(account => allows(account.grants, 'CREATE_APP', undefined))) return
-  throw new ServerError('AXONIQ-1001', `${name} is the last administrator: register another one first`)
+  throw new ServerError(
+    'AXONIQ-1001',
+    `${name} is the last administrator. Register another administrator first`
+  )
 }

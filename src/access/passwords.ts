@@ -6,9 +6,9 @@ import { ServerError } from '../wire/index.js'
 const COST = { N: 2 ** 14, r: 8, p: 5 }
 const SALT_BYTES = 16
 const KEY_BYTES = 32
-/** Checks use the same thread pool as syncs of the journal. Therefore only one runs at a time, and few may wait. */
+/** scrypt shares the thread pool with the journal's fsyncs, so only one hash runs at a time and the queue is short. */
 const WAITING_MAX = 16
-/** Longer passwords are refused, because hashing them could be used to overload the processor. */
+/** Longer passwords are rejected, because hashing them could be abused to exhaust the CPU. */
 const CHARACTERS_MAX = 1024
 
 interface Cost {
@@ -17,10 +17,10 @@ interface Cost {
   readonly p: number
 }
 
-/** Hashes passwords as `scrypt$N$r$p$salt$key`, salt and key in base64, and checks them, one after the other. */
+/** Hashes and verifies passwords, one at a time. A hash has the form `scrypt$N$r$p$salt$key`, with salt and key in base64. */
 export class Passwords {
   readonly #mutex = new Mutex()
-  /** Checked for unknown users, so that the response time does not reveal which names exist. */
+  /** A dummy hash that is verified for unknown users, so that response times do not reveal which names exist. */
   readonly #nobody =
     `scrypt$${COST.N}$${COST.r}$${COST.p}$${randomBytes(SALT_BYTES).toString('base64')}$${randomBytes(KEY_BYTES).toString('base64')}`
 
@@ -28,13 +28,14 @@ export class Passwords {
     return this.#mutex.pending
   }
 
+  /** Hashes a password with a random salt. Rejects with AXONIQ-2311 if it is too long, and AXONIQ-1900 if the queue is full. */
   async hash(password: string): Promise<string> {
     const salt = randomBytes(SALT_BYTES)
     const key = await this.#derive(password, salt, COST)
     return ['scrypt', COST.N, COST.r, COST.p, salt.toString('base64'), key.toString('base64')].join('$')
   }
 
-  /** Takes the same time for an unknown user, for whom `kept` is undefined. */
+  /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes equally long and returns false. */
   async verify(password: string, kept: string | undefined): Promise<boolean> {
     const [, N, r, p, salt = '', key = ''] = (kept ?? this.#nobody).split('$')
     const cost = { N: Number(N), r: Number(r), p: Number(p) }
@@ -45,9 +46,9 @@ export class Passwords {
 
   #derive(password: string, salt: Buffer, cost: Cost): Promise<Buffer> {
     if (password.length > CHARACTERS_MAX)
-      throw new ServerError('AXONIQ-2311', `A password has at most ${CHARACTERS_MAX} characters`)
+      throw new ServerError('AXONIQ-2311', `The password must be at most ${CHARACTERS_MAX} characters long`)
     if (this.waiting >= WAITING_MAX)
-      throw new ServerError('AXONIQ-1900', 'Many passwords are being checked: try again in a moment')
+      throw new ServerError('AXONIQ-1900', 'Too many password checks are in progress. Try again shortly')
     return this.#mutex.run(
       () =>
         new Promise<Buffer>((resolve, reject) => {

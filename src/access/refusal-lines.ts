@@ -4,16 +4,19 @@ const PERIOD_MS = 60_000
 const LINES_MAX = 10
 const CALLERS_MAX = 100
 
-/** Limits the log lines about refused calls to a few per minute and caller: a caller can be refused thousands of times per second. */
+/** Limits log lines to 10 per caller and minute, because a caller can be rejected thousands of times per second. */
 export class RefusalLines {
-  /** Lines written in this period, by caller. */
+  /** Number of lines logged in the current period, by caller. */
   readonly #lines = new Map<string, number>()
   #beganMs = Number.NEGATIVE_INFINITY
   #skipped = 0
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** Fields of the next line about this caller: the number of lines skipped since the last one. Undefined: skip this line too. */
+  /**
+   * Returns undefined if the caller's next line must be suppressed. Otherwise returns log fields that report how many lines, of any caller,
+   * were suppressed since the last one.
+   */
   next(caller: string): { readonly skipped?: number } | undefined {
     const nowMs = this.clock.monotonicMs()
     if (nowMs - this.#beganMs >= PERIOD_MS) {

@@ -10,7 +10,7 @@ import { QueryError } from './syntax/query-error.js'
 export interface SearchOptions {
   readonly query: string
   readonly nowMs: number
-  /** True: whole events are shown with the column `tags`. */
+  /** Whether results that show whole events include the `tags` column. */
   readonly hasTags: boolean
   /** axoniq.axonserver.query.limit */
   readonly defaultLimit: number
@@ -20,7 +20,10 @@ export interface SearchOptions {
   readonly rowBytesMax: number
 }
 
-/** One query: events go in, and changes of its table come out. Throws AXONIQ-2511 for a faulty query, and AXONIQ-2002 at a bound. */
+/**
+ * A compiled query that turns events into changes to a result table. Throws AXONIQ-2511 for an invalid query, and AXONIQ-2002 when a limit
+ * is exceeded.
+ */
 export class Search {
   readonly columns: readonly string[]
   readonly scope: Scope
@@ -45,7 +48,7 @@ export class Search {
     this.#first = stages.reduceRight<RowSink>((next, stage) => stage.connect(next), this.waiting)
   }
 
-  /** Takes an event or snapshot in the bytes in which it is stored. `tags` replace those in the bytes. */
+  /** Processes an event or snapshot in its stored encoding. If given, `tags` override the encoded tags. */
   add(stored: Buffer, token: number, tags?: readonly string[]): void {
     const content = readEventContent(stored, token)
     const { event } = content

@@ -9,26 +9,26 @@ import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
 import { isTrue, textOf, type Value } from './values/value.js'
 
-/** Where the payloads of one type have their sequence key. */
+/** The location of the sequence key in payloads of one type. */
 export interface PayloadPath {
   readonly format: 'JSON' | 'XML'
   readonly payloadType: string
   readonly path: string
 }
 
-/** What a persistent stream asks about each event. */
+/** The filter and payload paths that a persistent stream evaluates for each event. */
 export interface Selection {
-  /** Conditions, joined by `|`. Empty: all events. */
+  /** Conditions separated by `|`. An empty filter matches all events. */
   readonly filter: string
   readonly paths: readonly PayloadPath[]
 }
 
-/** False: the filter leaves the event out. A number: CRC-32 of the value that a path has found. True: no path has found one. */
+/** The result for one event: false if the filter excludes it, otherwise the CRC-32 of its sequence key, or true if no path yields a key. */
 export type Verdict = boolean | number
 
 /**
- * Throws AXONIQ-2511 if the filter or a path cannot be read. A condition that fails on an event is not met. The result runs without a time
- * limit, so the node must not call it on its own thread.
+ * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws for an event counts as false. The
+ * returned function has no time limit, so it must not run on the node's main thread.
  */
 export function compileSelection({ filter, paths }: Selection): (stored: Buffer, token: number) => Verdict {
   const matches = compileFilter(filter)
@@ -47,12 +47,13 @@ export function compileSelection({ filter, paths }: Selection): (stored: Buffer,
 
 function compileFilter(filter: string): (cells: Cells) => boolean {
   const { stages, sinceMs } = new Parser(filter).query(0)
-  if (sinceMs !== undefined) throw new QueryError(0, 'a filter has no time window. Compare timestamp instead')
+  if (sinceMs !== undefined)
+    throw new QueryError(0, 'a filter cannot have a time window. Use a condition on timestamp instead')
   const conditions = stages.map(term => {
     if (term.kind === 'call' && FILTERS.has(term.name)) return new Compiler(EVENT_COLUMNS).compile(term)
     throw new QueryError(
       term.at,
-      `expected a condition (${[...FILTERS].join(' ')}), because this is a filter`
+      `expected a condition (${[...FILTERS].join(' ')}), because a filter can contain only conditions`
     )
   })
   return cells => conditions.every(condition => isTrue(condition(cells, [])))
@@ -65,18 +66,18 @@ function compilePath({ format, path }: PayloadPath): (document: string) => Value
     const reason = (error as Error).message.slice(0, 400)
     throw new ServerError(
       'AXONIQ-2511',
-      `The ${format} path ${path.slice(0, 100)} of the sequencing policy cannot be read: ${reason}`,
+      `The ${format} path ${path.slice(0, 100)} in the sequencing policy is invalid: ${reason}`,
       { cause: error }
     )
   }
 }
 
-/** Some paths give a list. A list of one value is the same key as that value. */
+/** Some paths yield a list. A single-element list gives the same key as its element. */
 function keyText(value: Value): string {
   return value === null ? '' : Array.isArray(value) ? value.map(textOf).join() : textOf(value)
 }
 
-/** A context may hold payloads of any shape, and none of them may stop a stream. */
+/** A context may contain payloads of any shape, and no payload may stall a stream. */
 function orNull<T>(evaluate: () => T): T | null {
   try {
     return evaluate()

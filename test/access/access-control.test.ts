@@ -47,7 +47,7 @@ function controlWith(state: AccessState) {
   return { control, change, passwords, world, clock }
 }
 
-t.test('a caller is identified by its token, and its roles decide what it may do', async t => {
+t.test('identifies a caller by its token, and authorizes it by its roles', async t => {
   const { control, change } = controlWith(NOBODY)
   t.throws(() => control.identify({ from: 'x' }), { code: 'AXONIQ-1000' })
   t.throws(() => control.identify({ token: TOKEN, from: 'x' }), { code: 'AXONIQ-1001' })
@@ -58,13 +58,13 @@ t.test('a caller is identified by its token, and its roles decide what it may do
   control.check(identity, 'APPEND_EVENT', 'orders')
   t.throws(() => control.check(identity, 'APPEND_EVENT', 'bills'), {
     code: 'AXONIQ-1001',
-    message: /shop may not do APPEND_EVENT in context bills: it needs PUBLISH_EVENTS or/
+    message: /shop is not authorized for APPEND_EVENT in context bills: it requires role PUBLISH_EVENTS or/
   })
   t.same(Object.fromEntries(control.refusals), { 'no token': 1, 'unknown token': 1, 'missing role': 1 })
   control.check(control.identify({ token: 's', from: 'x' }) as Identity, 'CREATE_CONTEXT', undefined)
 })
 
-t.test('calls end when their caller loses the role they need, and other calls continue', async t => {
+t.test('terminates calls whose caller loses the required role, and leaves other calls running', async t => {
   const { control, change } = controlWith(NOBODY)
   change(application('shop', TOKEN, 'READ_EVENTS@orders', 'MONITOR@bills'))
   const ended: string[] = []
@@ -84,16 +84,20 @@ t.test('calls end when their caller loses the role they need, and other calls co
   change(application('shop', TOKEN, 'MONITOR@bills'))
   t.same(ended, ['LIST_EVENTS AXONIQ-1001'])
   change({ kind: 'renewToken', name: 'shop', ...keptOf('another-token-long-enough') })
-  t.same(ended, ['LIST_EVENTS AXONIQ-1001', 'AUTHENTICATED AXONIQ-1001'], 'calls made with the old token end')
+  t.same(
+    ended,
+    ['LIST_EVENTS AXONIQ-1001', 'AUTHENTICATED AXONIQ-1001'],
+    'calls made with the old token are terminated'
+  )
   t.throws(
     () => control.identify({ token: TOKEN, from: 'x' }),
     { code: 'AXONIQ-1001' },
-    'the old token is refused'
+    'the old token is rejected'
   )
   const identity = control.identify({ certificate: 'shop', from: 'x' }) as Identity
   control.hold({ identity, operation: 'AUTHENTICATED', context: 'bills', refuse: () => ended.push('last') })
   change({ kind: 'renewToken', name: 'shop', ...keptOf('a-third-token-long-enough') })
-  t.equal(control.held, 1, 'a new token does not end calls that use a certificate')
+  t.equal(control.held, 1, 'renewing the token does not terminate calls that use a certificate')
   change({ kind: 'deleteApplication', name: 'shop' })
   t.equal(ended.at(-1), 'last')
   t.equal(control.held, 0)
@@ -107,32 +111,34 @@ t.test('users log in with their password, and wrong passwords delay further atte
   control.check(identity, 'CREATE_CONTEXT', undefined)
   const before = performance.now()
   for (let i = 0; i < 1000; i++) await control.login('ann', 'secret', 'here')
-  t.equal(passwords.waiting, 0, `1000 more took ${Math.round(performance.now() - before)} ms`)
+  t.equal(passwords.waiting, 0, `1000 further logins took ${Math.round(performance.now() - before)} ms`)
   change({ kind: 'saveUser', user: { name: 'ann', grants: [] } })
   t.throws(() => control.check(identity, 'CREATE_CONTEXT', undefined), { code: 'AXONIQ-1001' })
-  t.equal((await control.login('ann', 'secret', 'here')).name, 'ann', 'the password stays')
+  t.equal((await control.login('ann', 'secret', 'here')).name, 'ann', 'the password is unchanged')
   const loggedIn = await control.login('ann', 'secret', 'here')
   t.ok(control.may(loggedIn, 'AUTHENTICATED', undefined))
   const user = { name: 'ann', password: await passwords.hash('other'), grants: [] }
   change({ kind: 'saveUser', user })
   t.notOk(
     control.may(loggedIn, 'AUTHENTICATED', undefined),
-    'a new password ends the logins with the old one'
+    'changing the password invalidates logins that used the old one'
   )
   change({ kind: 'saveUser', user: { ...user, password } })
-  for (let i = 0; i < 6; i++) await t.rejects(control.login('ann', 'wrong', 'there'), { message: /wrong/ })
-  await t.rejects(control.login('ann', 'secret', 'there'), { message: /try again in 1 s/ })
+  for (let i = 0; i < 6; i++)
+    await t.rejects(control.login('ann', 'wrong', 'there'), { message: /Invalid user name or password/ })
+  await t.rejects(control.login('ann', 'secret', 'there'), { message: /Try again in 1 s/ })
   change({ kind: 'saveUser', user: { name: 'bob', password, grants: [] } })
   t.equal(
     (await control.login('bob', 'secret', 'there')).name,
     'bob',
-    'other names at the address do not wait'
+    'other user names from the same address are not delayed'
   )
-  for (const name of 'cdefg') await t.rejects(control.login(name, 'wrong', 'there'), { message: /wrong/ })
+  for (const name of 'cdefg')
+    await t.rejects(control.login(name, 'wrong', 'there'), { message: /Invalid user name or password/ })
   await t.rejects(
     control.login('bob', 'secret', 'there'),
-    { message: /try again in 1 s/ },
-    'after many names all wait, also with a remembered password'
+    { message: /Try again in 1 s/ },
+    'after failures for many names, all logins are delayed, even with a cached password'
   )
   t.equal(
     (await control.login('ann', 'secret', 'here')).name,
@@ -140,13 +146,14 @@ t.test('users log in with their password, and wrong passwords delay further atte
     'wrong passwords from another address do not lock the user out'
   )
   const long = control.login('x'.repeat(1_000_000), 'secret', 'there')
-  await t.rejects(long, { message: /wrong/ }, 'the name of an unknown user is not remembered')
+  await t.rejects(long, { message: /Invalid user name or password/ }, 'an overlong user name is not tracked')
 })
 
-t.test('parallel logins do not get around the delay after wrong passwords', async t => {
+t.test('concurrent logins cannot bypass the backoff', async t => {
   const { control, change, passwords, clock } = controlWith(NOBODY)
   change({ kind: 'saveUser', user: { name: 'ann', password: await passwords.hash('secret'), grants: [] } })
-  for (let i = 0; i < 6; i++) await t.rejects(control.login('ann', 'wrong', 'there'), { message: /wrong/ })
+  for (let i = 0; i < 6; i++)
+    await t.rejects(control.login('ann', 'wrong', 'there'), { message: /Invalid user name or password/ })
   clock.advance(1_000)
   const guesses = ['a', 'b', 'secret'].map(password => control.login('ann', password, 'there'))
   t.same(
@@ -157,7 +164,7 @@ t.test('parallel logins do not get around the delay after wrong passwords', asyn
   t.equal((await control.login('ann', 'secret', 'there')).name, 'ann')
 })
 
-t.test('invalid changes are refused, and grants for a deleted context are removed', async t => {
+t.test('rejects invalid changes, and removes the grants for a deleted context', async t => {
   const state = changeAccess(NOBODY, application('shop', TOKEN, 'USE_CONTEXT@orders'), name =>
     contexts.has(name)
   )

@@ -15,7 +15,7 @@ import { call, eventually, json } from '../plugins/rest/http-client.js'
 import { ServerProcess } from '../support/server-process.js'
 
 t.test(
-  'a program can verify credentials, and ask for the license and the connected applications',
+  'a gRPC client can verify credentials, and query the license and the connected applications',
   async t => {
     const server = await ServerProcess.start({
       properties: {
@@ -69,7 +69,7 @@ t.test(
     })
     stream.send({ $case: 'eventProcessorInfo', value: processorInfo() })
     await eventually(
-      'the processor is known',
+      'the event processor is listed',
       async () => (await call(`${server.url}/v1/processors`)).text !== '[]'
     )
     const connected = (contextName: string) =>

@@ -3,25 +3,25 @@ import { Attempts } from '../../src/access/attempts.js'
 import { GuessedNames } from '../../src/access/guessed-names.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
-t.test('after repeated failures the waiting time doubles with each attempt', async t => {
+t.test('doubles the delay with each further failure', async t => {
   const clock = new ManualClock()
   const attempts = new Attempts(clock)
   for (let i = 0; i < 5; i++) attempts.failed('from a')
-  t.equal(attempts.waitMs('from a'), 0, 'the first five failures cost no waiting time')
+  t.equal(attempts.waitMs('from a'), 0, 'the first five failures incur no delay')
   attempts.failed('from a')
   t.equal(attempts.waitMs('from a', 'user x'), 1000)
-  t.equal(attempts.waitMs('from b'), 0, 'other callers do not wait')
+  t.equal(attempts.waitMs('from b'), 0, 'other callers are not delayed')
   clock.advance(1000)
   t.equal(attempts.waitMs('from a'), 0)
   attempts.failed('from a')
   t.equal(attempts.waitMs('from a'), 2000)
   for (let i = 0; i < 20; i++) attempts.failed('from a')
-  t.equal(attempts.waitMs('from a'), 60_000, 'the waiting time is at most one minute')
+  t.equal(attempts.waitMs('from a'), 60_000, 'the delay is capped at one minute')
   attempts.succeeded('from a')
   t.equal(attempts.waitMs('from a'), 0)
 })
 
-t.test('at most 10,000 callers with failures are remembered, and only for a limited time', async t => {
+t.test('tracks at most 10,000 keys, and expires them', async t => {
   const clock = new ManualClock()
   const attempts = new Attempts(clock)
   for (let i = 0; i < 10_100; i++) attempts.failed(`from ${i}`)
@@ -31,18 +31,18 @@ t.test('at most 10,000 callers with failures are remembered, and only for a limi
   t.equal(attempts.size, 1)
 })
 
-t.test('names that fail again and again share one wait, which does not hold up other names', async t => {
+t.test('names that fail repeatedly share one backoff, which does not delay other names', async t => {
   const clock = new ManualClock()
   const names = new GuessedNames(clock)
   for (let i = 0; i < 20; i++) names.failed('proxy', `user-${i}`)
   names.succeeded('proxy', 'ann')
-  t.equal(names.waitMs('proxy', 'bob'), 60_000, 'the login of another user does not end the wait')
+  t.equal(names.waitMs('proxy', 'bob'), 60_000, "another user's successful login does not reset the backoff")
   t.equal(names.waitMs('elsewhere', 'bob'), 0)
   clock.advance(60_000)
   names.failed('proxy', 'user-19')
   t.same([names.waitMs('proxy', 'user-18'), names.waitMs('proxy', 'bob')], [60_000, 0])
   for (let i = 0; i < 20; i++) names.succeeded('proxy', `user-${i}`)
-  t.equal(names.waitMs('proxy', 'user-18'), 0, 'names that were only mistyped do not count')
+  t.equal(names.waitMs('proxy', 'user-18'), 0, 'names that later log in successfully no longer count')
   for (let i = 0; i < 10_100; i++) names.failed(`network ${i}`, 'ann')
   t.equal(names.size, 10_000)
   clock.advance(16 * 60_000)

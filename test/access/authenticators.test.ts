@@ -19,7 +19,7 @@ import { accessControl } from '../support/access-control.js'
 const GUEST: Principal = { name: 'guest', roles: ['READ_EVENTS@default'] }
 const never = () => new Promise<never>(() => {})
 
-/** The authenticator under test stands between one that knows the token `first` and one that knows `last`. */
+/** Places the authenticator under test between one that accepts the token `first` and one that accepts `last`. */
 function gateWith(authenticate: Authenticator['authenticate']) {
   const clock = new ManualClock()
   const asked: AuthenticationRequest[] = []
@@ -43,7 +43,7 @@ function gateWith(authenticate: Authenticator['authenticate']) {
   return { gate, clock, asked, identify }
 }
 
-t.test('applications come first, then authenticators in their order', async t => {
+t.test('checks applications first, then authenticators in order', async t => {
   const { identify, asked } = gateWith(async () => undefined)
   for (const name of ['shop', 'first', 'last']) t.equal((await identify(name)).name, name)
   await t.rejects(identify('other'), { code: 'AXONIQ-1001' })
@@ -54,34 +54,40 @@ t.test('applications come first, then authenticators in their order', async t =>
   )
 })
 
-t.test('an authenticator that refuses, fails or answers nonsense lets nobody in', async t => {
-  const last = (authenticate: Authenticator['authenticate']) => gateWith(authenticate).identify('last')
-  await t.rejects(
-    last(() => Promise.reject(new ServerError('AXONIQ-1001', 'no'))),
-    { code: 'AXONIQ-1001' }
-  )
-  for (const faulty of [
-    () => JSON.parse('{'),
-    async () => JSON.parse('{'),
-    () => true,
-    async () => ({ name: 'a', roles: ['KING'] })
-  ])
-    await t.rejects(last(faulty as never), { code: 'AXONIQ-1500' })
-})
+t.test(
+  'denies access if an authenticator rejects the caller, fails, or returns an invalid principal',
+  async t => {
+    const last = (authenticate: Authenticator['authenticate']) => gateWith(authenticate).identify('last')
+    await t.rejects(
+      last(() => Promise.reject(new ServerError('AXONIQ-1001', 'no'))),
+      { code: 'AXONIQ-1001' }
+    )
+    for (const faulty of [
+      () => JSON.parse('{'),
+      async () => JSON.parse('{'),
+      () => true,
+      async () => ({ name: 'a', roles: ['KING'] })
+    ])
+      await t.rejects(last(faulty as never), { code: 'AXONIQ-1500' })
+  }
+)
 
-t.test('calls share a question, and answers are remembered for a time, up to a bound', async t => {
-  const { identify, asked, clock, gate } = gateWith(async () => ({ ...GUEST, ttlMs: 1000 }))
-  await Promise.all([identify('a'), identify('a')])
-  await identify('a')
-  t.equal(asked.length, 1)
-  clock.advance(1000)
-  await identify('a')
-  t.equal(asked.length, 2)
-  for (let i = 0; i < 10_001; i++) await identify(`${i}`)
-  t.equal(gate.authenticated.size, 10_000)
-})
+t.test(
+  'concurrent calls share one authentication, and results are cached with a TTL and a size limit',
+  async t => {
+    const { identify, asked, clock, gate } = gateWith(async () => ({ ...GUEST, ttlMs: 1000 }))
+    await Promise.all([identify('a'), identify('a')])
+    await identify('a')
+    t.equal(asked.length, 1)
+    clock.advance(1000)
+    await identify('a')
+    t.equal(asked.length, 2)
+    for (let i = 0; i < 10_001; i++) await identify(`${i}`)
+    t.equal(gate.authenticated.size, 10_000)
+  }
+)
 
-t.test('the waits for an authenticator that hangs are bounded, and other callers get in', async t => {
+t.test('limits the requests pending on a hung authenticator, and still admits other callers', async t => {
   const { identify, asked, clock, gate } = gateWith(never)
   const codes = (count: number, call: (index: number) => Promise<unknown>) =>
     Array.from({ length: count }, (_, index) => call(index).catch(({ code }) => code))
@@ -97,10 +103,10 @@ t.test('the waits for an authenticator that hangs are bounded, and other callers
 })
 
 for (const [what, last] of [
-  ['is refused', undefined],
-  ['has other roles', { ...GUEST, roles: ['READ'] }]
+  ['is rejected', undefined],
+  ['has different roles', { ...GUEST, roles: ['READ'] }]
 ] as const) {
-  t.test(`a stream outlasts a failure of the authenticator, and ends when its caller ${what}`, async t => {
+  t.test(`a stream survives an authenticator failure, and is terminated when its caller ${what}`, async t => {
     const answers = [() => GUEST, () => GUEST, () => JSON.parse('{'), () => last]
     const { identify, clock, gate } = gateWith(async () => answers.shift()!())
     let isOpen = true
@@ -118,7 +124,7 @@ for (const [what, last] of [
   })
 }
 
-t.test('a user of an authenticator logs in for an hour', async t => {
+t.test('a login through an authenticator expires after an hour', async t => {
   const { gate, clock } = gateWith(async ({ password }) => (password === 'wrong' ? undefined : GUEST))
   const identity = await gate.login('guest', 'right', '10.0.0.1')
   for (const password of ['wrong', ''])
@@ -129,20 +135,23 @@ t.test('a user of an authenticator logs in for an hour', async t => {
 })
 
 for (const transport of ['own', 'grpc-js'] as const) {
-  t.test(`a unary call that was opened in advance ends with its caller: ${transport}`, async t => {
-    const { gate, deleteAll } = accessControl({ shop: ['USE_CONTEXT'] })
-    const served: Buffer[] = []
-    const method = unaryMethod('/a.B/Note', message => Buffer.of(served.push(message)))
-    const server = await serve(t, [method], { transport, access: gate })
-    const opened = request(connect(t, server.port), method.path, { 'axoniq-access-token': 'shop' })
-    await eventually(() => activeCalls(server) === 1, 'the call is admitted')
-    deleteAll()
-    const emptyMessage = Buffer.alloc(5)
-    const [headers] = await once(opened.end(emptyMessage).resume(), 'response')
-    t.same([headers['axoniq-errorcode'], served, gate.held], ['AXONIQ-1001', [], 0])
-  })
+  t.test(
+    `a unary call that was opened early is terminated when its caller loses access: ${transport}`,
+    async t => {
+      const { gate, deleteAll } = accessControl({ shop: ['USE_CONTEXT'] })
+      const served: Buffer[] = []
+      const method = unaryMethod('/a.B/Note', message => Buffer.of(served.push(message)))
+      const server = await serve(t, [method], { transport, access: gate })
+      const opened = request(connect(t, server.port), method.path, { 'axoniq-access-token': 'shop' })
+      await eventually(() => activeCalls(server) === 1, 'the call is admitted')
+      deleteAll()
+      const emptyMessage = Buffer.alloc(5)
+      const [headers] = await once(opened.end(emptyMessage).resume(), 'response')
+      t.same([headers['axoniq-errorcode'], served, gate.held], ['AXONIQ-1001', [], 0])
+    }
+  )
 
-  t.test(`a call waits for the authenticator, and loses no message: ${transport}`, async t => {
+  t.test(`a call loses no messages while it waits for the authenticator: ${transport}`, async t => {
     let answer = () => {}
     const answered = new Promise<void>(resolve => (answer = resolve))
     const { gate } = gateWith(({ token }) => answered.then(() => (token === 'good' ? GUEST : undefined)))
@@ -164,9 +173,9 @@ for (const transport of ['own', 'grpc-js'] as const) {
       exchange(session, method.path, messages, { ...good, context: 'other' })
     ]
     const cancelled = request(session, method.path, good)
-    await eventually(() => activeCalls(server) === 5, 'all calls wait')
+    await eventually(() => activeCalls(server) === 5, 'all calls are waiting')
     cancelled.destroy(new Error('gone'))
-    await eventually(() => activeCalls(server) === 4, 'one has gone')
+    await eventually(() => activeCalls(server) === 4, 'one call has ended')
     t.equal(calls.length, 0)
     answer()
     t.same(
@@ -181,7 +190,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
   })
 }
 
-t.test('the bytes of callers that wait for an authenticator are bounded', async t => {
+t.test('limits the bytes buffered for calls that are waiting for an authenticator', async t => {
   const awaited = new ReassemblyBudget(100)
   const faults: Error[] = []
   const sink = { onMessage() {}, onComplete() {}, onError: (fault: Error) => void faults.push(fault) }

@@ -17,7 +17,7 @@ t.test('roles are written as ROLE@context; without a context they apply to all c
   t.throws(() => parseGrants(['KING@orders']), { code: 'AXONIQ-2510', message: /KING/ })
 })
 
-t.test('a role allows its own operations and refuses others', async t => {
+t.test('a role allows its own operations and denies all others', async t => {
   const cases: readonly [
     roles: string,
     operation: Operation,

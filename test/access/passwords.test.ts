@@ -1,17 +1,17 @@
 import t from 'tap'
 import { Passwords } from '../../src/access/index.js'
 
-t.test('a password is stored as a hash with its own salt', async t => {
+t.test('hashes each password with its own salt', async t => {
   const passwords = new Passwords()
   const [one, other] = await Promise.all([passwords.hash('secret'), passwords.hash('secret')])
   t.match(one, /^scrypt\$16384\$8\$5\$[\w+/=]{24}\$[\w+/=]{44}$/)
   t.not(one, other)
   t.equal(await passwords.verify('secret', one), true)
   t.equal(await passwords.verify('Secret', one), false)
-  t.equal(await passwords.verify('secret', undefined), false, 'there is no such user')
+  t.equal(await passwords.verify('secret', undefined), false, 'an unknown user never matches')
 })
 
-t.test('only a few password checks may wait, because they use threads that the journal needs', async t => {
+t.test('limits queued password checks, because they share the thread pool with the journal', async t => {
   const passwords = new Passwords()
   const checks = Array.from({ length: 16 }, () => passwords.verify('x', undefined))
   await t.rejects(passwords.verify('x', undefined), { code: 'AXONIQ-1900' })

@@ -2,7 +2,7 @@ import t from 'tap'
 import { RefusalLines } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
-t.test('repeated refusals do not fill the log', async t => {
+t.test('repeated rejections do not flood the log', async t => {
   const clock = new ManualClock()
   const lines = new RefusalLines(clock)
   const written = (count: number, callerOf: (i: number) => string) =>
@@ -16,7 +16,7 @@ t.test('repeated refusals do not fill the log', async t => {
   t.equal(
     written(1000, i => `from ${i}`),
     98,
-    'refusals of many callers are limited, too'
+    'rejections of many different callers are also limited'
   )
   clock.advance(60_000)
   t.same(lines.next('one'), { skipped: 902 })

@@ -48,7 +48,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
 
   await t.test('the client of the README uses TLS and sends its token', async t => {
     t.match(await client(server.grpcPort), APPENDED)
-    t.match(await client(server.grpcPort, ''), { code: 1, output: /wants an access token/ })
+    t.match(await client(server.grpcPort, ''), { code: 1, output: /requires an access token/ })
   })
 
   const site = write('site.pem', readFileSync(certificate, 'utf8') + readFileSync(key, 'utf8'))

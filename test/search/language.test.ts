@@ -13,7 +13,7 @@ import {
 const NOW_MS = Date.UTC(2027, 0, 1, 10, 5, 7, 123)
 const ORDER = '{"id":9007199254740993,"paid":true,"total":10.0,"lines":[{"n":1},{"n":5}],"a b":{"c":null}}'
 
-/** An event of `hours` ago. */
+/** Creates an event with a timestamp `hours` in the past. */
 function event(data: string, type = 'Paid', hours = 0): Buffer {
   const head = {
     messageIdentifier: 'e',
@@ -46,7 +46,7 @@ function start(query: string, options: Partial<SearchOptions> = {}): Search {
   })
 }
 
-/** The table of a caller who takes the changes after every `step` events. */
+/** Returns the table as seen by a client that fetches the changes after every `step` events. */
 function tableOf(query: string, step = 1): string {
   const search = start(query)
   const rows = new Map<string, string>()
@@ -62,7 +62,7 @@ function tableOf(query: string, step = 1): string {
   return [...rows.values()].sort().join(' ')
 }
 
-t.test('expressions give their values', async t => {
+t.test('evaluates expressions', async t => {
   const xml = `'<o xmlns="urn:x" id="7"><l>1</l><l>2.5</l></o>'`
   for (const [expression, expected] of Object.entries({
     '[1 + 2 * 3 - 4 - 1, -token * 2, 7 % 4, -(5, 2), 1e2, .1 + .2]': '[2,-6,3,3,100,0.3]',
@@ -92,7 +92,7 @@ t.test('expressions give their values', async t => {
     t.equal(textOf(eventExpression(expression)(event(ORDER), 3)), expected, expression)
 })
 
-t.test('the table is the same, however often its changes are taken', async t => {
+t.test('the result table does not depend on how often changes are fetched', async t => {
   for (const [query, expected] of Object.entries({
     'select(token)': '2 3 4 5',
     'payloadType = "B" | limit(2) | select(token as t) | select(t, token)': '2, 5,',
@@ -107,14 +107,14 @@ t.test('the table is the same, however often its changes are taken', async t => 
     for (const step of [1, 3, 6]) t.equal(tableOf(query, step), expected, query)
 })
 
-t.test('columns have their default names, each once', async t => {
+t.test('columns get unique default names', async t => {
   const { columns } = start(
     'select(1, "a", 1 + 1, 1 >= 1, metadata("k"), upper("a"), upper("b"), token as "my token")'
   )
   t.equal(columns.join(), 'value,a,plus,gteq,metaData.k,upper,upper_2,my token')
 })
 
-t.test('only conditions that every row must meet narrow what is read', async t => {
+t.test('narrows the scope only by conditions that every row must satisfy', async t => {
   t.has(start('token > 4 and token < 9 | token <= 7').scope, { fromToken: 5, toToken: 7 })
   for (const query of ['token > 4 or token < 2', 'not token > 4', 'select(9 as token) | token > 4'])
     t.equal(start(query).scope.fromToken, 0, query)
@@ -123,7 +123,7 @@ t.test('only conditions that every row must meet narrow what is read', async t =
   t.equal(start('last month', { nowMs }).scope.sinceMs, new Date(2027, 1, 28).getTime())
 })
 
-t.test('an error gives its place, and what could stand there', async t => {
+t.test('an error reports its position and what was expected', async t => {
   for (const [query, message] of Object.entries({
     'token = ': /character 9 .*expected a column.*found the end/,
     'select(token': /character 13 .*a comma or \)/,
@@ -136,7 +136,7 @@ t.test('an error gives its place, and what could stand there', async t => {
     'limit(6)': /0 to 5/,
     'token = 1e999999': /fewer digits/,
     ['('.repeat(200)]: /100 levels/,
-    [' '.repeat(20_000)]: /at most 16384/,
+    [' '.repeat(20_000)]: /maximum length of 16384/,
     'match(token, "(a)\\1")': /linear time/,
     'select(jsonpath(token, "$[?match(@, \'(a+)+b\')]"))': /linear time/,
     'select(jsonpath(token, "$[(process.exit())]"))': /character 8 .*jsonpath failed/,
@@ -145,7 +145,7 @@ t.test('an error gives its place, and what could stand there', async t => {
     t.throws(() => tableOf(query), { code: 'AXONIQ-2511', message }, query.slice(0, 50))
 })
 
-t.test('groups and rows are bounded', async t => {
+t.test('limits the number of groups and the size of rows', async t => {
   t.throws(() => tableOf('groupby(token)'), { code: 'AXONIQ-2002' })
   const search = start('groupby(payloadData, max(payloadData), count())')
   search.add(event('é'.repeat(9000)), 0)

@@ -6,16 +6,16 @@ import { ManualClock } from '../../src/kernel/index.js'
 
 const LIMITS = { concurrentMax: 2, heapBytesMax: 2 ** 26, stepTimeoutMs: 1000 } as SearchLimits
 
-t.test('a process that could not start gets no signal, because that would hit the node', async t => {
+t.test('does not signal a process that failed to spawn, because the signal would reach the node', async t => {
   const signals = t.capture(ChildProcess.prototype, 'kill')
   t.intercept(process, 'execPath', { value: '/nowhere' })
   const evaluator = new Evaluator(LIMITS)
   evaluator.kill()
   t.equal(signals().length, 0)
-  await t.rejects(evaluator.ask('take', 1), /process of the search has failed/)
+  await t.rejects(evaluator.ask('take', 1), /search process failed/)
 })
 
-t.test('a caller that cancels and repeats its search starts only a few processes each second', async t => {
+t.test('limits process spawns per second when a client repeatedly cancels and restarts a search', async t => {
   const clock = new ManualClock()
   const searches = new Searches(LIMITS, clock)
   const beginAndCancel = () => {
@@ -33,8 +33,8 @@ t.test('a caller that cancels and repeats its search starts only a few processes
   t.has(searches.counts, { started: 11, refused: 1 })
 })
 
-t.test('one caller cannot take all places, unless callers cannot be told apart', async t => {
-  // No process starts, because the searches are only counted.
+t.test('one caller cannot take all search slots, unless callers cannot be distinguished', async t => {
+  // No process is spawned; the searches are only counted.
   t.intercept(process, 'execPath', { value: '/nowhere' })
   const searches = new Searches({ ...LIMITS, concurrentMax: 4, concurrentPerCallerMax: 1 }, new ManualClock())
   const begin = (caller?: string) => {
@@ -49,7 +49,7 @@ t.test('one caller cannot take all places, unless callers cannot be told apart',
   t.has(searches.counts, { started: 5, refused: 1 })
 })
 
-t.test('the process of a search serves the next one, and ends after a minute without one', async t => {
+t.test('reuses an evaluator for the next search, and stops it after one idle minute', async t => {
   const clock = new ManualClock()
   const searches = new Searches(LIMITS, clock)
   const search = { waitingRows: 0, end() {} }
@@ -58,5 +58,5 @@ t.test('the process of a search serves the next one, and ends after a minute wit
   t.equal(searches.admit(search), evaluator)
   searches.release(search)
   clock.advance(60_000)
-  await t.rejects(evaluator.ask('take', 1), /process of the search has failed/)
+  await t.rejects(evaluator.ask('take', 1), /search process failed/)
 })

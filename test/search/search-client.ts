@@ -13,11 +13,11 @@ const DEFAULTS: QueryEventsRequest = {
   contextName: ''
 }
 
-/** One call of QueryEvents. */
+/** A client for one QueryEvents call. */
 export class SearchClient {
-  /** `columns`, `filesCompleted`, or the values of a row joined by commas. */
+  /** Each entry is `columns`, `filesCompleted`, or a row's comma-separated values. */
   readonly received: string[] = []
-  /** `OK`, or the description of the error. */
+  /** Resolves with `OK` or the error description. */
   readonly ended: Promise<string>
   readonly call: ClientDuplexStream<Buffer, Buffer>
 
@@ -44,6 +44,6 @@ export class SearchClient {
   }
 
   gets(expected: string): Promise<void> {
-    return until(`the search gets ${expected}`, () => this.received.includes(expected))
+    return until(`the search receives ${expected}`, () => this.received.includes(expected))
   }
 }

@@ -5,7 +5,7 @@ import { event } from '../eventstore/store-fixture.js'
 import { GroupHistory, Member } from '../eventstore/transfer-fixture.js'
 import { disk } from '../eventstore/transfer-pair.js'
 
-t.test('a live search fails when too many new snapshots wait for it', async t => {
+t.test('a live search fails when too many new snapshots are pending', async t => {
   const member = await Member.open(disk(new GroupHistory(), {}))
   t.teardown(() => member.close())
   const aggregates = member.store.feature(aggregateFeature)

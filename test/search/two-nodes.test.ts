@@ -48,7 +48,7 @@ function send(url: string, token: string, body?: unknown): Promise<Response> {
   })
 }
 
-/** Status and body. */
+/** Returns the response's status and body as one string. */
 async function http(path: string, body?: unknown, token = USER): Promise<string> {
   const answer = await send(b.url + path, token, body)
   return `${answer.status} ${(await answer.text()).replaceAll(/^:\n\n/gm, '')}`
@@ -72,7 +72,7 @@ const event = (aggregateIdentifier: string, aggregateSequenceNumber: number, dat
 const append = (id: string, from: number, count = 1) =>
   http('/v1/events', { messages: Array.from({ length: count }, (_, i) => event(id, from + i)) })
 const allEnded = () =>
-  until('no search runs', async () =>
+  until('no search is running', async () =>
     /"value":0\b/.test(
       await (await send(`${a.url}/actuator/metrics/myelin.search.active`, systemToken)).text()
     )
@@ -101,10 +101,10 @@ t.test('events and snapshots are appended and read over HTTP', async t => {
   t.match(await http('/v1/events', { messages: [event('x', 1)] }, READER), /^403/)
   t.match(await http('/v1/events?maxEvents=many'), /^400 .*maxEvents/)
   t.equal(await http('/v1/events?aggregateId=x'), `200 data:${exact}\n\n:End of stream\n\n`)
-  await until('the interceptor of the leader names the caller', () => /user] sends an event/.test(a.output))
+  await until('the interceptor on the leader logs the caller', () => /user] sends an event/.test(a.output))
 
   const following = http('/v1/events?trackingToken=1&maxEvents=2000')
-  // In pieces, because 2,000 audit lines in one turn keep a busy node from answering its peer.
+  // Append in batches, because 2,000 audit lines in one tick would keep a busy node from responding to its peer.
   for (let from = 0; from < 2000; from += 100) t.equal(await append('y', from, 100), '200 ')
   t.same(
     (await following).match(/id:\d+/g),
@@ -120,7 +120,7 @@ t.test('events and snapshots are appended and read over HTTP', async t => {
   t.same((await http('/v1/snapshots?aggregateId=y&maxSequence=0')).match(/state\d/g), ['state0'])
 })
 
-t.test('a command reaches its handler on the other node, and failures are responses', async t => {
+t.test('a command reaches its handler on the other node, and failures are returned as responses', async t => {
   const command = { name: 'Pay', routingKey: 'x', payload: { data: 'ten' }, metaData: { k: 1 } }
   t.match(await http('/v1/commands/run', command), /^200 .*"errorCode":"AXONIQ-4000"/)
   t.match(await http('/v1/commands/run', { name: 'Pay' }), /^400 .*routingKey/)
@@ -151,12 +151,12 @@ t.test('a command reaches its handler on the other node, and failures are respon
   })
   handler.write(commandSubscription('Pay'))
   handler.write(commandPermits(10))
-  await until('the handler answers', async () =>
+  await until('the handler responds', async () =>
     /"data":"ten".*"k":1/.test(await http('/v1/commands/run', command))
   )
 })
 
-t.test('/v1/search sends columns, rows and its end, or an error', async t => {
+t.test('/v1/search sends columns, rows and a completion event, or an error', async t => {
   t.equal(
     await search(
       'token = 0 | select(metaData.n as n, xpath(payloadData, "/a"), timestamp)',
@@ -169,11 +169,11 @@ t.test('/v1/search sends columns, rows and its end, or an error', async t => {
   t.match(await search('token >'), /^200 event:error\ndata:\[AXONIQ-2511\] At character 8/)
   const earlier = await send(`${b.url}/v1/search?query=limit(0)&liveupdates=true&clientToken=page`, USER)
   await search('limit(0)', '&clientToken=page')
-  t.notMatch(await earlier.text(), /error/, 'the next search of a page ends the one before')
+  t.notMatch(await earlier.text(), /error/, "a page's next search cancels its previous one")
   await allEnded()
 })
 
-t.test('rows wait for permits, and live searches go on until their callers leave', async t => {
+t.test('rows wait for permits, and live searches continue until the client disconnects', async t => {
   const query = 'aggregateIdentifier = "y" | aggregateSequenceNumber > 1997 | select(aggregateSequenceNumber)'
   const events = new SearchClient(client, { query, liveEvents: true, numberOfPermits: 1 })
   const snapshots = new SearchClient(client, { query: 'count()', liveEvents: true, querySnapshots: true })
@@ -192,7 +192,7 @@ t.test('rows wait for permits, and live searches go on until their callers leave
   await allEnded()
 })
 
-t.test('the rights count in the context that the request names, for as long as the search runs', async t => {
+t.test('permissions are checked in the requested context for as long as the search runs', async t => {
   t.match(await new SearchClient(client, { contextName: 'other' }).ended, /AXONIQ-1001/)
   const reader = new BytesClient(b.address, undefined, { token: READER })
   t.teardown(() => reader.close())
@@ -204,7 +204,7 @@ t.test('the rights count in the context that the request names, for as long as t
   await allEnded()
 })
 
-t.test('a search that needs too much fails alone', async t => {
+t.test('a search that exceeds a resource limit fails without affecting others', async t => {
   const unread = new SearchClient(client, { numberOfPermits: 0 })
   const doubled = `token = 0 | select("ab" as s)${' | select(upper(s + s) as s)'.repeat(27)}`
   t.match(await search(doubled), /AXONIQ-2002.*memory-max/)
@@ -243,7 +243,7 @@ t.test('myelin events shows an aggregate, and follows without missing an event',
   )
   child.stdout.destroy()
   const [[exitCode]] = await Promise.all([once(child, 'close'), append('z', 500)])
-  t.same([exitCode, printed.errors], [0, ''], 'it ends quietly when its reader has gone')
+  t.same([exitCode, printed.errors], [0, ''], 'the command exits quietly when its output is closed')
 })
 
 t.test('the events of a DCB context are found and shown with their tags', async t => {
@@ -275,27 +275,30 @@ t.test('the events of a DCB context are found and shown with their tags', async 
   t.match(await new SearchClient(school, { querySnapshots: true }).ended, /AXONIQ-2311/)
 })
 
-t.test('a caller has a share of the places, and few large rows count as many small ones', async t => {
-  await a.stop()
-  a = await cluster.start('a', {
-    properties: { 'myelin.search.concurrent-per-caller-max': '1', 'myelin.search.memory-max': '256MB' }
-  })
-  await until('a searches again', async () => /event:done/.test(await search('limit(1)')))
-  await allEnded()
-  const live = new SearchClient(client, { query: 'count()', liveEvents: true })
-  await live.gets('filesCompleted')
-  t.match(await search(''), /AXONIQ-1900.*concurrent-per-caller-max/)
-  live.call.cancel()
-  await allEnded()
-  const query = `token < 20 | select("ab" as s)${' | select(s + s as s)'.repeat(19)}`
-  t.match(
-    await new SearchClient(client, { query, numberOfPermits: 0 }).ended,
-    /AXONIQ-2002.* (1[7-9]|20) rows wait/
-  )
-  await allEnded()
-})
+t.test(
+  'limits concurrent searches per caller, and limits buffered rows by size as well as by count',
+  async t => {
+    await a.stop()
+    a = await cluster.start('a', {
+      properties: { 'myelin.search.concurrent-per-caller-max': '1', 'myelin.search.memory-max': '256MB' }
+    })
+    await until('a searches again', async () => /event:done/.test(await search('limit(1)')))
+    await allEnded()
+    const live = new SearchClient(client, { query: 'count()', liveEvents: true })
+    await live.gets('filesCompleted')
+    t.match(await search(''), /AXONIQ-1900.*concurrent-per-caller-max/)
+    live.call.cancel()
+    await allEnded()
+    const query = `token < 20 | select("ab" as s)${' | select(s + s as s)'.repeat(19)}`
+    t.match(
+      await new SearchClient(client, { query, numberOfPermits: 0 }).ended,
+      /AXONIQ-2002.* (1[7-9]|20) rows are buffered/
+    )
+    await allEnded()
+  }
+)
 
-t.test('a search ends when its node stops, at its deadline, and when a step takes too long', async t => {
+t.test('a search ends on node shutdown, at its deadline, or when a step times out', async t => {
   const live = new SearchClient(client, { query: 'count()', liveEvents: true })
   await live.gets('filesCompleted')
   await a.stop()

@@ -2,7 +2,7 @@ import { generateKeyPairSync, randomBytes } from 'node:crypto'
 import { isIP } from 'node:net'
 import forge from 'node-forge'
 
-/** A certificate with its private key, as PEM. */
+/** A certificate and its private key, both PEM-encoded. */
 export interface Issued {
   readonly certificate: string
   readonly key: string
@@ -11,7 +11,7 @@ export interface Issued {
 export interface Request {
   /** The common name. */
   readonly name: string
-  /** Host names and addresses. */
+  /** Host names and IP addresses for the subject alternative names. */
   readonly hosts: readonly string[]
   readonly use: 'authority' | 'node' | 'server' | 'client'
   readonly days: number
@@ -19,14 +19,14 @@ export interface Request {
 }
 
 const DAY_MS = 24 * 60 * 60_000
-/** Certificates are valid from an hour ago, because clocks of other machines may be behind. */
+/** Certificates are backdated by an hour to tolerate clock skew. */
 const EARLIER_MS = 60 * 60_000
 const KEY_BITS = 2048
-/** `GeneralName` of RFC 5280 4.2.1.6 */
+/** `GeneralName` tags (RFC 5280 §4.2.1.6). */
 const DNS_NAME = 2
 const IP_ADDRESS = 7
 
-/** Makes a version 3 certificate with all extensions that strict clients require. Without `authority` it is self-signed. */
+/** Issues an X.509 v3 certificate with all the extensions that strict clients require. It is self-signed if `authority` is omitted. */
 export function issue(request: Request, authority?: Issued): Issued {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', {
     modulusLength: KEY_BITS,
@@ -38,7 +38,7 @@ export function issue(request: Request, authority?: Issued): Issued {
   const certificate = pki.createCertificate()
   const issuer = authority && pki.certificateFromPem(authority.certificate)
   certificate.publicKey = pki.publicKeyFromPem(publicKey)
-  // Positive, as RFC 5280 4.1.2.2 asks.
+  // Must be positive (RFC 5280 §4.1.2.2).
   certificate.serialNumber = `01${randomBytes(15).toString('hex')}`
   certificate.validity.notBefore = new Date(nowMs - EARLIER_MS)
   certificate.validity.notAfter = new Date(nowMs + days * DAY_MS)
@@ -67,7 +67,7 @@ function extensionsOf({ use, hosts }: Request): object[] {
   return [
     { name: 'basicConstraints', critical: true, cA: false },
     { name: 'keyUsage', critical: true, digitalSignature: true, keyEncipherment: true },
-    // Nodes are both clients and servers of each other.
+    // A node acts as both client and server towards its peers.
     { name: 'extKeyUsage', clientAuth: use !== 'server', serverAuth: use !== 'client' },
     ...(altNames.length > 0 ? [{ name: 'subjectAltName', altNames }] : [])
   ]

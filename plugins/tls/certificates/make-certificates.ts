@@ -6,7 +6,7 @@ import { type Issued, issue } from './issue.js'
 
 export interface CertificatesRequest {
   readonly directory: string
-  /** For each node, all its host names and addresses, the main one first. */
+  /** The host names and addresses of each node, with the primary name first. */
   readonly nodes: readonly (readonly string[])[]
   readonly clients: readonly string[]
   readonly days: number
@@ -14,7 +14,7 @@ export interface CertificatesRequest {
 
 export interface CertificatesMade {
   readonly authorityFile: string
-  /** False: the authority existed already. */
+  /** Whether the CA was created by this call. */
   readonly isNewAuthority: boolean
   readonly nodes: readonly CertificateMade[]
   readonly clients: readonly CertificateMade[]
@@ -27,10 +27,10 @@ export interface CertificateMade {
 }
 
 const AUTHORITY_DAYS = 3650
-/** Names for calls from the same machine; every node certificate has them. */
+/** Loopback names, which every node certificate includes. */
 const OWN_MACHINE = ['localhost', '127.0.0.1', '::1']
 
-/** Makes certificates for development. The first call also makes their authority, which later calls use again. */
+/** Writes development certificates. The first call also creates the CA, which later calls reuse. */
 export function makeCertificates(request: CertificatesRequest): CertificatesMade {
   const { directory, nodes, clients, days } = request
   const nowMs = Date.now()
@@ -63,25 +63,27 @@ function filesOf(directory: string, name: string): Files {
   return { certificateFile: `${base}.pem`, keyFile: `${base}.key` }
 }
 
-/** Undefined: no authority exists. Throws if it is incomplete or expired: replacing it would break everything that trusts it. */
+/**
+ * Returns undefined if there is no CA yet. Throws if it is incomplete or expired, because replacing it would break everyone who trusts it.
+ */
 function readAuthority({ certificateFile, keyFile }: Files): Issued | undefined {
   if (!existsSync(certificateFile) && !existsSync(keyFile)) return undefined
   try {
     const issued = { certificate: readFileSync(certificateFile, 'utf8'), key: readFileSync(keyFile, 'utf8') }
     const certificate = new X509Certificate(issued.certificate)
     if (!certificate.checkPrivateKey(createPrivateKey(issued.key)))
-      throw new Error('the key does not belong to the certificate')
+      throw new Error('the key does not match the certificate')
     if (Date.parse(certificate.validTo) < Date.now())
-      throw new Error(`it has expired on ${certificate.validTo}`)
+      throw new Error(`the certificate expired on ${certificate.validTo}`)
     return issued
   } catch (error) {
     throw new Error(
-      `${certificateFile} and ${keyFile} cannot issue certificates: ${reasonOf(error)}. Remove both files to get a new authority. All nodes and clients that trusted the old one then have to trust the new one`
+      `Cannot use ${certificateFile} and ${keyFile} as a CA: ${reasonOf(error)}. Remove both files to create a new CA; all nodes and clients that trusted the old one must then be configured to trust the new one`
     )
   }
 }
 
-/** Replaces each file in one step, because a server may be reading it. */
+/** Replaces each file atomically, because a server may be reading it. */
 function write({ certificateFile, keyFile }: Files, { certificate, key }: Issued): void {
   for (const [file, content, mode] of [
     [keyFile, key, 0o600],

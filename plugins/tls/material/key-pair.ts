@@ -2,13 +2,13 @@ import type { KeyObject, X509Certificate } from 'node:crypto'
 import { type NamedFile, UnusableFileError } from './named-file.js'
 import { subjectOf } from './names.js'
 
-/** A private key with its certificate chain: first the certificate of the key, then those of its issuers. */
+/** A private key and its certificate chain, with the leaf certificate first. */
 export interface KeyPair {
   readonly key: KeyObject
   readonly chain: readonly X509Certificate[]
 }
 
-/** Whether the certificate is used only for incoming connections, or also for outgoing ones to other nodes. */
+/** Whether a certificate is used only for incoming connections, or also as a client certificate towards other nodes. */
 export type Purpose = 'server' | 'server and client'
 
 interface Origin {
@@ -22,7 +22,7 @@ const SERVER_AUTH = '1.3.6.1.5.5.7.3.1'
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2'
 const ANY_USAGE = '2.5.29.37.0'
 
-/** Throws if every peer would refuse the certificate, so that the operator learns of the problem at once. */
+/** Throws `UnusableFileError` if every peer would reject the certificate, so that the operator finds out immediately. */
 export function checkPair({ key, chain }: KeyPair, origin: Origin): void {
   const own = chain[0]!
   checkKey(key, chain, origin)
@@ -30,6 +30,7 @@ export function checkPair({ key, chain }: KeyPair, origin: Origin): void {
   checkUsage(own, origin)
 }
 
+/** Returns the certificate's expiry time, in milliseconds since the epoch. */
 export function endOf({ validTo }: X509Certificate): number {
   return Date.parse(validTo)
 }
@@ -40,20 +41,22 @@ function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile
   if (place > 0)
     throw new UnusableFileError(
       chainFile,
-      `begins with the certificate of ${subjectOf(chain[0]!)}, and the key in ${keyFile.path} belongs to number ${place + 1}`,
-      `Put the server's own certificate first, then the one that issued it, and so on`
+      `starts with the certificate of ${subjectOf(chain[0]!)}, but the key in ${keyFile.path} matches certificate number ${place + 1}`,
+      "Put the server's certificate first, followed by its issuers in order"
     )
   throw new UnusableFileError(
     keyFile,
-    `is not the key of the certificate in ${chainFile.path} (${chainFile.property}), which is for ${subjectOf(chain[0]!)}`,
-    `Name the key with which that certificate was requested${remedyInside(chainFile, keyFile)}`
+    `does not match the certificate in ${chainFile.path} (${chainFile.property}), which is for ${subjectOf(chain[0]!)}`,
+    `Specify the key that was used to request that certificate${remedyInside(chainFile, keyFile)}`
   )
 }
 
-/** Hint for the internal port: if only its chain is configured, it uses the common key, and the operator may have forgotten its own key. */
+/** If only the internal port's chain is configured, the shared key is used. The operator may have forgotten to set the internal key. */
 function remedyInside(chainFile: NamedFile, keyFile: NamedFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
-  return isForgotten ? ': axoniq.axonserver.ssl.internal-private-key-file, if it is another one' : ''
+  return isForgotten
+    ? '; set axoniq.axonserver.ssl.internal-private-key-file if it differs from the shared key'
+    : ''
 }
 
 function checkDates(certificate: X509Certificate, { chainFile, nowMs }: Origin): void {
@@ -61,35 +64,36 @@ function checkDates(certificate: X509Certificate, { chainFile, nowMs }: Origin):
   if (nowMs > endOf(certificate))
     throw new UnusableFileError(
       chainFile,
-      `holds a certificate that has expired on ${dayOf(validTo)}`,
-      'Renew it (for development: myelin certs)'
+      `contains a certificate that expired on ${dayOf(validTo)}`,
+      'Renew it (in development, run myelin certs)'
     )
   if (nowMs < Date.parse(validFrom))
     throw new UnusableFileError(
       chainFile,
-      `holds a certificate that is not valid before ${validFrom}`,
-      'Correct the clock of this machine, or wait'
+      `contains a certificate that is not valid before ${validFrom}`,
+      "Correct this machine's clock, or wait until then"
     )
 }
 
 function checkUsage(certificate: X509Certificate, { chainFile, purpose }: Origin): void {
-  // Node's name for the extended key usages.
+  // Node.js exposes the extended key usages as `keyUsage`.
   const usages = certificate.keyUsage as readonly string[] | undefined
   if (usages === undefined || usages.includes(ANY_USAGE)) return
   if (!usages.includes(SERVER_AUTH))
     throw new UnusableFileError(
       chainFile,
-      `holds a certificate that is not meant for servers (extended key usage)`,
-      'Request one with serverAuth (for development: myelin certs)'
+      'contains a certificate whose extended key usage does not allow server authentication',
+      'Request one with serverAuth (in development, run myelin certs)'
     )
   if (purpose === 'server' || usages.includes(CLIENT_AUTH)) return
   throw new UnusableFileError(
     chainFile,
-    'holds a certificate that is not meant for clients (extended key usage), and axoniq.axonserver.ssl.internal-client-auth=require lets nodes show it to each other',
-    'Public authorities issue no such certificates any more: use a private one for axoniq.axonserver.ssl.internal-cert-chain-file, for example that of myelin certs'
+    'contains a certificate whose extended key usage does not allow client authentication, which axoniq.axonserver.ssl.internal-client-auth=require needs for mTLS between nodes',
+    'Public CAs no longer issue such certificates. Set axoniq.axonserver.ssl.internal-cert-chain-file to a certificate from a private CA, such as the one that myelin certs creates'
   )
 }
 
+/** Formats a date as YYYY-MM-DD in UTC. */
 export function dayOf(date: string | number): string {
   return new Date(date).toISOString().slice(0, 10)
 }

@@ -6,17 +6,15 @@ import { type NamedFile, UnusableFileError } from './named-file.js'
 
 export interface KeyStoreFile extends NamedFile {
   readonly password: string
-  /** Undefined: the first key is used. */
+  /** The alias of the key. If undefined, the first key is used. */
   readonly alias: string | undefined
 }
 
 type Forge = typeof import('node-forge')
 
-/**
- * Reads key and certificates from a PKCS#12 file. Uses node-forge, because OpenSSL 3 refuses the ciphers of older files.
- */
+/** Reads a key and its chain from a PKCS#12 file. Uses node-forge, because OpenSSL 3 rejects the ciphers of older files. */
 export async function openKeyStore(file: KeyStoreFile, content: Buffer): Promise<KeyPair> {
-  // Loaded only here: it takes 20 ms, and most servers have no PKCS#12 file.
+  // Imported lazily: loading takes 20 ms, and most servers use no PKCS#12 file.
   const { default: forge } = await import('node-forge')
   const store = open(forge, file, content)
   const { key, keyId } = chooseKey(forge, store, file)
@@ -27,8 +25,8 @@ export async function openKeyStore(file: KeyStoreFile, content: Buffer): Promise
   if (own === undefined)
     throw new UnusableFileError(
       file,
-      'has no certificate that belongs to its key',
-      'Write it again: openssl pkcs12 -export -inkey KEY -in CERTIFICATE -certfile CA -out FILE'
+      'contains no certificate that matches its key',
+      'Recreate it with: openssl pkcs12 -export -inkey KEY -in CERTIFICATE -certfile CA -out FILE'
     )
   const all = certificates.map(({ certificate }) => certificate)
   return { key, chain: issuersOf(own.certificate, all) }
@@ -43,13 +41,13 @@ function open(forge: Forge, file: KeyStoreFile, content: Buffer): pkcs12.Pkcs12P
     if (/password|MAC/i.test(reason))
       throw new UnusableFileError(
         file,
-        'does not open with its password',
-        'Correct server.ssl.key-store-password'
+        'cannot be opened with the configured password',
+        'Check server.ssl.key-store-password'
       )
     throw new UnusableFileError(
       file,
-      `is no PKCS#12 file that can be read: ${reason}`,
-      'A Java key store (JKS) is converted by keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype pkcs12'
+      `is not a valid PKCS#12 file: ${reason}`,
+      'To convert a Java key store (JKS), run: keytool -importkeystore -srckeystore FILE -destkeystore FILE.p12 -deststoretype pkcs12'
     )
   }
 }
@@ -63,20 +61,20 @@ function chooseKey(
   const keys = [...bagsOf(store, pkcs8ShroudedKeyBag!), ...bagsOf(store, keyBag!)]
   const aliases = keys.map(bag => bag.attributes?.friendlyName?.[0] as string | undefined)
   const { alias } = file
-  // Java ignores the case of aliases.
+  // Aliases are case-insensitive in Java.
   const place =
     alias === undefined ? 0 : aliases.findIndex(name => name?.toLowerCase() === alias.toLowerCase())
   const bag = keys[place]
   if (bag === undefined)
     throw new UnusableFileError(
       file,
-      alias === undefined ? 'has no private key' : `has no private key named ${alias}`,
-      `Correct server.ssl.key-alias; the file has: ${aliases.map(name => name ?? '(a key without a name)').join(', ') || 'no key at all'}`
+      alias === undefined ? 'contains no private key' : `contains no private key named ${alias}`,
+      `Check server.ssl.key-alias; available aliases: ${aliases.map(name => name ?? '(unnamed key)').join(', ') || 'none'}`
     )
   return { key: keyOf(forge, bag), keyId: bag.attributes?.localKeyId?.[0] as string | undefined }
 }
 
-/** node-forge returns keys that it cannot read, such as EC keys, as raw ASN.1. */
+/** node-forge returns keys that it cannot parse, such as EC keys, as raw ASN.1. */
 function keyOf({ asn1, pki }: Forge, { key, asn1: found }: pkcs12.Bag): KeyObject {
   const info = key ? pki.wrapRsaPrivateKey(pki.privateKeyToAsn1(key)) : found
   return createPrivateKey({
@@ -95,8 +93,8 @@ function certificateOf({ asn1, pki }: Forge, bag: pkcs12.Bag, file: KeyStoreFile
   } catch (error) {
     throw new UnusableFileError(
       file,
-      `has a certificate that cannot be read: ${reasonOf(error)}`,
-      'Write it again'
+      `contains a certificate that cannot be parsed: ${reasonOf(error)}`,
+      'Recreate the file'
     )
   }
 }
@@ -105,7 +103,7 @@ function bagsOf(store: pkcs12.Pkcs12Pfx, bagType: string): readonly pkcs12.Bag[]
   return store.getBags({ bagType })[bagType] ?? []
 }
 
-/** The chain from `own` to its last known issuer. The certificates in a key store have no order. */
+/** Builds the chain from `own` up to its last available issuer. The certificates in a key store are unordered. */
 function issuersOf(own: X509Certificate, all: readonly X509Certificate[]): readonly X509Certificate[] {
   const chain = [own]
   for (;;) {

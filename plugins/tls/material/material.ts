@@ -8,24 +8,24 @@ import { type NamedFile, readNamedFile, UnusableFileError } from './named-file.j
 import { isFor, issuerOf, namesOf, subjectOf } from './names.js'
 import { pemCertificates, pemKey } from './pem.js'
 
-/** Certificate, key and trusted authorities of a port, read from its files and checked. */
+/** A port's certificate, key and trusted CAs, loaded from its files and validated. */
 export interface Material {
-  /** The contents of its files. */
+  /** The file contents that this material was loaded from. */
   readonly files: FileContents
-  /** For servers. */
+  /** The options for TLS servers. */
   readonly context: SecureContextOptions
-  /** The same, for outgoing connections. */
+  /** The same options as a context for outgoing connections. */
   readonly secure: SecureContext
   readonly certificate: X509Certificate
-  /** The trusted authority that expires last. Undefined: the public authorities are trusted. */
+  /** The trusted CA that expires last. Undefined if the public CAs are trusted. */
   readonly authority: X509Certificate | undefined
-  /** Probable mistakes that do not stop the start. */
+  /** Likely misconfigurations that do not prevent startup. */
   readonly warnings: readonly string[]
 }
 
 export type FileContents = ReadonlyMap<NamedFile, Buffer>
 
-/** In turn: if several files cannot be used, the error always names the first. */
+/** Reads a port's files sequentially, so that the error always names the first unusable one. */
 export async function readFiles({ pair, trust }: PortPlan): Promise<FileContents> {
   const own = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store]
   const contents = new Map<NamedFile, Buffer>()
@@ -34,7 +34,7 @@ export async function readFiles({ pair, trust }: PortPlan): Promise<FileContents
   return contents
 }
 
-/** Throws UnusableFileError if a file cannot be used. */
+/** Parses and validates a port's files. Throws `UnusableFileError` if one is unusable. */
 export async function materialOf(plan: PortPlan, files: FileContents, nowMs: number): Promise<Material> {
   const { pair, purpose } = plan
   const { warnings, ...policy } = plan.policy
@@ -46,7 +46,7 @@ export async function materialOf(plan: PortPlan, files: FileContents, nowMs: num
     key: opened.key.export({ type: 'pkcs8', format: 'pem' }),
     cert: opened.chain.map(certificate => certificate.toString()).join(''),
     ...policy,
-    // A trust file with the issuing authority alone is enough, as for Java and curl.
+    // As in Java and curl, it is enough to trust the issuing CA without its root.
     allowPartialTrustChain: true,
     ...(authorities && { ca: authorities.map(certificate => certificate.toString()) })
   }
@@ -67,7 +67,7 @@ async function openPair(pair: PairFiles, files: FileContents): Promise<KeyPair> 
   return { key: pemKey(pair.key, files.get(pair.key)!), chain }
 }
 
-/** The trusted authorities, sorted so that the one that expires last comes first. */
+/** Returns the trusted CAs, latest expiry first. */
 function trustOf(
   { trust }: PortPlan,
   files: FileContents,
@@ -79,13 +79,13 @@ function trustOf(
   if (last < nowMs)
     throw new UnusableFileError(
       trust,
-      `holds only certificates that have expired, the last on ${dayOf(last)}`,
-      'Put the new certificate of your authority into it'
+      `contains only expired certificates; the last one expired on ${dayOf(last)}`,
+      "Add your CA's current certificate to the file"
     )
   return authorities
 }
 
-/** Throws if OpenSSL refuses the certificate, for example because its key is too short. */
+/** Throws if OpenSSL rejects the certificate, for example because its key is too short. */
 function secureContext(context: SecureContextOptions, chainFile: NamedFile): SecureContext {
   try {
     return createSecureContext(context)
@@ -93,7 +93,7 @@ function secureContext(context: SecureContextOptions, chainFile: NamedFile): Sec
     throw new UnusableFileError(
       chainFile,
       `cannot be used: ${reasonOf(error)}`,
-      'Make a certificate with an RSA key of at least 2048 bits, or an EC key'
+      'Use a certificate with an RSA key of at least 2048 bits, or with an EC key'
     )
   }
 }
@@ -103,16 +103,16 @@ function warningsOf({ host, hostProperty }: PortPlan, { chain }: KeyPair, nowMs:
   const warnings: string[] = []
   if (!isFor(own, host))
     warnings.push(
-      `The certificate is for ${namesOf(own).join(', ') || 'no host'}, and others are told to connect to ${host}, so they will refuse it. Make one that names ${host}, or set axoniq.axonserver.${hostProperty} to a name that it has`
+      `The certificate is for ${namesOf(own).join(', ') || 'no host'}, but this node advertises ${host}, so clients and peers will reject it. Issue a certificate that includes ${host}, or set axoniq.axonserver.${hostProperty} to a name in the certificate`
     )
   for (const [index, issuer] of issuers.entries()) {
     if (endOf(issuer) < nowMs)
       warnings.push(
-        `The chain holds a certificate of ${subjectOf(issuer)} that has expired on ${dayOf(issuer.validTo)}`
+        `The chain contains a certificate for ${subjectOf(issuer)} that expired on ${dayOf(issuer.validTo)}`
       )
     if (!chain[index]!.checkIssued(issuer))
       warnings.push(
-        `The certificate of ${subjectOf(chain[index]!)} is followed by that of ${subjectOf(issuer)}, and was issued by ${issuerOf(chain[index]!)}: some clients refuse a chain that is not in order`
+        `The certificate of ${subjectOf(chain[index]!)} was issued by ${issuerOf(chain[index]!)}, but the next certificate in the chain is for ${subjectOf(issuer)}. Some clients reject a chain that is out of order`
       )
   }
   return warnings

@@ -2,27 +2,27 @@ import type { X509Certificate } from 'node:crypto'
 import { isIP } from 'node:net'
 import { canonicalHost } from '../../../src/kernel/index.js'
 
-/** Name for messages: the common name, else the first alternative name. */
+/** Returns the subject's display name: the common name, or else the first alternative name. */
 export function subjectOf(certificate: X509Certificate): string {
-  return commonNameOf(certificate) ?? namesOf(certificate)[0] ?? 'without a name'
+  return commonNameOf(certificate) ?? namesOf(certificate)[0] ?? '(unnamed)'
 }
 
-/** Name of the issuer for messages. */
+/** Returns the issuer's display name. */
 export function issuerOf(certificate: X509Certificate): string {
   return onlyCommonName(certificate.toLegacyObject().issuer) ?? certificate.issuer.replaceAll('\n', ', ')
 }
 
-/** Undefined: the subject has no common name, or several, so that it is not clear who is meant. */
+/** Returns the subject's common name, or undefined if there is none or more than one. */
 export function commonNameOf(certificate: X509Certificate): string | undefined {
   return onlyCommonName(certificate.toLegacyObject().subject)
 }
 
-/** The first URI among the alternative names. */
+/** Returns the first URI among the subject alternative names. */
 export function uriOf(certificate: X509Certificate): string | undefined {
   return alternativeNames(certificate).find(({ kind }) => kind === 'URI')?.name
 }
 
-/** The hosts for which the certificate is valid: the alternative names, or the common name if there are none (RFC 6125 6.4.4). */
+/** Returns the hosts that the certificate is valid for: its alternative names or, if it has none, its common name (RFC 6125 §6.4.4). */
 export function namesOf(certificate: X509Certificate): readonly string[] {
   const names = alternativeNames(certificate)
     .filter(({ kind }) => kind === 'DNS' || kind === 'IP Address')
@@ -31,6 +31,7 @@ export function namesOf(certificate: X509Certificate): readonly string[] {
   return names.length > 0 || commonName === undefined ? names : [commonName]
 }
 
+/** Returns whether the certificate is valid for a host name or IP address. */
 export function isFor(certificate: X509Certificate, host: string): boolean {
   const name =
     isIP(host) === 0
@@ -40,18 +41,18 @@ export function isFor(certificate: X509Certificate, host: string): boolean {
 }
 
 /**
- * Reads the field of the subject, never its text: whoever requests a certificate can write any text into another field, also one that
- * looks like a line with a common name.
+ * Reads the parsed CN field rather than the textual form of the name, because a requester can put arbitrary text into other fields,
+ * including text that looks like a CN line.
  */
 function onlyCommonName(fields: object): string | undefined {
   const { CN } = fields as { readonly CN?: string | readonly string[] }
   return typeof CN === 'string' ? CN : undefined
 }
 
-/** Node has the alternative names only as a text. A name that could be mistaken for several is in quotes there, as in JSON. */
+/** Node.js exposes the alternative names only as a string, in which ambiguous names are JSON-quoted. */
 const ENTRY = /([^:,"]+):("(?:[^"\\]|\\.)*"|[^,"]*)(?:, |$)/y
 
-/** None, if the text cannot be read to its end. */
+/** Returns an empty list unless the whole string can be parsed. */
 function alternativeNames({
   subjectAltName = ''
 }: X509Certificate): readonly { readonly kind: string; readonly name: string }[] {

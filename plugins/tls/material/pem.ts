@@ -5,14 +5,14 @@ import { type NamedFile, UnusableFileError } from './named-file.js'
 const CERTIFICATE =
   /-----BEGIN (?:X509 |TRUSTED )?CERTIFICATE-----[^-]+-----END (?:X509 |TRUSTED )?CERTIFICATE-----/g
 
-/** All certificates of a PEM file, in its order; there is at least one. */
+/** Parses all certificates of a PEM file, in order. Throws `UnusableFileError` if there is none or one is malformed. */
 export function pemCertificates(file: NamedFile, content: Buffer): readonly X509Certificate[] {
   const blocks = content.toString('latin1').match(CERTIFICATE) ?? []
   if (blocks.length === 0)
     throw new UnusableFileError(
       file,
-      'holds no certificate in PEM form (-----BEGIN CERTIFICATE-----)',
-      `Correct ${file.property}, or convert the file: openssl x509 -inform der -in FILE -out FILE.pem`
+      'contains no PEM certificate (-----BEGIN CERTIFICATE-----)',
+      `Check ${file.property}, or convert the file with: openssl x509 -inform der -in FILE -out FILE.pem`
     )
   return blocks.map((block, index) => {
     try {
@@ -21,35 +21,35 @@ export function pemCertificates(file: NamedFile, content: Buffer): readonly X509
       const which = blocks.length === 1 ? 'a certificate' : `a certificate (number ${index + 1})`
       throw new UnusableFileError(
         file,
-        `holds ${which} that cannot be read: ${reasonOf(error)}`,
-        'Copy the file again'
+        `contains ${which} that cannot be parsed: ${reasonOf(error)}`,
+        'Replace the file with an intact copy'
       )
     }
   })
 }
 
-/** The private key of a PEM file: PKCS#8, or the older forms for RSA and EC. */
+/** Parses a PEM private key in PKCS#8 format, or in the legacy RSA or EC format. */
 export function pemKey(file: NamedFile, content: Buffer): KeyObject {
   try {
     return createPrivateKey(content)
   } catch (error) {
-    // Looks at the file and not at the error, which differs between versions of Node and ciphers.
+    // Inspect the file rather than the error, which varies with the Node.js version and the cipher.
     if (/ENCRYPTED/.test(content.toString('latin1')))
       throw new UnusableFileError(
         file,
-        'is encrypted, and there is no property for its password',
-        `Write it without one, readable for the server's user alone: openssl pkey -in ${file.path} -out server.key`
+        'is encrypted, and encrypted PEM keys are not supported',
+        `Decrypt it into a file that only the server's user can read: openssl pkey -in ${file.path} -out server.key`
       )
     if (content.includes('PRIVATE KEY-----'))
       throw new UnusableFileError(
         file,
-        `holds a private key that cannot be read: ${reasonOf(error)}`,
-        'Copy the file again'
+        `contains a private key that cannot be parsed: ${reasonOf(error)}`,
+        'Replace the file with an intact copy'
       )
     throw new UnusableFileError(
       file,
-      'holds no private key in PEM form (-----BEGIN PRIVATE KEY-----)',
-      `Name the key that belongs to the certificate with ${file.property}`
+      'contains no PEM private key (-----BEGIN PRIVATE KEY-----)',
+      `Set ${file.property} to the key that matches the certificate`
     )
   }
 }

@@ -1,10 +1,10 @@
 import { add, average, type Numeric } from '../values/numbers.js'
 import { compare, numberOf, type Value } from '../values/value.js'
 
-/** Takes the next value, and gives the result for all values so far. */
+/** Consumes the next value and returns the aggregate of all values so far. */
 export type Total = (value: Value) => Value
 
-/** The functions over many rows. Each entry starts a new total. */
+/** The aggregate functions by name. Each factory creates a fresh accumulator. */
 export const AGGREGATES: ReadonlyMap<string, () => Total> = new Map([
   ['count', counted],
   ['min', () => extreme(-1)],

@@ -5,14 +5,17 @@ import { AGGREGATES, type Total } from './aggregates.js'
 import { type Cells, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
-/** `totals` is where aggregate functions keep their state: pass the same list, empty at first, for all rows of a group. */
+/**
+ * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`, so pass the same initially empty array for
+ * all rows of a group.
+ */
 export type Evaluate = (cells: Cells, totals: Total[]) => Value
 
-/** Turns terms into closures. No text of a query ever runs as code. Both steps throw a `QueryError`. */
+/** Compiles terms into closures; query text is never executed as code. Both compilation and evaluation can throw a `QueryError`. */
 export class Compiler {
   #totals = 0
 
-  /** `columns` are those of the rows that will be evaluated. */
+  /** `columns` are the columns of the input rows. */
   constructor(private readonly columns: readonly string[]) {}
 
   compile(term: Term): Evaluate {
@@ -45,7 +48,7 @@ export class Compiler {
     if (columns === EVENT_COLUMNS && first !== 'metaData')
       throw new QueryError(
         at,
-        `expected a text in quotes or one of the columns ${columns.join(', ')}, but found ${name}`
+        `expected a quoted string or one of the columns ${columns.join(', ')}, but found ${name}`
       )
     return columns.includes(first) ? cells => entryOf(cells(first), keys) : () => null
   }
@@ -60,7 +63,7 @@ export class Compiler {
   }
 }
 
-/** The name of the column that a term makes. */
+/** Returns the name of the column that a term produces. */
 export function aliasOf(term: Term): string {
   if (term.alias !== undefined) return term.alias
   if (term.kind === 'literal') return typeof term.value === 'string' ? term.value : 'value'
@@ -69,6 +72,7 @@ export function aliasOf(term: Term): string {
   return term.name === 'and' || term.name === 'or' ? 'value' : (FUNCTIONS.get(term.name)?.alias ?? term.name)
 }
 
+/** Throws a `QueryError` unless the number of arguments is within the inclusive bounds. */
 export function checkArity({ at, name, args }: Call, [least, most]: QueryFunction['arity']): void {
   if (args.length >= least && args.length <= most) return
   const [bound, count] = args.length < least ? ['least', least] : ['most', most]
@@ -109,7 +113,7 @@ function atPlace<T>({ at, name }: Call, work: () => T): T {
   }
 }
 
-/** A key may have dots in it, and a map further maps. */
+/** Looks up a dotted path. A key may itself contain dots, and maps may be nested. */
 function entryOf(value: Value, keys: readonly string[]): Value {
   if (keys.length === 0) return value
   if (!(value instanceof Map)) return null

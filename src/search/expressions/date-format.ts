@@ -5,7 +5,7 @@ const MONTHS = 'January February March April May June July August September Octo
 )
 const DAYS = 'Sunday Monday Tuesday Wednesday Thursday Friday Saturday'.split(' ')
 
-/** `time` is shifted, so that its UTC fields show the clock of the zone. A number is padded to `width`. */
+/** Renders one pattern letter. `time` is shifted so that its UTC fields give the zone's local time. Numbers are padded to `width`. */
 type Field = (time: Date, width: number, offsetMinutes: number) => number | string
 
 const month: Field = (time, width) =>
@@ -37,7 +37,7 @@ const FIELDS: Readonly<Record<string, Field>> = {
   X: (_time, width, offset) => (offset === 0 ? 'Z' : offsetText(offset, width))
 }
 
-/** Formats by a pattern of Java's SimpleDateFormat, in English and with the weeks of ISO 8601. Without a zone: that of the server. */
+/** Returns a formatter for a Java SimpleDateFormat pattern, with English names and ISO 8601 weeks. The zone defaults to the server's. */
 export function dateFormat(pattern = 'yyyy-MM-dd HH:mm:ss', zone?: string): (epochMs: number) => string {
   const offsetAt = zoneOffset(zone)
   const parts = (pattern.match(/'(''|[^'])*'|([A-Za-z])\2*|./gs) ?? []).map(partOf)
@@ -62,7 +62,7 @@ function partOf(text: string): (time: Date, offsetMinutes: number) => string {
   }
 }
 
-/** Minutes east of Greenwich. */
+/** Returns a function that gives the zone's UTC offset, in minutes, at a point in time. */
 function zoneOffset(zone: string | undefined): (epochMs: number) => number {
   if (zone === undefined) return epochMs => -new Date(epochMs).getTimezoneOffset()
   const fixed = parseOffset(zone)
@@ -93,7 +93,7 @@ function weekday(time: Date): number {
   return time.getUTCDay() || 7
 }
 
-/** A week belongs to the year of its Thursday. */
+/** In ISO 8601, a week belongs to the year that contains its Thursday. */
 const thursdayOf = (time: Date) => new Date(time.getTime() + (4 - weekday(time)) * DAY_MS)
 const named = (name: string, width: number) => (width > 3 ? name : name.slice(0, 3))
 const padded = (value: number, width: number) => String(value).padStart(width, '0')

@@ -2,7 +2,7 @@ import type { EventContent, TypedValue } from '../../wire/index.js'
 import { numeric, parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
-/** The value of each column of a row, by name. */
+/** Returns a row's value for a column name. */
 export type Cells = (column: string) => Value
 
 const DATE_MS_MAX = 8.64e15
@@ -22,9 +22,10 @@ const READERS: Readonly<Record<string, (content: EventContent, token: number) =>
   tags: ({ tags }) => [...tags]
 }
 
-/** In the order in which they are shown. */
+/** The columns of an event, in display order. */
 export const EVENT_COLUMNS: readonly string[] = Object.keys(READERS)
 
+/** Presents an event as a row. Each column is computed on access. */
 export function eventCells(content: EventContent, token: number): Cells {
   return column => READERS[column]!(content, token)
 }

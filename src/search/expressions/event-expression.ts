@@ -5,8 +5,8 @@ import { Compiler } from './compiler.js'
 import { EVENT_COLUMNS, eventCells } from './event-columns.js'
 
 /**
- * One expression over a stored event, such as `payloadType = "Paid"`. Compiling and evaluating throw AXONIQ-2511. It runs on the caller's
- * thread and without a time limit: `jsonpath` and `xpath` can take long.
+ * Compiles one expression over a stored event, such as `payloadType = "Paid"`. Compilation and evaluation throw AXONIQ-2511 on error. The
+ * result runs on the calling thread without a time limit, and `jsonpath` and `xpath` can be slow.
  */
 export function eventExpression(text: string): (stored: Buffer, token: number) => Value {
   const evaluate = new Compiler(EVENT_COLUMNS).compile(new Parser(text).expression())

@@ -5,21 +5,21 @@ import { dateFormat } from './date-format.js'
 import { jsonPath } from './json-path.js'
 import { xmlPath } from './xml-path.js'
 
-/** A function or operator. The caller adds the place in the query to the errors that it throws. */
+/** A function or operator of the query language. The compiler adds the query position to any error that it throws. */
 export type QueryFunction = {
   readonly arity: readonly [least: number, most: number]
-  /** Name of its column; the function's name, unless given. */
+  /** The name of the result column. Defaults to the function's name. */
   readonly alias?: string
 } & (
   | { apply(...args: Value[]): Value }
-  /** For a function whose arguments after the first are costly to read, such as a pattern. */
+  /** For functions whose arguments after the first are expensive to parse, such as regular expressions. */
   | { prepare(...options: string[]): (subject: Value) => Value }
 )
 
 const plus = arithmetic('plus', add)
 const minus = arithmetic('subtract', subtract)
 
-/** All functions that depend on nothing but their arguments. */
+/** The scalar functions and operators, which depend only on their arguments. */
 export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
   Object.entries<QueryFunction>({
     '=': comparison('eq', order => order === 0),
@@ -94,7 +94,7 @@ function matcher(pattern: string): (subject: Value) => boolean {
     return subject => subject !== null && compiled.matches(textOf(subject))
   } catch (cause) {
     const advice =
-      'Patterns must run in linear time: write it without back references, lookaround and possessive quantifiers'
+      'Patterns must run in linear time, so backreferences, lookaround and possessive quantifiers are not supported'
     throw new Error(`${(cause as Error).message}. ${advice}`, { cause })
   }
 }

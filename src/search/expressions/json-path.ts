@@ -7,7 +7,10 @@ import type { Value } from '../values/value.js'
 const STEP = /\.([\p{L}\p{N}_@$-]+)|\[(-?\d+)\]|\['([^'\\]*)'\]|\["([^"\\]*)"\]/guy
 const QUOTED = /'(\\.|[^'\\])*'|"(\\.|[^"\\])*"/g
 
-/** A path of names and indexes gives one value, any other path of RFC 9535 a list. A text that is no JSON gives null. */
+/**
+ * Compiles a JSONPath (RFC 9535). A path of only names and indexes yields a single value; any other path yields a list. A document that is
+ * not valid JSON yields null.
+ */
 export function jsonPath(text: string): (document: string) => Value {
   const path = text.startsWith('$') ? text : `$.${text}`
   if (path.slice(1).replace(STEP, '') === '') {
@@ -18,9 +21,9 @@ export function jsonPath(text: string): (document: string) => Value {
   }
   if (/(match|search)\s*\(|=~/.test(path.replace(QUOTED, '')))
     throw new Error(
-      'a pattern inside a JSONPath may not run in linear time. Write match(jsonpath(…), pattern)'
+      'regular expressions inside a JSONPath are not supported, because they may not run in linear time. Use match(jsonpath(…), pattern)'
     )
-  // Throws now if the path is wrong.
+  // Validate the path now rather than at the first event.
   query(null, path)
   return document => {
     const json = read(document, comparableNumber)
@@ -29,7 +32,7 @@ export function jsonPath(text: string): (document: string) => Value {
 }
 
 const exactNumber = (text: string) => new LosslessNumber(text)
-/** The filters of a path compare only plain numbers. */
+/** JSONPath filters can only compare native numbers. */
 const comparableNumber = (text: string) => (isSafeNumber(text) ? Number(text) : exactNumber(text))
 
 function read(document: string, readNumber: (text: string) => unknown): unknown {
@@ -37,7 +40,7 @@ function read(document: string, readNumber: (text: string) => unknown): unknown 
   try {
     return parse(document, null, { parseNumber: readNumber, onDuplicateKey: ({ newValue }) => newValue })
   } catch {
-    // A context may hold payloads of several formats.
+    // A context may contain payloads in several formats.
     return undefined
   }
 }

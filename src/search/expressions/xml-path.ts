@@ -3,7 +3,7 @@ import type { Document, Node } from '@xmldom/xmldom'
 import { parseNumber } from '../values/numbers.js'
 import type { Value } from '../values/value.js'
 
-/** What we use of `xpath`. Its own types would add those of a browser to the whole project. */
+/** The subset of `xpath` that we use. Its own typings would add the DOM types to the whole project. */
 interface ParsedPath {
   select(on: Subject): Node[]
   evaluateString(on: Subject): string
@@ -24,7 +24,10 @@ const RESULTS = new Map<string, (path: ParsedPath, on: Subject) => Value>([
   ['NODESET', (path, on) => path.select(on).map(nodeText)]
 ])
 
-/** XPath 1.0. A text that is no XML gives null. The parser loads nothing and expands no entities that a document declares. */
+/**
+ * Compiles an XPath 1.0 expression. A document that is not valid XML yields null. The parser loads no external resources and does not
+ * expand entities that a document declares.
+ */
 export function xmlPath(text: string, type = 'STRING'): (document: string) => Value {
   const result = RESULTS.get(type.toUpperCase())
   if (result === undefined) throw new Error(`expected one of ${[...RESULTS.keys()].join(', ')} as the type`)
@@ -41,12 +44,12 @@ function read(document: string): Document | undefined {
   try {
     return new DOMParser({ onError: onErrorStopParsing }).parseFromString(document.trimStart(), 'text/xml')
   } catch {
-    // A context may hold payloads of several formats.
+    // A context may contain payloads in several formats.
     return undefined
   }
 }
 
-/** An element that has other elements in it stays XML, so that another path can look into it. */
+/** An element with child elements is returned as XML, so that another path can be applied to it. */
 function nodeText(node: Node): string {
   const hasElements = Array.from(node.childNodes ?? []).some(({ nodeType }) => nodeType === node.ELEMENT_NODE)
   return hasElements ? node.toString() : (node.nodeValue ?? node.textContent ?? '')

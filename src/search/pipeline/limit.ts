@@ -1,9 +1,9 @@
 import { compare } from '../values/value.js'
 import type { Row, RowId, RowSink } from './row.js'
 
-/** Keeps the rows with the highest ids. */
+/** Retains only the `count` rows with the highest ids. */
 export class Limit implements RowSink {
-  /** Ascending from `#first`. Those before it have been dropped, and are cut off now and then. */
+  /** Sorted in ascending order from `#first`. Earlier entries have been evicted and are trimmed periodically. */
   #ids: RowId[] = []
   #first = 0
   readonly #keys = new Set<RowId['key']>()
@@ -46,7 +46,7 @@ export class Limit implements RowSink {
   #placeOf({ values }: RowId): number {
     let low = this.#first
     let high = this.#ids.length
-    // The search begins at the end, because events come in the order of their ids.
+    // The binary search probes the end first, because events arrive in id order.
     for (let probe = high - 1; low < high; probe = (low + high) >>> 1) {
       if (compare(this.#ids[probe]!.values, values) < 0) low = probe + 1
       else high = probe

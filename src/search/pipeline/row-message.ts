@@ -12,17 +12,20 @@ import { textOf, type Value } from '../values/value.js'
 /** event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
 const KEY_LENGTH_MAX = 1024
-/** Room in a cut text for the note that says so. */
+/** Space reserved in a truncated string for the truncation notice. */
 const NOTE_BYTES = 48
 
-/** Without `cells`, it tells the caller to remove the row. */
+/** An update to one row. Empty `cells` tell the client to remove the row. */
 export interface RowChange {
   readonly id: Value[]
   readonly sort: Value[]
   readonly cells: readonly (readonly [column: string, value: TypedValue])[]
 }
 
-/** An encoded `QueryEventsResponse` of at most `bytesMax`: the longest texts are cut. Throws AXONIQ-2002 if that is not enough. */
+/**
+ * Encodes a row as a `QueryEventsResponse` of at most `bytesMax` bytes, truncating the longest strings if necessary. Throws AXONIQ-2002 if
+ * the row still does not fit.
+ */
 export function rowMessage({ id, sort, cells }: RowChange, bytesMax: number): Buffer {
   const keys = [encodeTypedList(FIELDS.id, keyValues(id)), encodeTypedList(FIELDS.sort, keyValues(sort))]
   const values = new Map(cells)
@@ -40,10 +43,11 @@ export function rowMessage({ id, sort, cells }: RowChange, bytesMax: number): Bu
   }
   throw new ServerError(
     'AXONIQ-2002',
-    `A row has more than ${bytesMax} bytes. Select fewer columns, or raise myelin.search.row-size-max`
+    `A row exceeds ${bytesMax} bytes. Select fewer columns, or increase myelin.search.row-size-max`
   )
 }
 
+/** Converts a value to its wire type. Dates, lists and maps become strings. */
 export function typedValue(value: Value): TypedValue {
   if (value === null || typeof value === 'boolean') return value
   if (typeof value === 'number') return BigInt(value)
@@ -51,7 +55,7 @@ export function typedValue(value: Value): TypedValue {
   return value.scale === 0 && BigInt.asIntN(64, value.units) === value.units ? value.units : Number(value)
 }
 
-/** The protocol leaves nulls out. A long text ends with its hash, so that it stays unique. */
+/** The protocol omits nulls. A long string is truncated and suffixed with its hash so that it remains unique. */
 function keyValues(values: Value[]): TypedValue[] {
   return values
     .filter(value => value !== null)

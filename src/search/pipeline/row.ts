@@ -1,10 +1,10 @@
 import type { Cells } from '../expressions/event-columns.js'
 import type { Value } from '../values/value.js'
 
-/** Identifies a row: the token of an event, or the keys of a group. */
+/** Identifies a row by an event's token or by a group's keys. */
 export interface RowId {
   readonly values: Value[]
-  /** The same for equal `values`. */
+  /** A map key that is equal for equal `values`. */
   readonly key: string | number
 }
 
@@ -14,9 +14,9 @@ export interface Row {
   readonly cells: Cells
 }
 
-/** Takes the changes of a table. */
+/** Receives the changes to a result table. */
 export interface RowSink {
-  /** Adds the row, or replaces the one with its id. */
+  /** Inserts the row, or replaces the row with the same id. */
   put(row: Row): void
   remove(id: RowId): void
 }

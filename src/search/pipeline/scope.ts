@@ -1,19 +1,19 @@
 import type { Call, Query, Term } from '../syntax/parser.js'
 import { FILTERS } from './stages.js'
 
-/** The events that a query can match, so that the others need not be read. */
+/** The range of events that a query can match. Events outside it are not read. */
 export interface Scope {
   fromToken: number
   /** Inclusive; may be infinite. */
   toToken: number
   sinceMs: number | undefined
-  /** Only this aggregate is read. Its sequence numbers then stand in for tokens. */
+  /** If set, only this aggregate is read, and its sequence numbers replace the tokens. */
   aggregateId?: string
-  /** Only so many of the newest events are read. */
+  /** If set, only this many of the newest events are read. */
   newest?: number
 }
 
-/** Looks at the conditions before the first stage that changes or counts rows. */
+/** Derives the scope from the conditions that precede the first stage that transforms or counts rows. */
 export function scopeOf({ stages, sinceMs }: Query, defaultLimit: number): Scope {
   const all: Scope = { fromToken: 0, toToken: Number.POSITIVE_INFINITY, sinceMs }
   const newest = stages.length === 0 ? defaultLimit : soleLimit(stages)

@@ -8,13 +8,14 @@ import { isTrue, keyOf, type Value } from '../values/value.js'
 import { Limit } from './limit.js'
 import type { RowId, RowSink } from './row.js'
 
-/** What stands between two `|`. */
+/** One stage of a query pipeline. Stages are separated by `|`. */
 export interface Stage {
-  /** Of the rows that it passes on. */
+  /** The columns of the stage's output rows. */
   readonly columns: readonly string[]
   connect(next: RowSink): RowSink
 }
 
+/** The functions and operators that can form a filter stage. */
 export const FILTERS: ReadonlySet<string> = new Set(
   '= != <> < <= > >= in contains match and or not'.split(' ')
 )
@@ -22,7 +23,7 @@ const PROJECTIONS = new Set('substring formatdate year month week day hour minut
 const ONE_OR_MORE = [1, Number.POSITIVE_INFINITY] as const
 const BARE_LIMIT = 1000
 
-/** `columns` are those of the stage before. `rowsMax` bounds the groups and the limit. */
+/** Compiles one stage. `columns` are the previous stage's columns; `rowsMax` bounds the number of groups and the argument of `limit`. */
 export function compileStage(term: Term, columns: readonly string[], rowsMax: number): Stage {
   if (term.kind === 'call') {
     const { name, args } = term
@@ -47,6 +48,7 @@ export function compileStage(term: Term, columns: readonly string[], rowsMax: nu
   )
 }
 
+/** Creates a stage that retains the `count` rows with the highest ids. */
 export function limit(count: number, columns: readonly string[]): Stage {
   return { columns, connect: next => new Limit(count, next) }
 }
@@ -57,7 +59,7 @@ function countOf(call: Call, rowsMax: number): number {
   if (count === undefined) return BARE_LIMIT
   if (count.kind === 'literal' && typeof count.value === 'number' && count.value <= rowsMax)
     return count.value
-  throw new QueryError(count.at, `expected a whole number from 0 to ${rowsMax} (myelin.search.rows-max)`)
+  throw new QueryError(count.at, `expected an integer from 0 to ${rowsMax} (myelin.search.rows-max)`)
 }
 
 function filter(condition: Term, columns: readonly string[]): Stage {
@@ -66,7 +68,7 @@ function filter(condition: Term, columns: readonly string[]): Stage {
   return {
     columns,
     connect: next => ({
-      // The row of a group may have passed before. Sinks ignore the removal of a row that they do not have.
+      // An earlier version of a group's row may have passed the filter. Sinks ignore the removal of an unknown row.
       put: row => (isTrue(evaluate(row.cells, totals)) ? next.put(row) : next.remove(row.id)),
       remove: id => next.remove(id)
     })
@@ -96,7 +98,7 @@ function sortBy(terms: readonly Term[], columns: readonly string[]): Stage {
   }
 }
 
-/** Without keys all rows form one group, whose id is the name of its column. */
+/** Without keys, all rows form a single group whose id is its column name. */
 function group(
   { keys, values }: Record<'keys' | 'values', readonly Term[]>,
   before: readonly string[],
@@ -113,7 +115,7 @@ function group(
     if (groups.size <= groupsMax) return groups.get(key)!
     throw new ServerError(
       'AXONIQ-2002',
-      `The search has more than ${groupsMax} groups. Filter before groupby, or raise myelin.search.rows-max`
+      `The search produces more than ${groupsMax} groups. Add a filter before groupby, or increase myelin.search.rows-max`
     )
   }
   return {
@@ -136,7 +138,7 @@ function compileAll(terms: readonly Term[], columns: readonly string[]) {
   return (cells: Cells, totals = ofAllRows) => compiled.map(evaluate => evaluate(cells, totals))
 }
 
-/** Equal names get a number, because a row is sent as a map. */
+/** Duplicate names get a numeric suffix, because a row is sent as a map. */
 function columnsOf(terms: readonly Term[]): string[] {
   const names = new Set<string>()
   for (const alias of terms.map(aliasOf)) {

@@ -1,12 +1,12 @@
 import type { Row, RowId, RowSink } from './row.js'
 import { type RowChange, rowMessage, typedValue } from './row-message.js'
 
-/** The changes that the caller has not got yet. Of each row only the latest counts. */
+/** Buffers the changes that have not been sent to the client yet. Only the latest change to each row is retained. */
 export class WaitingRows implements RowSink {
-  /** Characters in the cells that wait. */
+  /** Total length of the buffered strings, in characters. */
   textLength = 0
   readonly #changes = new Map<RowId['key'], RowChange>()
-  /** The rows that the caller has, and so the only ones whose removal it must hear of. */
+  /** The rows that the client has received. Only their removal needs to be sent. */
   readonly #sent = new Set<RowId['key']>()
 
   constructor(
@@ -34,7 +34,10 @@ export class WaitingRows implements RowSink {
     else this.#changes.delete(key)
   }
 
-  /** The oldest changes, each as an encoded `QueryEventsResponse`. Stops at `countMax`, or once they have `bytesMax`. */
+  /**
+   * Removes and returns the oldest changes, each encoded as a `QueryEventsResponse`. Stops after `countMax` messages or on reaching
+   * `bytesMax`.
+   */
   take(countMax: number, bytesMax: number): Buffer[] {
     const messages: Buffer[] = []
     let bytes = 0

@@ -3,7 +3,7 @@ import { QueryError } from './query-error.js'
 import { timeUnit } from './time-window.js'
 import { type Token, tokenize, unquote } from './tokens.js'
 
-/** A part of an expression. Operators and lists are calls too; the name of a call is in lower case. */
+/** A node of the syntax tree. Operators and lists are also calls, and call names are lowercase. `at` is the offset in the query. */
 export type Term = { readonly at: number; readonly alias?: string } & (
   | { readonly kind: 'literal'; readonly value: string | Numeric }
   | { readonly kind: 'column'; readonly name: string }
@@ -11,15 +11,16 @@ export type Term = { readonly at: number; readonly alias?: string } & (
 )
 export type Call = Extract<Term, { kind: 'call' }>
 
+/** A parsed query. */
 export interface Query {
   readonly stages: readonly Term[]
-  /** The latest start of the time windows; undefined without one. */
+  /** The latest start among the time windows, in milliseconds since the epoch. Undefined if the query has no window. */
   readonly sinceMs: number | undefined
 }
 
 const LENGTH_MAX = 16_384
 const DEPTH_MAX = 100
-/** How strongly operators bind. */
+/** Operator precedence; higher numbers bind more tightly. */
 const STRENGTHS = new Map(
   Object.entries({
     or: 1,
@@ -40,7 +41,7 @@ const STRENGTHS = new Map(
 )
 const STRENGTH_OF = { not: 3, infixFunction: 6, sign: 9 }
 
-/** Reads a query or an expression by precedence climbing. Throws a `QueryError` that says what could stand at the place. */
+/** Parses a query or an expression by precedence climbing. Throws a `QueryError` that gives the position and what was expected there. */
 export class Parser {
   readonly #tokens: readonly Token[]
   #position = 0
@@ -48,13 +49,11 @@ export class Parser {
 
   constructor(text: string) {
     if (text.length > LENGTH_MAX)
-      throw new QueryError(
-        LENGTH_MAX,
-        `expected the end, because a query has at most ${LENGTH_MAX} characters`
-      )
+      throw new QueryError(LENGTH_MAX, `the query exceeds the maximum length of ${LENGTH_MAX} characters`)
     this.#tokens = tokenize(text)
   }
 
+  /** Parses the text as a query. Time windows are relative to `nowMs`. */
   query(nowMs: number): Query {
     const stages: Term[] = []
     const starts: number[] = []
@@ -64,13 +63,14 @@ export class Parser {
         else stages.push(this.#named())
       } while (this.#take('|'))
     }
-    this.#expect('', 'an operator, | or the end')
+    this.#expect('', 'an operator, | or the end of the query')
     return { stages, sinceMs: starts.length === 0 ? undefined : Math.max(...starts) }
   }
 
+  /** Parses the text as a single expression. */
   expression(): Term {
     const term = this.#term()
-    this.#expect('', 'an operator or the end')
+    this.#expect('', 'an operator or the end of the query')
     return term
   }
 
@@ -88,7 +88,7 @@ export class Parser {
     return { ...term, alias: this.#next.kind === 'text' ? unquote(this.#advance()) : this.#word() }
   }
 
-  /** Reads on while the operators bind more strongly than `outer`. */
+  /** Parses a term, consuming operators while their precedence is higher than `outer`. */
   #term(outer = 0): Term {
     if (++this.#depth > DEPTH_MAX) this.#fail(`at most ${DEPTH_MAX} levels of nesting`)
     let term = this.#operand()
@@ -122,7 +122,7 @@ export class Parser {
     }
     if (this.#take('-') || this.#take('+')) return call(token, [this.#term(STRENGTH_OF.sign)])
     if (strengthOf(token) !== STRENGTH_OF.infixFunction)
-      this.#fail('a column, a function, a number, a text in quotes, ( or [')
+      this.#fail('a column, a function, a number, a quoted string, ( or [')
     let name = this.#word()
     while (this.#take('.')) name += `.${this.#word()}`
     return { at, kind: 'column', name }
@@ -160,7 +160,7 @@ export class Parser {
 
   #fail(expected: string): never {
     const { at, text } = this.#next
-    throw new QueryError(at, `expected ${expected}, but found ${text.slice(0, 40) || 'the end'}`)
+    throw new QueryError(at, `expected ${expected}, but found ${text.slice(0, 40) || 'the end of the query'}`)
   }
 }
 
@@ -168,7 +168,7 @@ function call({ at, text }: Token, args: Term[]): Call {
   return { at, kind: 'call', name: text.toLowerCase(), args }
 }
 
-/** 0 for a token that cannot stand between two values. */
+/** Returns 0 for a token that is not an infix operator. */
 function strengthOf({ kind, text }: Token): number {
   const name = text.toLowerCase()
   const isFunction = kind === 'word' && name !== 'as' && name !== 'not'

@@ -1,6 +1,6 @@
 const DAY_MS = 86_400_000
 
-/** The time that lies `amount` units before `nowMs`. */
+/** Returns the time `amount` units before `nowMs`. */
 type TimeUnit = (nowMs: number, amount: number) => number
 
 const SPELLINGS: Readonly<Record<string, TimeUnit>> = {
@@ -13,7 +13,7 @@ const SPELLINGS: Readonly<Record<string, TimeUnit>> = {
   'yr year': (nowMs, amount) => monthsBefore(nowMs, 12 * Math.trunc(amount))
 }
 
-/** The unit of `last 2 hours`, in the singular or plural. Undefined: the word is none. */
+/** Looks up the unit of a time window such as `last 2 hours`, singular or plural. Returns undefined for an unknown unit. */
 export function timeUnit(word: string): TimeUnit | undefined {
   const singular = word.toLowerCase().replace(/s$/, '')
   return Object.entries(SPELLINGS).find(([names]) => names.split(' ').includes(singular))?.[1]
@@ -23,7 +23,7 @@ function monthsBefore(nowMs: number, months: number): number {
   const date = new Date(nowMs)
   const day = date.getDate()
   date.setMonth(date.getMonth() - months)
-  // A month before 31 March is the last day of February.
+  // One month before March 31 is the last day of February.
   if (date.getDate() !== day) date.setDate(0)
   return Number.isNaN(date.getTime()) ? -months * Number.POSITIVE_INFINITY : date.getTime()
 }

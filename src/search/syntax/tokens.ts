@@ -2,7 +2,7 @@ import { QueryError } from './query-error.js'
 
 export interface Token {
   readonly kind: 'word' | 'number' | 'text' | 'sign' | 'end'
-  /** As it stands in the query, with its quotes. */
+  /** The source text, including any quotes. */
   readonly text: string
   readonly at: number
 }
@@ -14,7 +14,7 @@ const PATTERNS = [
   ['sign', /<=|>=|<>|!=|[-+*/%<>=|,.()[\]]/y]
 ] as const
 
-/** The tokens of a query. The last one is of the kind `end`. */
+/** Splits a query into tokens. The last token always has kind `end`. */
 export function tokenize(query: string): Token[] {
   const tokens: Token[] = []
   for (let at = 0; at < query.length; ) {
@@ -28,7 +28,7 @@ export function tokenize(query: string): Token[] {
   return [...tokens, { kind: 'end', text: '', at: query.length }]
 }
 
-/** Only the quote has an escape, so that patterns keep their backslashes. */
+/** Returns the content of a string token. Only the quote character is unescaped, so that regular expressions keep their backslashes. */
 export function unquote({ text }: Token): string {
   return text.slice(1, -1).replaceAll(`\\${text[0]}`, text[0]!)
 }
@@ -41,5 +41,5 @@ function tokenAt(query: string, at: number): Token {
   }
   const found = query[at]!
   if (`"'`.includes(found)) throw new QueryError(at, `expected a closing ${found} on the same line`)
-  throw new QueryError(at, `expected a name, a number, a text in quotes or an operator, but found ${found}`)
+  throw new QueryError(at, `expected a name, a number, a quoted string or an operator, but found ${found}`)
 }

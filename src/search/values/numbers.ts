@@ -1,4 +1,4 @@
-/** The exact number `units` × 10^−`scale`. The scale is kept, because it decides how a division rounds. */
+/** An exact decimal, `units` × 10^−`scale`. The scale is preserved because it determines how division rounds. */
 export class Decimal {
   constructor(
     readonly units: bigint,
@@ -12,14 +12,14 @@ export class Decimal {
   }
 }
 
-/** A `number` is always a safe integer. */
+/** A numeric value. A `number` is always a safe integer. */
 export type Numeric = number | Decimal
 
-/** Enough for every double. */
+/** Enough to represent any double. */
 const DIGITS_MAX = 400
 const AVERAGE_SCALE = 8
 
-/** Undefined if the text is no decimal number, or one of too many digits. */
+/** Parses a decimal number. Returns undefined if the text is not a number or has too many digits. */
 export function parseNumber(text: string): Numeric | undefined {
   const match =
     text.length > DIGITS_MAX ? null : /^([+-]?(?=\.?\d)\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i.exec(text)
@@ -30,6 +30,7 @@ export function parseNumber(text: string): Numeric | undefined {
   return numeric(BigInt(whole + fraction) * powerOfTen(Math.max(0, -scale)), Math.max(0, scale))
 }
 
+/** Returns `units` × 10^−`scale`, as a `number` if the scale is 0 and the value is a safe integer. */
 export function numeric(units: bigint, scale = 0): Numeric {
   return scale === 0 && Number.isSafeInteger(Number(units)) ? Number(units) : new Decimal(units, scale)
 }
@@ -54,19 +55,19 @@ export function multiply(left: Numeric, right: Numeric): Numeric {
   return numeric(a.units * b.units, a.scale + b.scale)
 }
 
-/** Rounds half up to the scale of the dividend: 7 / 2 is 4, and 7.0 / 2 is 3.5. */
+/** Divides, rounding half up to the dividend's scale: 7 / 2 is 4, and 7.0 / 2 is 3.5. */
 export function divide(left: Numeric, right: Numeric): Numeric {
   const [a, b] = [decimal(left), decimal(right)]
   return numeric(quotient(a.units * powerOfTen(b.scale), b.units, 'up'), a.scale)
 }
 
-/** The remainder of the whole parts. */
+/** Returns the remainder of dividing the integer parts. */
 export function modulo(left: Numeric, right: Numeric): Numeric {
   const [a, b, scale] = aligned(left, right)
   return numeric((a / powerOfTen(scale)) % (b / powerOfTen(scale)))
 }
 
-/** Rounded half down to eight places. */
+/** Returns the mean, rounded half down to eight decimal places. */
 export function average(sum: Numeric, count: number): Numeric {
   const [a, b] = aligned(sum, count)
   return withoutTrailingZeros(new Decimal(quotient(a * powerOfTen(AVERAGE_SCALE), b, 'down'), AVERAGE_SCALE))

@@ -1,9 +1,9 @@
 import { compareNumbers, Decimal, type Numeric, parseNumber, withoutTrailingZeros } from './numbers.js'
 
-/** What an expression gives. A `Date` is always valid; it counts as epoch milliseconds, and shows as ISO 8601. */
+/** The result of an expression. A `Date` is always valid; it compares as epoch milliseconds and is displayed in ISO 8601 format. */
 export type Value = null | boolean | string | Numeric | Date | Value[] | Map<string, Value>
 
-/** Lists and maps are written as JSON. */
+/** Converts a value to a string. Lists and maps are rendered as JSON. */
 export function textOf(value: Value): string {
   if (value instanceof Date) return value.toISOString()
   if (Array.isArray(value)) return `[${value.map(jsonOf)}]`
@@ -11,13 +11,13 @@ export function textOf(value: Value): string {
   return String(value)
 }
 
-/** Undefined for all but numbers and times. */
+/** Returns the numeric value of a number or date, and undefined for any other type. */
 export function numberOf(value: Value): Numeric | undefined {
   if (typeof value === 'number' || value instanceof Decimal) return value
   return value instanceof Date ? value.getTime() : undefined
 }
 
-/** Also reads a text as a number. Throws if the value is none. */
+/** Converts a number, date or numeric string to a number. Throws for any other value. */
 export function requireNumber(value: Value): Numeric {
   const number = typeof value === 'string' ? parseNumber(value) : numberOf(value)
   if (number === undefined) throw new Error(`expected a number, but found ${jsonOf(value).slice(0, 40)}`)
@@ -32,7 +32,7 @@ export function isTrue(value: Value): boolean {
   return value === true || value === 'true'
 }
 
-/** Null is the smallest value. Two numbers compare by size, two lists by their items, and all else as texts. */
+/** Orders two values. Null sorts first, numbers compare numerically, lists element by element, and everything else as strings. */
 export function compare(left: Value, right: Value): number {
   if (left === null || right === null) return Number(left !== null) - Number(right !== null)
   if (Array.isArray(left) && Array.isArray(right)) {
@@ -49,7 +49,7 @@ export function compare(left: Value, right: Value): number {
   return one === other ? 0 : one < other ? -1 : 1
 }
 
-/** A text that is the same for equal values of the same type. */
+/** Returns a string that is the same for equal values of the same type. */
 export function keyOf(values: readonly Value[]): string {
   return values.map(value => jsonOf(value instanceof Decimal ? withoutTrailingZeros(value) : value)).join()
 }

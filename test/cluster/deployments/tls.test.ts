@@ -58,10 +58,7 @@ else {
       env: { AXONIQ_AXONSERVER_STANDALONE: 'true', MYELIN_TLS_CHECKINTERVAL: '200ms' }
     })
     const server = nodes.server('node')
-    t.match(
-      server.output,
-      /for axonserver\.megacorp\.com, and others are told to connect to axonserver\.localdomain/
-    )
+    t.match(server.output, /for axonserver\.megacorp\.com, but this node advertises axonserver\.localdomain/)
     t.match(await nodes.type('node', 'contexts', '-s', '-i'), /^default /m)
     const application = ['--token=the-token-of-the-applications', `--ca=${directory}/tls.crt`]
     await t.rejects(nodes.quicktest(machine, ...application, 'axonserver.localdomain'), /UNAVAILABLE/)
@@ -69,7 +66,7 @@ else {
     selfSigned(directory, 'axonserver.localdomain')
     await until(
       'the new certificate is served',
-      () => server.output.match(/new certificates are served/g)?.length === 3
+      () => server.output.match(/reloaded certificates/g)?.length === 3
     )
     t.same(await nodes.quicktest(machine, ...application, 'axonserver.localdomain'), [
       'axonserver.localdomain:8124'
@@ -104,7 +101,7 @@ else {
     for (const name of names.slice(1))
       await nodes
         .server(name)
-        .waitFor(/axonserver-1\.rakis\.nl shows a certificate for axonserver-1\.megacorp\.com/, 30_000)
+        .waitFor(/axonserver-1\.rakis\.nl presented a certificate for axonserver-1\.megacorp\.com/, 30_000)
     const contexts = async () => {
       const url = 'https://axonserver-1.megacorp.com:8024'
       const list = await nodes.type(
@@ -206,8 +203,7 @@ else {
       t.match(address, /^axonserver-[123]\.running-ee\.svc\.cluster\.local:8124$/)
 
     issueFor('axonserver-3')
-    const renewed = () =>
-      nodes.server('axonserver-3').output.match(/new certificates are served/g)?.length === 3
+    const renewed = () => nodes.server('axonserver-3').output.match(/reloaded certificates/g)?.length === 3
     await until('the new leaf is served', renewed)
     t.equal((await quicktest()).length, 3)
   })
@@ -267,7 +263,7 @@ else {
     await plain.waitFor(/If it uses TLS, set axoniq\.axonserver\.ssl\.enabled on this node too/, 30_000)
     await plain.stop()
     const foreign = await start(4, 'otherCA')
-    await foreign.waitFor(/is not accepted .*rootCA\.crt does not hold its authority/, 30_000)
+    await foreign.waitFor(/was rejected .*its CA is not in .*rootCA\.crt/, 30_000)
     t.same(await members(), [3, 3], 'no other node has joined')
   })
 

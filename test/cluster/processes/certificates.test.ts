@@ -98,7 +98,7 @@ t.test(
       const lines = nodes
         .server(name)
         .output.split('\n')
-        .filter(line => /new certificates are served/.test(line))
+        .filter(line => /reloaded certificates/.test(line))
       return lines.length >= 2
     }
 

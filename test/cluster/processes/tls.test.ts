@@ -103,7 +103,7 @@ t.test(
 
     const renewed = await runMyelin(['certs', 'node-2'], directory)
     t.equal(renewed.exitCode, 0)
-    await nodes.server('node-2').waitFor(/new certificates are served/, 10_000)
+    await nodes.server('node-2').waitFor(/reloaded certificates/, 10_000)
     await client.append('order-1', 10, 1)
 
     const { http } = await nodes.ports('node-2')

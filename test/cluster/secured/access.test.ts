@@ -66,10 +66,10 @@ t.test('a cluster with access control serves only what roles allow', { timeout: 
       })
       client.close()
     }
-    await refused('orders', undefined, 'AXONIQ-1000', /wants an access token/)
-    await refused('orders', 'somebody-elses-token', 'AXONIQ-1001', /not known/)
-    await refused('orders', INTERNAL, 'AXONIQ-1001', /not known/)
-    await refused('bills', token, 'AXONIQ-1001', /shop may not do APPEND_EVENT in context bills/)
+    await refused('orders', undefined, 'AXONIQ-1000', /requires an access token/)
+    await refused('orders', 'somebody-elses-token', 'AXONIQ-1001', /token is not valid/)
+    await refused('orders', INTERNAL, 'AXONIQ-1001', /token is not valid/)
+    await refused('bills', token, 'AXONIQ-1001', /shop is not authorized for APPEND_EVENT in context bills/)
     await refused('unknown', token, 'AXONIQ-1001', /unknown/)
     t.equal(await clients[0]!.lastToken(), 2)
   })
@@ -90,10 +90,10 @@ t.test('a cluster with access control serves only what roles allow', { timeout: 
       t.match(await reading[2], /./, 'a crash ends its streams')
       await run('node-1', 'register-application', '-a', 'shop', '-r', 'MONITOR@orders')
       for (const reason of await Promise.all(reading.slice(0, 2)))
-        t.match(reason, /shop may not do LIST_EVENTS/)
+        t.match(reason, /shop is not authorized for LIST_EVENTS/)
       await until('node-3, which is outside _admin, refuses the application, too', async () => {
         const error = await clients[2]!.lastToken().catch((error: { details: string }) => error)
-        return typeof error === 'object' && /shop may not do/.test(error.details)
+        return typeof error === 'object' && /shop is not authorized for/.test(error.details)
       })
     }
   )
@@ -152,7 +152,9 @@ t.test('a cluster with access control serves only what roles allow', { timeout: 
     await answers('GET', '?context=orders', 200)
     await answers('DELETE', '/mail?context=orders', 403)
     await grant('CONTEXT_ADMIN@orders')
-    await reads('the stream is refused', () => /mail may not do LIST_EVENTS/.test(stream.outcome ?? ''))
+    await reads('the stream is refused', () =>
+      /mail is not authorized for LIST_EVENTS/.test(stream.outcome ?? '')
+    )
     await answers('POST', '/mail/reset?to=tail&context=orders', 200)
 
     await grant('USE_CONTEXT@orders')

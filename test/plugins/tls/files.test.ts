@@ -25,7 +25,7 @@ function readerIn(t: Test, directory = t.testdir()) {
   return { directory, warnings, start, authority: new TestAuthority(directory) }
 }
 
-/** TLS for clients and nodes with these two files. */
+/** Returns the properties that enable TLS for clients and nodes with these two files. */
 const grpc = (chain: string, key: string) => ({
   [`${ssl}.enabled`]: true,
   [`${ssl}.cert-chain-file`]: chain,
@@ -33,7 +33,7 @@ const grpc = (chain: string, key: string) => ({
 })
 
 t.test(
-  'a file that TLS cannot use prevents the start, with file, property, reason and remedy in the error',
+  'refuses to start with an unusable file, and reports the file, property, reason and remedy',
   async t => {
     const { directory, authority, start } = readerIn(t)
     authority.write('good')
@@ -44,8 +44,8 @@ t.test(
     const file = (name: string, content: string) => writeFileSync(join(directory, name), content)
     file('empty.pem', '')
     file('text.pem', 'hello')
-    file('damaged.pem', authority.issued.certificate.replace(/\n[^-]{10}/, '\nAAAAAAAAAA'))
-    file('damaged.key', '-----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY-----\n')
+    file('corrupt.pem', authority.issued.certificate.replace(/\n[^-]{10}/, '\nAAAAAAAAAA'))
+    file('corrupt.key', '-----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY-----\n')
     const good = authority.issue()
     file('reversed.pem', authority.issued.certificate + good.certificate)
     file('reversed.key', good.key)
@@ -57,7 +57,7 @@ t.test(
         'the key of another certificate',
         'good.pem',
         'other.key',
-        /other\.key \(.*private-key-file\) is not the key of .*good\.pem .* Name the key/
+        /other\.key \(.*private-key-file\) does not match the certificate in .*good\.pem .* Specify the key/
       ],
       [
         'an expired certificate',
@@ -66,7 +66,7 @@ t.test(
         /old\.pem \(.*cert-chain-file\) .*expired on \d{4}-\d\d-\d\d\. Renew it/
       ],
       [
-        'a certificate that is valid from tomorrow',
+        'a certificate that is not valid yet',
         'young.pem',
         'young.key',
         /young\.pem .*not valid before .*clock/
@@ -75,26 +75,26 @@ t.test(
         'a certificate for clients only',
         'client.pem',
         'client.key',
-        /client\.pem .*not meant for servers.*serverAuth/
+        /client\.pem .*does not allow server authentication.*serverAuth/
       ],
-      ['a missing file', 'none.pem', 'good.key', /none\.pem .*is not there\. Correct .*cert-chain-file/],
+      ['a missing file', 'none.pem', 'good.key', /none\.pem .*does not exist\. Check .*cert-chain-file/],
       ['a directory', '.', 'good.key', /is a directory/],
       ['an empty file', 'empty.pem', 'good.key', /empty\.pem .*is empty/],
-      ['a file that is not PEM', 'text.pem', 'good.key', /text\.pem .*no certificate in PEM form/],
-      ['a damaged certificate', 'damaged.pem', 'good.key', /damaged\.pem .*cannot be read/],
+      ['a file that is not PEM', 'text.pem', 'good.key', /text\.pem .*no PEM certificate/],
+      ['a corrupt certificate', 'corrupt.pem', 'good.key', /corrupt\.pem .*cannot be parsed/],
       [
         'a certificate instead of the key',
         'good.pem',
         'good.pem',
-        /good\.pem \(.*private-key-file\) holds no private key/
+        /good\.pem \(.*private-key-file\) contains no PEM private key/
       ],
-      ['a damaged key', 'good.pem', 'damaged.key', /damaged\.key .*cannot be read/],
+      ['a corrupt key', 'good.pem', 'corrupt.key', /corrupt\.key .*cannot be parsed/],
       ['an encrypted key', 'good.pem', 'encrypted.key', /encrypted\.key .*is encrypted.*openssl pkey/],
       [
         'a chain in the wrong order',
         'reversed.pem',
         'reversed.key',
-        /reversed\.pem .*begins with .*number 2\. Put the server/
+        /reversed\.pem .*starts with .*number 2\. Put the server/
       ]
     ]
     for (const [what, chain, key, message] of cases)
@@ -104,39 +104,39 @@ t.test(
   }
 )
 
-t.test('a file that this user may not read is named in the error', async t => {
+t.test('names an unreadable file in the error', async t => {
   const { directory, authority, start } = readerIn(t, unprivilegedDirectory(t))
   authority.write('good')
   writeFileSync(join(directory, 'secret.key'), 'x', { mode: 0o000 })
   await t.rejects(
     unprivileged(directory, () => start(grpc('good.pem', 'secret.key'))),
     {
-      message: /secret\.key .*may not be read by this user/
+      message: /secret\.key .*is not readable by this user/
     }
   )
 })
 
-t.test('incomplete settings are refused, and the error names what is missing', async t => {
+t.test('rejects incomplete settings and names the missing property', async t => {
   const { authority, start } = readerIn(t)
   authority.write('node')
   const pair = grpc('node.pem', 'node.key')
-  await t.rejects(start({ [`${ssl}.enabled`]: true }), { message: /ssl\.enabled needs .*cert-chain-file/ })
+  await t.rejects(start({ [`${ssl}.enabled`]: true }), { message: /ssl\.enabled requires .*cert-chain-file/ })
   await t.rejects(start({ ...pair, [`${ssl}.client-auth`]: 'require' }), {
-    message: /ssl\.client-auth asks for certificates, and .*ssl\.trust-manager-file is not set/
+    message: /ssl\.client-auth enables client certificates, but .*ssl\.trust-manager-file is not set/
   })
   await t.rejects(start({ ...pair, [`${ssl}.internal-client-auth`]: 'require' }), {
-    message: /internal-client-auth asks .*internal-trust-manager-file is not set/
+    message: /internal-client-auth enables .*internal-trust-manager-file is not set/
   })
   await t.rejects(start({ 'security.require-ssl': true }), { message: /security\.require-ssl/ })
   await t.rejects(start({ 'security.require-ssl': true, 'server.ssl.enabled': false }), {
-    message: /Take one of them away/
+    message: /Remove one of the two settings/
   })
   await t.rejects(start({ 'server.ssl.key-store': 'a.jks', 'server.ssl.key-store-type': 'JKS' }), {
     message: /only PKCS12 .*keytool/
   })
   authority.write('internal')
   await t.rejects(start({ ...pair, [`${ssl}.internal-cert-chain-file`]: 'internal.pem' }), {
-    message: /node\.key .*is not the key of .*internal\.pem .*internal-private-key-file/
+    message: /node\.key .*does not match the certificate in .*internal\.pem .*internal-private-key-file/
   })
   const ports = await start({
     ...pair,
@@ -152,28 +152,27 @@ t.test('incomplete settings are refused, and the error names what is missing', a
   )
 })
 
-t.test(
-  'a certificate for servers only, as public authorities issue it, is refused for mutual TLS between nodes',
-  async t => {
-    const { directory, authority, start } = readerIn(t)
-    const { certificate, key } = authority.issue({ use: 'server' })
-    writeFileSync(join(directory, 'public.pem'), certificate)
-    writeFileSync(join(directory, 'public.key'), key)
-    const pair = grpc('public.pem', 'public.key')
-    await start(pair)
-    const mutual = {
-      [`${ssl}.internal-client-auth`]: 'require',
-      [`${ssl}.internal-trust-manager-file`]: 'ca.pem'
-    }
-    await t.rejects(start({ ...pair, ...mutual }), { message: /not meant for clients .*myelin certs/ })
+t.test('rejects a server-only certificate, as issued by public CAs, for mTLS between nodes', async t => {
+  const { directory, authority, start } = readerIn(t)
+  const { certificate, key } = authority.issue({ use: 'server' })
+  writeFileSync(join(directory, 'public.pem'), certificate)
+  writeFileSync(join(directory, 'public.key'), key)
+  const pair = grpc('public.pem', 'public.key')
+  await start(pair)
+  const mutual = {
+    [`${ssl}.internal-client-auth`]: 'require',
+    [`${ssl}.internal-trust-manager-file`]: 'ca.pem'
   }
-)
+  await t.rejects(start({ ...pair, ...mutual }), {
+    message: /does not allow client authentication, .*myelin certs/
+  })
+})
 
-t.test('a certificate without the host name of the node causes a warning with both names', async t => {
+t.test("warns if the certificate does not include the node's host name, and gives both names", async t => {
   const { authority, warnings, start } = readerIn(t)
   authority.write('node', { hosts: ['node.example.com'] })
   await start(grpc('node.pem', 'node.key'))
-  t.match(warnings[0], /for node\.example\.com, and others are told to connect to localhost/)
+  t.match(warnings[0], /for node\.example\.com, but this node advertises localhost/)
 })
 
 t.test('HTTP accepts PKCS#12 files with old and new ciphers, and finds the key by its alias', async t => {
@@ -194,17 +193,19 @@ t.test('HTTP accepts PKCS#12 files with old and new ciphers, and finds the key b
     t.equal(http!.plan.port, 'http')
     t.equal(http!.context.cert, certificate + authority.issued.certificate, 'the chain is complete')
     await t.rejects(start({ ...properties, 'server.ssl.key-store-password': 'wrong' }), {
-      message: /does not open with its password\. Correct server\.ssl\.key-store-password/
+      message: /cannot be opened with the configured password\. Check server\.ssl\.key-store-password/
     })
     await t.rejects(start({ ...properties, 'server.ssl.key-alias': 'tomcat' }), {
-      message: /no private key named tomcat\..* the file has: axonserver/
+      message: /no private key named tomcat\..* available aliases: axonserver/
     })
   }
-  await t.rejects(start({ 'server.ssl.key-store': 'ca.pem' }), { message: /ca\.pem .*no PKCS#12 file/ })
+  await t.rejects(start({ 'server.ssl.key-store': 'ca.pem' }), {
+    message: /ca\.pem .*not a valid PKCS#12 file/
+  })
 })
 
 t.test(
-  'a PKCS#12 file made by openssl, with an EC key and current ciphers, works',
+  'loads a PKCS#12 file that openssl created with an EC key and current ciphers',
   { skip: missingProgram('openssl') ?? false },
   async t => {
     const { directory, start } = readerIn(t)
@@ -219,7 +220,7 @@ t.test(
   }
 )
 
-t.test('config check reports how long certificates are valid, and their problems', async t => {
+t.test('config check reports certificate expiry dates and problems', async t => {
   const { directory, authority } = readerIn(t)
   authority.write('node')
   authority.write('brief', { days: 10, nowMs: Date.now() - 9 * 24 * 60 * 60_000 })
@@ -231,10 +232,10 @@ t.test('config check reports how long certificates are valid, and their problems
       )
     )
   const valid = await check('node')
-  t.match(valid.notes, [/port grpc: node, good until .* \(99 days\)/, /internal/])
+  t.match(valid.notes, [/port grpc: node, valid until .* \(99 days\)/, /internal/])
   t.strictSame([valid.problems, valid.warnings], [[], []])
   const expiring = await check('brief')
   t.match(expiring.warnings, [/\(0 days\)/, /internal/])
   t.strictSame([expiring.problems, expiring.notes], [[], []])
-  t.match(await check('none'), { problems: [/none\.pem .*is not there/] })
+  t.match(await check('none'), { problems: [/none\.pem .*does not exist/] })
 })

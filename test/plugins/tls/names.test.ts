@@ -8,10 +8,10 @@ import { missingProgram } from '../../support/client-checks.js'
 
 const skip = missingProgram('openssl') ?? false
 
-/** A certificate with this subject and these alternative names, in the notation of openssl. */
+/** Creates a certificate with this subject and these alternative names, given in openssl notation. */
 function certificate(t: Test, subject: string, alternativeNames = ''): X509Certificate {
   const directory = t.testdir()
-  // The names are in the file: with OpenSSL 4, an extension given by -addext cannot refer to a section.
+  // The names go into the config file, because in OpenSSL 4 an extension passed with -addext cannot refer to a section.
   const config = [
     '[req]',
     'distinguished_name=subject',
@@ -38,7 +38,7 @@ function certificate(t: Test, subject: string, alternativeNames = ''): X509Certi
   return new X509Certificate(execFileSync('openssl', args, { cwd: directory, stdio: 'pipe' }))
 }
 
-t.test('a text that looks like a common name, inside another field, names nobody', { skip }, async t => {
+t.test('ignores text that looks like a common name inside another field', { skip }, async t => {
   for (const lineEnd of ['\u2028', '\u2029', '\r', '\v']) {
     const guest = certificate(t, `/O=x${lineEnd}CN=orders/CN=guest`)
     t.equal(commonNameOf(guest), 'guest')
@@ -52,7 +52,7 @@ t.test('a certificate with two common names identifies no application', { skip }
   t.equal(commonNameOf(certificate(t, '/CN=guest/CN=orders')), undefined)
 })
 
-t.test('a URI inside another alternative name names nobody', { skip }, async t => {
+t.test('ignores a URI embedded in another alternative name', { skip }, async t => {
   const hidden = certificate(t, '/CN=guest', 'dirName:other,DNS:host,IP:::1')
   t.match(hidden.subjectAltName, 'URI:spiffe://shop/orders', 'the text contains it')
   t.equal(uriOf(hidden), undefined)

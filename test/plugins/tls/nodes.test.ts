@@ -22,7 +22,7 @@ interface Changes {
   readonly isPlain?: boolean
 }
 
-/** A node with its own certificate. It listens on an address that the certificate should contain. */
+/** Starts a node with its own certificate, listening on an address that the certificate is expected to include. */
 async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
   const { name = `node-${++incarnations}`, hosts = [host], clientAuth = 'require', isPlain = false } = changes
   const warnings: string[] = []
@@ -61,7 +61,7 @@ async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
   return { name, network, address, warnings, call }
 }
 
-t.test('nodes with certificates of one authority can communicate', async t => {
+t.test('nodes with certificates from the same CA can communicate', async t => {
   const authority = new TestAuthority(t.testdir())
   for (const clientAuth of ['none', 'require'] as const) {
     const [a, b] = await Promise.all([
@@ -73,7 +73,7 @@ t.test('nodes with certificates of one authority can communicate', async t => {
   }
 })
 
-t.test('a refused node learns the reason, and the other side logs it', async t => {
+t.test('a rejected node is told why, and its peer logs the reason', async t => {
   const directory = t.testdir()
   const authority = new TestAuthority(directory)
   const foreign = new TestAuthority(directory, 'foreign')
@@ -82,32 +82,36 @@ t.test('a refused node learns the reason, and the other side logs it', async t =
   const misnamed = await start(t, authority, { hosts: ['other.example.com'] })
   t.match(
     await node.call(misnamed),
-    /127\.0\.0\.1 shows a certificate for other\.example\.com.*internal-hostname/
+    /127\.0\.0\.1 presented a certificate for other\.example\.com.*internal-hostname/
   )
-  t.match(await misnamed.call(node), /is not for 127\.0\.0\.1, the internal address/)
-  await until('the refusal is logged', () => node.warnings.some(line => /is not for 127\.0\.0\.1/.test(line)))
+  t.match(await misnamed.call(node), /is not valid for 127\.0\.0\.1, the internal address/)
+  await until('the rejection is logged', () =>
+    node.warnings.some(line => /is not valid for 127\.0\.0\.1/.test(line))
+  )
 
   const stranger = await start(t, authority, { authority: foreign })
-  t.match(await node.call(stranger), /authority is not in .*ca\.pem/)
-  t.match(await stranger.call(node), /is not accepted .*ca\.pem does not hold its authority/)
+  t.match(await node.call(stranger), /CA is not in .*ca\.pem/)
+  t.match(await stranger.call(node), /was rejected .*its CA is not in .*ca\.pem/)
 
   const easy = await start(t, authority, { clientAuth: 'none' })
-  t.equal(await easy.call(node), 'hello', 'nodes show their certificate even if they require none')
+  t.equal(await easy.call(node), 'hello', 'nodes present their certificate even if they do not require one')
 
   const distrustful = await start(t, authority, { trusts: foreign })
-  t.match(await distrustful.call(node), /authority is not in .*foreign\.pem/)
+  t.match(await distrustful.call(node), /CA is not in .*foreign\.pem/)
   await until('the node logs a warning', () =>
-    node.warnings.some(line => /may not accept the certificate of this server/.test(line))
+    node.warnings.some(line => /possibly because it rejected this server's certificate/.test(line))
   )
 })
 
-t.test('TLS on one side only is refused with a reason', async t => {
+t.test('a connection with TLS on only one side fails with an explanation', async t => {
   const authority = new TestAuthority(t.testdir())
   const [node, plain] = await Promise.all([start(t, authority), start(t, authority, { isPlain: true })])
-  t.match(await node.call(plain), /speaks no TLS.* on all nodes/)
+  t.match(await node.call(plain), /does not use TLS.* on all nodes/)
   t.match(await plain.call(node), /If it uses TLS, set .*ssl\.enabled on this node too/)
-  await until('the node logs it', () => node.warnings.some(line => /speaks no TLS/.test(line)))
-  await until('so does the node without TLS', () =>
+  await until('the node with TLS logs the failure', () =>
+    node.warnings.some(line => /does not use TLS/.test(line))
+  )
+  await until('the node without TLS logs the failure', () =>
     plain.warnings.some(line => /the peer uses TLS/.test(line))
   )
 })

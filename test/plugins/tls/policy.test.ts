@@ -76,15 +76,18 @@ t.test('a port accepts only the listed versions and cipher suites', async t => {
   }
 })
 
-t.test('versions and cipher suites that cannot be enforced stop the start', async t => {
-  await t.rejects(start({ 'server.ssl.enabled-protocols': 'TLS1.3' }), /"TLS1\.3", which is no TLS version/)
+t.test('refuses to start with versions or cipher suites that it cannot enforce', async t => {
+  await t.rejects(
+    start({ 'server.ssl.enabled-protocols': 'TLS1.3' }),
+    /"TLS1\.3", which is not a TLS version/
+  )
   await t.rejects(start({ 'server.ssl.ciphers': 'HIGH:!SHA1' }), /OpenSSL expressions are not supported/)
-  await t.rejects(start({ 'server.ssl.ciphers': 'TLS_RSA_WITH_RC4_128_SHA' }), /names no cipher suite/)
+  await t.rejects(start({ 'server.ssl.ciphers': 'TLS_RSA_WITH_RC4_128_SHA' }), /contains no cipher suite/)
   const disjoint = { [`${ssl}.enabled-protocols`]: 'TLSv1.2', [`${ssl}.ciphers`]: 'TLS_AES_256_GCM_SHA384' }
-  await t.rejects(start(disjoint), /names no cipher suite that this server offers for TLSv1\.2/)
+  await t.rejects(start(disjoint), /contains no cipher suite that this server supports for TLSv1\.2/)
 })
 
-t.test('HTTPS can trust other authorities than gRPC', async t => {
+t.test('HTTPS and gRPC can trust different CAs', async t => {
   const [grpc, , http] = portPlans(
     settingsFrom({
       [`${ssl}.enabled`]: true,

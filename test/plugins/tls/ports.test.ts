@@ -54,7 +54,7 @@ function read(options: RequestOptions): Promise<string> {
   })
 }
 
-t.test('HTTP requires a certificate if configured, but the port of the actuator never does', async t => {
+t.test('HTTP requires a client certificate if configured, but the actuator port never does', async t => {
   const { authority, ports } = await portsOf(t, {
     'server.ssl.client-auth': 'need',
     'management.server.port': 9
@@ -72,10 +72,10 @@ t.test('HTTP requires a certificate if configured, but the port of the actuator 
   t.equal(await read({ port: actuator, ca }), 'here')
   const plain = getHttp({ host: '127.0.0.1', port: http })
   const [error] = (await once(plain, 'error')) as [NodeJS.ErrnoException]
-  t.match(error.code, /ECONNRESET|HPE_/, 'without TLS there is no answer')
+  t.match(error.code, /ECONNRESET|HPE_/, 'a plaintext request gets no response')
 })
 
-t.test('the log names the right port for a caller that speaks only HTTP/2 to the HTTP port', async t => {
+t.test('logs the correct port when an HTTP/2-only client connects to the HTTP port', async t => {
   const { ports, warnings } = await portsOf(t)
   const http = listener(t, { tls: ports.port('http') })
   await http.listen([])
@@ -84,7 +84,7 @@ t.test('the log names the right port for a caller that speaks only HTTP/2 to the
   t.match(warnings.at(-1), { reason: /does not offer HTTP\/1\.1.*axoniq\.axonserver\.port/ })
 })
 
-t.test('an optional client certificate must be valid when a client shows one', async t => {
+t.test('an optional client certificate must be valid if it is presented', async t => {
   const { authority, ports } = await portsOf(t, { [`${ssl}.client-auth`]: 'optional' })
   const accepted: Socket[] = []
   const connections = new TcpListener({
@@ -114,7 +114,7 @@ t.test('an optional client certificate must be valid when a client shows one', a
   t.equal(accepted.length, 2)
 })
 
-t.test('a trust file with the issuing authority alone is enough, also after a renewal', async t => {
+t.test('trusting only the issuing CA is sufficient, even after a renewal', async t => {
   const directory = t.testdir()
   const root = new TestAuthority(directory, 'root')
   const issuing = root.issue({ name: 'Issuing', use: 'authority' })
@@ -173,7 +173,7 @@ t.test('a trust file with the issuing authority alone is enough, also after a re
   t.same(await accepts('internal', true), [true, true])
 })
 
-t.test('a node without a certificate is refused, also when it resumes a session', async t => {
+t.test('rejects a node without a certificate, even if it resumes a session', async t => {
   const { authority, ports } = await portsOf(t, { [`${ssl}.internal-client-auth`]: 'require' })
   const refusals: (string | undefined)[] = []
   const connections = new TcpListener({
@@ -206,10 +206,10 @@ t.test('a node without a certificate is refused, also when it resumes a session'
   const { ticket } = await reach()
   await reach(ticket)
   t.equal(refusals.length, 2)
-  for (const refusal of refusals) t.match(refusal, /shows no certificate\. Set .*internal-client-auth/)
+  for (const refusal of refusals) t.match(refusal, /presented no certificate\. Set .*internal-client-auth/)
 })
 
-t.test('connections that begin no handshake are closed to make space for others', async t => {
+t.test('closes connections that start no handshake, to free capacity for others', async t => {
   const { authority, ports } = await portsOf(t)
   let accepted = 0
   const connections = new TcpListener({
@@ -233,7 +233,7 @@ t.test('connections that begin no handshake are closed to make space for others'
   )
   await eventually(
     () => strangers.filter(({ closed }) => closed).length === 7,
-    'all but the newest are ended'
+    'all but the newest connections are closed'
   )
   const node = ports.connect({ host: '127.0.0.1', port: connections.port })
   await once(node, 'secureConnect')
@@ -241,7 +241,7 @@ t.test('connections that begin no handshake are closed to make space for others'
   t.ok(authority)
 })
 
-t.test('without settings there is no TLS, and a port refuses to start without the TLS it needs', async t => {
+t.test('TLS is off by default, and a port that requires TLS refuses to start without it', async t => {
   const kernel = await TestKernel.start({ plugins: [tls] })
   t.teardown(() => kernel.stop())
   t.equal(kernel.services.get(Tls).port('grpc'), undefined)

@@ -16,10 +16,10 @@ const ssl = 'axoniq.axonserver.ssl'
 const DAY_MS = 86_400_000
 
 t.test(
-  'certificates made with common openssl commands work',
+  'accepts certificates created with common openssl commands',
   { skip: missingProgram('openssl') ?? false },
   async t => {
-    // Without this extension, a current OpenSSL makes a version 3 root that may not sign certificates.
+    // Without this extension, current OpenSSL releases create a version 3 root that is not allowed to sign certificates.
     const directory = t.testdir({ 'rootCA.ext': 'basicConstraints=critical,CA:TRUE\n' })
     const openssl = (line: string) =>
       execFileSync('openssl', line.split(' '), { cwd: directory, stdio: 'pipe' })
@@ -37,8 +37,8 @@ t.test(
   }
 )
 
-// The commands above make version 1 certificates with OpenSSL 3.0, and version 3 with current releases.
-t.test('version 1 certificates with only a common name work', async t => {
+// The commands above create version 1 certificates with OpenSSL 3.0, and version 3 with current releases.
+t.test('accepts version 1 certificates that have only a common name', async t => {
   const authority = version1Certificate('example.com')
   const { certificate, key } = version1Certificate('localhost', authority)
   const keyStore = forge.pkcs12.toPkcs12Asn1(key, certificate, 'axonserver', { friendlyName: 'axonserver' })
@@ -73,14 +73,14 @@ function version1Certificate(commonName: string, issuer?: KeyedCertificate): Key
   certificate.setIssuer((issuer?.certificate ?? certificate).subject.attributes)
   const signer = issuer?.key ?? key
   certificate.sign(signer, forge.md.sha256.create())
-  // Version 1 omits the version field (RFC 5280 §4.1.2.1), which node-forge always writes. So it is removed, and the rest signed again.
+  // Version 1 omits the version field (RFC 5280 §4.1.2.1), which node-forge always writes, so remove it and sign the rest again.
   const signed = certificate.tbsCertificate
   signed.value = signed.value.slice(1)
   certificate.signature = signer.sign(forge.md.sha256.create().update(forge.asn1.toDer(signed).getBytes()))
   return { certificate, key }
 }
 
-/** Connects to each port of a node that requires client certificates, with `rootCA.crt` and the files `node.*` of the directory. */
+/** Connects to each port of a node that requires client certificates, using `rootCA.crt` and `node.*` from the directory. */
 async function checkAllPorts(t: Test, directory: string): Promise<void> {
   const tls = new TlsPorts({ clock: systemClock, log: silentLogger, checkIntervalMs: 0 })
   const settings = {

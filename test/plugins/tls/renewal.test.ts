@@ -49,7 +49,7 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
     ca: authority.issued.certificate,
     ALPNProtocols: ['h2']
   }
-  /** The common name that the server shows now, or why there is no connection. */
+  /** Returns the common name that the server currently presents, or the reason that the connection failed. */
   const shown = (changes: object = {}) =>
     new Promise<string>(resolve => {
       const socket: TLSSocket = connectTls({ ...options, ...changes })
@@ -63,7 +63,7 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
   return { directory, authority, ports, said, server, options, shown }
 }
 
-t.test('renewed certificates are served without a restart, and open streams go on', async t => {
+t.test('serves renewed certificates without a restart, and open streams continue', async t => {
   const { directory, authority, ports, said, server, options, shown } = await served(t)
   const session = connectHttp2(`https://127.0.0.1:${server.port}`, { ca: options.ca })
   t.teardown(() => session.destroy())
@@ -75,25 +75,25 @@ t.test('renewed certificates are served without a restart, and open streams go o
   const exchangeOne = async () => {
     const before = answered
     stream.write(frame(Buffer.from('hello')))
-    await eventually(() => answered >= before + 10, 'the stream answers')
+    await eventually(() => answered >= before + 10, 'the stream responds')
   }
   await exchangeOne()
   t.equal(await shown(), 'first')
 
   const renewed = authority.issue({ name: 'second' })
   writeFileSync(join(directory, 'node.pem'), renewed.certificate)
-  const isRefused = (line: string) => /not the key of/.test(line) && /"grpc"/.test(line)
-  await eventually(() => said.some(isRefused), 'half of a renewal is reported')
+  const isRefused = (line: string) => /does not match the certificate/.test(line) && /"grpc"/.test(line)
+  await eventually(() => said.some(isRefused), 'the incomplete renewal is reported')
   t.equal(await shown(), 'first', 'the old certificate and key stay in use')
   const health = tlsHealth(() => ports.ports, Date.now)
   t.match(await health.check(), {
     status: 'WARN',
-    details: { grpc: { refused: /not the key of/, daysLeft: 99 } }
+    details: { grpc: { refused: /does not match the certificate/, daysLeft: 99 } }
   })
 
   writeFileSync(join(directory, 'node.key'), renewed.key)
   await eventually(
-    () => said.filter(line => /new certificates are served/.test(line)).length === 2,
+    () => said.filter(line => /reloaded certificates/.test(line)).length === 2,
     'the renewal is complete on both ports'
   )
   t.equal(await shown(), 'second')
@@ -131,13 +131,13 @@ t.test('renewed certificates are served on every address of localhost', async t 
     })
   t.equal(await shownAt('127.0.0.1'), 'first')
   authority.write('node', { name: 'second' })
-  const isRenewed = (line: string) => /new certificates are served/.test(line) && /"http"/.test(line)
+  const isRenewed = (line: string) => /reloaded certificates/.test(line) && /"http"/.test(line)
   await eventually(() => said.some(isRenewed), 'the renewal is complete')
   t.equal(await shownAt('127.0.0.1'), 'second')
   t.match(await shownAt('::1'), /^(second|nobody)$/)
 })
 
-t.test('an authority that expires soon is reported, too', async t => {
+t.test('also reports a CA that expires soon', async t => {
   const day = 24 * 60 * 60_000
   const { directory, ports, said } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
   const health = tlsHealth(() => ports.ports, Date.now)
@@ -148,7 +148,7 @@ t.test('an authority that expires soon is reported, too', async t => {
   t.match(await health.check(), { status: 'WARN' })
 })
 
-t.test('the authority for client certificates can be replaced without a restart', async t => {
+t.test('the CA for client certificates can be replaced without a restart', async t => {
   const { directory, authority, ports, said, shown } = await served(t, {
     [`${ssl}.client-auth`]: 'require',
     [`${ssl}.trust-manager-file`]: 'clients.pem'
@@ -158,19 +158,17 @@ t.test('the authority for client certificates can be replaced without a restart'
   t.equal(await shown(), 'ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED')
   const other = new TestAuthority(directory, 'other')
   const foreign = other.issue({ name: 'app', use: 'client' })
-  t.not(
+  const disconnected = /^(closed|ECONNRESET|EPIPE)$/
+  t.match(
     await shown({ cert: foreign.certificate, key: foreign.key }),
-    'first',
-    'a certificate of another authority is refused'
+    disconnected,
+    'a certificate from another CA is rejected'
   )
-  t.match(said.join('\n'), /certificate of the caller is not accepted/)
+  t.match(said.join('\n'), /client's certificate was rejected/)
   t.ok(ports.ports[0]!.handshakes.failures >= 2)
 
   copyFileSync(other.file, join(directory, 'clients.pem'))
-  await eventually(
-    () => said.some(line => /new certificates are served/.test(line)),
-    'the authority is replaced'
-  )
+  await eventually(() => said.some(line => /reloaded certificates/.test(line)), 'the CA is replaced')
   t.equal(await shown({ cert: foreign.certificate, key: foreign.key }), 'first')
-  t.not(await shown({ cert, key }), 'first', 'a certificate of the old authority is refused')
+  t.match(await shown({ cert, key }), disconnected, 'a certificate from the old CA is rejected')
 })
