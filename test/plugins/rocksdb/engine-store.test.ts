@@ -43,7 +43,7 @@ t.test('an empty or oversized key is rejected', async t => {
   await t.rejects(store.getMany([Buffer.from('a'), Buffer.alloc(0)]), words)
   const batch = store.batch()
   t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), words)
-  t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), { message: /at most 131072 bytes/ })
+  t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), { message: /must not exceed 131072 bytes/ })
   t.equal(batch.length, 0)
 })
 
