@@ -19,7 +19,7 @@ import {
   ServerError
 } from '../../src/wire/index.js'
 import type { CallerRegistry } from './caller-registry.js'
-import type { MethodCounters } from './method-counters.js'
+import type { MethodCounters } from './method-table.js'
 
 export interface ExchangeOptions {
   readonly log: Logger

@@ -1,6 +1,6 @@
 import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import type { GrpcServer } from './grpc-server.js'
-import type { MethodCounters } from './method-counters.js'
+import type { MethodCounters } from './method-table.js'
 
 type MethodMetric = Pick<Measurement, 'name' | 'kind' | 'description' | 'unit'> & {
   readonly read: (counters: MethodCounters) => number

@@ -1,14 +1,16 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, systemClock } from '../../src/kernel/index.js'
 import { type ContextGate, type GrpcService, MemoryQuota } from '../../src/wire/grpc/index.js'
-import { ReassemblyBudget } from '../../src/wire/http2/index.js'
+import { ReassemblyBudget, type TransportCall } from '../../src/wire/http2/index.js'
 import { type AccessGate, type PortTls, TcpListener } from '../../src/wire/index.js'
-import { createCallDispatcher } from './call-service.js'
 import { CallerRegistry } from './caller-registry.js'
+import type { ExchangeOptions } from './exchange.js'
 import { GrpcJsTransport } from './grpc-js/grpc-js-transport.js'
 import { MethodTable } from './method-table.js'
 import { OwnTransport } from './own/own-transport.js'
+import { StreamExchange } from './stream-exchange.js'
 import type { Transport } from './transport.js'
+import { UnaryExchange } from './unary-exchange.js'
 
 export type TransportName = 'own' | 'grpc-js'
 
@@ -108,5 +110,20 @@ export class GrpcServer {
     this.connections.destroy()
     await this.connections.closed(drainMs)
     this.transport.destroy()
+  }
+}
+
+/** Creates the function that dispatches a transport's calls to service methods. That function returns false for an unknown path. */
+function createCallDispatcher(methods: MethodTable, options: ExchangeOptions) {
+  return (path: string, call: TransportCall): boolean => {
+    const served = methods.paths.get(path)
+    if (served === undefined) return false
+    const { method, counters } = served
+    const exchange =
+      method.kind === 'unary'
+        ? new UnaryExchange(call, method, counters, options)
+        : new StreamExchange(call, method, counters, options)
+    exchange.open()
+    return true
   }
 }

@@ -2,7 +2,7 @@ import type { StreamCall, StreamListener, StreamMethod } from '../../src/wire/gr
 import type { TransportCall } from '../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../src/wire/index.js'
 import { Exchange, type ExchangeOptions } from './exchange.js'
-import type { MethodCounters } from './method-counters.js'
+import type { MethodCounters } from './method-table.js'
 
 /** A client-streaming, server-streaming or bidirectional call. */
 export class StreamExchange extends Exchange implements StreamCall {

@@ -2,7 +2,7 @@ import type { UnaryCall, UnaryMethod } from '../../src/wire/grpc/index.js'
 import { reassemblyLimitError, type TransportCall } from '../../src/wire/http2/index.js'
 import { GrpcStatus } from '../../src/wire/index.js'
 import { Exchange, type ExchangeOptions } from './exchange.js'
-import type { MethodCounters } from './method-counters.js'
+import type { MethodCounters } from './method-table.js'
 
 /** A unary call. The request is passed to the service when the client half-closes. */
 export class UnaryExchange extends Exchange implements UnaryCall {

@@ -1,13 +1,10 @@
-export type {
-  CallChannelOptions,
-  CallCounters,
-  CallLimits
-} from './calls/call-channel.js'
+export type { CallChannelOptions, CallCounters, CallLimits } from './calls/call-channel.js'
 export { callNode, NodeCallError } from './calls/call-node.js'
 export { InboundCalls, type InboundCallsOptions } from './calls/inbound-calls.js'
 export { OutboundCalls } from './calls/outbound-calls.js'
 export { RejectedCall } from './calls/rejected-call.js'
-export { Forwarding, type ForwardingOptions } from './forwarding/forwarding.js'
+export { Forwarding } from './forwarding/forwarding.js'
+export type { ForwardingOptions } from './forwarding/forwarding-context.js'
 export { ObservedStream } from './forwarding/observed-stream.js'
 export * from './frames/index.js'
 export {
@@ -18,8 +15,7 @@ export {
   type PeerAddress,
   type PeerTarget
 } from './node-calls.js'
-export { NodeService } from './node-service.js'
 export { type PeerHandshake, type PeerInfo, PeerLink } from './peer-link.js'
 export { RefusalLog } from './refusal-log.js'
 export { defineRpc, RAW_BYTES, RpcClient, type RpcMethod, rpcHandler } from './rpc.js'
-export { ClientMethods, ServedMethods } from './served-methods.js'
+export { ClientMethods, NodeService, ServedMethods } from './served-methods.js'

@@ -9,6 +9,17 @@ import {
   ServerError
 } from '../wire/index.js'
 
+/**
+ * A service that only other nodes may call. Its methods are ordinary `GrpcMethod`s, with `call.peer` set to the name of the calling node.
+ * All of them are `anyContext`, so the service interprets the context itself. They become available once all plugins have started; until
+ * then, calls fail with AXONIQ-1500 and `isUnprocessed`.
+ */
+export interface NodeService {
+  readonly methods: readonly GrpcMethod[]
+}
+
+export const NodeService = token<NodeService>('peers/NodeService@1')
+
 /** Makes the client-facing methods available to peers, which forward their clients' calls. The gRPC plugin registers them once ready. */
 export interface ClientMethods {
   serve(methods: readonly GrpcMethod[], gate?: ContextGate, access?: AccessGate): void

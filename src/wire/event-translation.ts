@@ -1,6 +1,5 @@
 import { isUtf8 } from 'node:buffer'
-import { readEmbeddedMessage } from './scan/embedded-message.js'
-import { FieldReader } from './scan/field-reader.js'
+import { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
 import { formatJavaDouble } from './scan/java-double.js'
 import { encodeInt64Fields, wrapMessage } from './scan/splice.js'
 import { readTypedMap, type TypedValue } from './scan/typed-values.js'

@@ -5,12 +5,7 @@ export {
   type HeldCall,
   type Identity
 } from './access/access-gate.js'
-export {
-  ALL_RIGHTS,
-  anonymousRights,
-  CallRights,
-  NO_RIGHTS
-} from './access/call-rights.js'
+export { ALL_RIGHTS, anonymousRights, CallRights, NO_RIGHTS } from './access/call-rights.js'
 export { CALLER_BYTES_MAX, encodeCaller, forwardedRights } from './access/forwarded-caller.js'
 export { OPERATIONS, type Operation } from './access/operation.js'
 export { isRole, ROLES, type Role } from './access/role.js'
@@ -53,7 +48,6 @@ export { createInterception, type Intercept, type Interception } from './interce
 export { type InterceptedMessage, Interceptor } from './intercept/interceptor.js'
 export { MalformedMessageError } from './malformed-message-error.js'
 export { checkPort } from './port-check.js'
-export { readEmbeddedMessage } from './scan/embedded-message.js'
 export { scanEnvelope } from './scan/envelope-scan.js'
 export {
   checkEvents,
@@ -64,7 +58,7 @@ export {
   scanReadFromLeader
 } from './scan/event-scan.js'
 export { encodeEventSignal } from './scan/event-signal.js'
-export { FieldReader } from './scan/field-reader.js'
+export { FieldReader, readEmbeddedMessage } from './scan/field-reader.js'
 export type { MetaDataText } from './scan/meta-data-scan.js'
 export {
   type CommandHead,

@@ -6,7 +6,6 @@ import {
   type ServerInterceptor
 } from '@grpc/grpc-js'
 import type { TransportOptions } from '../transport.js'
-import { enlargeWindows } from './flow-window.js'
 import { GrpcJsCall } from './grpc-js-call.js'
 import { takeOverStream } from './internals.js'
 
@@ -58,4 +57,18 @@ class TakeoverListener implements Listener {
   onCancel(): void {
     this.#taken?.onTransportClosed()
   }
+}
+
+/** With the HTTP/2 default of 64 KiB, a 2 ms round trip would cap a stream at 32 MB/s. */
+const STREAM_WINDOW_BYTES = 512 * 1024
+const CONNECTION_WINDOW_BYTES = 4 * 1024 * 1024
+
+const enlarged = new WeakSet<ServerHttp2Session>()
+
+/** Enlarges the flow-control windows of a connection on its first call. */
+function enlargeWindows(session: ServerHttp2Session | undefined): void {
+  if (session === undefined || enlarged.has(session) || session.destroyed) return
+  enlarged.add(session)
+  session.settings({ initialWindowSize: STREAM_WINDOW_BYTES })
+  session.setLocalWindowSize(CONNECTION_WINDOW_BYTES)
 }

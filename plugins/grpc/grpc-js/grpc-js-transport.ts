@@ -3,8 +3,8 @@ import { type ConnectionInjector, Server, ServerCredentials } from '@grpc/grpc-j
 import { counter, type Measurement } from '../../../src/kernel/index.js'
 import type { MethodTable } from '../method-table.js'
 import type { Transport, TransportOptions } from '../transport.js'
-import { getHttp2Server } from './borrowed-sessions.js'
 import { callInterceptor } from './call-interceptor.js'
+import { getHttp2Server } from './internals.js'
 import { SessionWatchdog } from './session-watchdog.js'
 
 /** Per-connection stream limit. It is high because every command, query and append uses its own stream. */

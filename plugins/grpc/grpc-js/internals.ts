@@ -1,6 +1,6 @@
 import assert from 'node:assert'
-import type { ServerHttp2Stream } from 'node:http2'
-import type { ServerInterceptingCallInterface } from '@grpc/grpc-js'
+import type { Http2Server, ServerHttp2Stream } from 'node:http2'
+import type { Server, ServerInterceptingCallInterface } from '@grpc/grpc-js'
 
 /**
  * A grpc-js call with its underlying HTTP/2 stream exposed. grpc-js delivers messages one at a time, with a promise and a stream pause for
@@ -23,4 +23,15 @@ export function takeOverStream(call: ServerInterceptingCallInterface): RawCall {
   raw.stream.removeAllListeners('data')
   raw.stream.removeAllListeners('end')
   return raw
+}
+
+/** Returns the HTTP/2 server inside grpc-js, which owns the sessions. This field is also private to grpc-js. */
+export function getHttp2Server(server: Server): Http2Server {
+  const { http2Servers } = server as unknown as { http2Servers?: ReadonlyMap<Http2Server, unknown> }
+  const [http2Server] = http2Servers?.keys() ?? []
+  assert(
+    typeof http2Server?.on === 'function',
+    'cannot access the HTTP/2 server in this version of @grpc/grpc-js; version 1.14 is required'
+  )
+  return http2Server
 }

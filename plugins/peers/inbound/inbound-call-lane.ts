@@ -1,7 +1,6 @@
 import type { Clock, Timer } from '../../../src/kernel/index.js'
 import { InboundCalls, type InboundCallsOptions, type OpenedFrame } from '../../../src/peers/index.js'
-import type { InboundConnection } from './inbound-connection.js'
-import type { LaneHandler } from './inbound-stream.js'
+import type { InboundConnection, LaneHandler } from './inbound-connection.js'
 
 export interface InboundCallLaneOptions extends InboundCallsOptions {
   readonly clock: Clock

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import type { TLSSocket } from 'node:tls'
-import type { Timer } from '../../../src/kernel/index.js'
+import type { Clock, Timer } from '../../../src/kernel/index.js'
 import {
   computeProof,
   decodeHello,
@@ -14,9 +14,45 @@ import {
   newNonce,
   type OpenedFrame
 } from '../../../src/peers/index.js'
+import type { PortTls } from '../../../src/wire/index.js'
 import { FrameSocket } from '../sockets/frame-socket.js'
-import type { LaneHandler } from './inbound-stream.js'
-import type { PeerListener } from './peer-listener.js'
+import type { LocalIdentity } from '../sockets/identity.js'
+
+/** Handles the frames of an inbound connection after the handshake. */
+export interface LaneHandler {
+  onFrame(frame: OpenedFrame): void
+  onDrain?(): void
+  /** Returns the last frame to send when this node shuts down. */
+  goodbye?(): Buffer
+  /** Called when the connection has closed. */
+  onEnd(): void
+}
+
+export interface InboundStats {
+  frames: number
+  messages: number
+  bytes: number
+  /** Connections that this node rejected or evicted. */
+  refused: number
+}
+
+export interface HandshakeOptions {
+  /** TLS configuration, or undefined for plaintext. */
+  readonly tls?: PortTls | undefined
+  readonly identity: LocalIdentity
+  readonly clock: Clock
+  /** Returns a node's host according to the cluster metadata, or undefined if the node is unknown. */
+  readonly hostOf: (node: string) => string | undefined
+}
+
+/** What an inbound connection needs from the listener that accepted it. */
+export interface ConnectionOwner {
+  readonly options: HandshakeOptions
+  readonly isNearLimit: boolean
+  completeHandshake(connection: InboundConnection, hello: Hello, proof?: string): LaneHandler | undefined
+  refused(node: string | undefined, peer: string, error: Error): void
+  ended(connection: InboundConnection): void
+}
 
 const HANDSHAKE_TIMEOUT_MS = 5000
 
@@ -31,7 +67,7 @@ export class InboundConnection {
 
   constructor(
     private readonly socket: Socket,
-    private readonly listener: PeerListener
+    private readonly listener: ConnectionOwner
   ) {
     this.#frames = new FrameSocket(socket, {
       onFrame: frame => this.#onFrame(frame),

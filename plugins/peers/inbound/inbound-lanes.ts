@@ -10,9 +10,8 @@ import {
 } from '../../../src/peers/index.js'
 import type { LocalIdentity } from '../sockets/identity.js'
 import { InboundCallLane } from './inbound-call-lane.js'
-import type { InboundConnection } from './inbound-connection.js'
+import type { InboundConnection, InboundStats, LaneHandler } from './inbound-connection.js'
 import { InboundRaftLane } from './inbound-raft-lane.js'
-import type { InboundStats, LaneHandler } from './inbound-stream.js'
 import { InboundTransfer } from './inbound-transfer.js'
 
 export interface InboundLanesOptions {

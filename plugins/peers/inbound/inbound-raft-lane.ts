@@ -1,6 +1,6 @@
 import { FrameAssembler, type GroupMessage, type TransportReceiver } from '../../../src/consensus/index.js'
 import { FrameKind, type GroupMember, type OpenedFrame } from '../../../src/peers/index.js'
-import type { InboundStats, LaneHandler } from './inbound-stream.js'
+import type { InboundStats, LaneHandler } from './inbound-connection.js'
 
 export interface InboundRaftLaneOptions {
   readonly receiver: () => TransportReceiver | undefined

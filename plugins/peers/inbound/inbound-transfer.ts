@@ -1,8 +1,7 @@
 import type { TransportReceiver } from '../../../src/consensus/index.js'
 import type { Hello, OpenedFrame } from '../../../src/peers/index.js'
 import { TransferStream } from '../raft/transfer-stream.js'
-import type { InboundConnection } from './inbound-connection.js'
-import type { LaneHandler } from './inbound-stream.js'
+import type { InboundConnection, LaneHandler } from './inbound-connection.js'
 
 /** A state transfer initiated by a peer. */
 export class InboundTransfer implements LaneHandler {

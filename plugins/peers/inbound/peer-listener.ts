@@ -1,22 +1,20 @@
 import type { Socket } from 'node:net'
-import { type Clock, type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
+import { type Logger, yieldToEventLoop } from '../../../src/kernel/index.js'
 import { encodeGone, encodeWelcome, type Hello, Lane, RefusalLog } from '../../../src/peers/index.js'
-import { connectionBudget, type PortTls, TcpListener } from '../../../src/wire/index.js'
-import type { LocalIdentity } from '../sockets/identity.js'
-import { InboundConnection } from './inbound-connection.js'
-import type { InboundStats, LaneHandler } from './inbound-stream.js'
+import { connectionBudget, TcpListener } from '../../../src/wire/index.js'
+import {
+  type ConnectionOwner,
+  type HandshakeOptions,
+  InboundConnection,
+  type InboundStats,
+  type LaneHandler
+} from './inbound-connection.js'
 
-export interface PeerListenerOptions {
+export interface PeerListenerOptions extends HandshakeOptions {
   readonly port: number
   /** Address to bind to. Defaults to all interfaces. */
   readonly host?: string | undefined
-  /** TLS configuration, or undefined for plaintext. */
-  readonly tls?: PortTls | undefined
-  readonly identity: LocalIdentity
-  readonly clock: Clock
   readonly log: Logger
-  /** Returns a node's host according to the cluster metadata, or undefined if the node is unknown. */
-  readonly hostOf: (node: string) => string | undefined
   /** Returns whether a node is a cluster member. All other nodes share a limited number of connections. */
   readonly isKnown: (node: string) => boolean
   /** Called for each handshake. Returns the reason for rejecting the node, or undefined to accept it. */
@@ -37,7 +35,7 @@ const CLOSING_MAX = 256
 const DRAIN_MS = 200
 
 /** Listens on the internal port. Non-members have separate connection limits, so that they can never lock a member out. */
-export class PeerListener {
+export class PeerListener implements ConnectionOwner {
   readonly stats: InboundStats = { frames: 0, messages: 0, bytes: 0, refused: 0 }
   readonly #connections: TcpListener
   readonly #refusals: RefusalLog

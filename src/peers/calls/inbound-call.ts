@@ -1,9 +1,14 @@
 import type { CallMetadata, ServerCall } from '../../wire/grpc/index.js'
 import { type CallRights, MalformedMessageError, ServerError } from '../../wire/index.js'
-import type { ChannelCall } from './call-channel.js'
-import type { InboundCalls } from './inbound-calls.js'
+import type { CallChannel, ChannelCall } from './call-channel.js'
 import { MessageReceiver } from './message-receiver.js'
 import { MessageSender } from './message-sender.js'
+
+/** What an inbound call needs from its channel. */
+export interface InboundChannel extends CallChannel<InboundCall> {
+  sendFailure(id: number, error: ServerError, isUnprocessed: boolean): void
+  report(error: unknown, call: InboundCall): void
+}
 
 export interface InboundCallHeader {
   readonly id: number
@@ -27,7 +32,7 @@ export abstract class InboundCall implements ServerCall, ChannelCall, CallMetada
   #rights: CallRights | undefined
 
   constructor(
-    protected readonly channel: InboundCalls,
+    protected readonly channel: InboundChannel,
     protected readonly head: InboundCallHeader
   ) {
     this.path = head.path

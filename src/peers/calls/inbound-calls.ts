@@ -4,7 +4,7 @@ import { beginFrame, FrameKind, type OpenedFrame } from '../frames/index.js'
 import type { ServedMethods } from '../served-methods.js'
 import { CallChannel, type CallChannelOptions, type CallLink } from './call-channel.js'
 import { writeFailure } from './call-failure.js'
-import type { InboundCall, InboundCallHeader } from './inbound-call.js'
+import type { InboundCall, InboundCallHeader, InboundChannel } from './inbound-call.js'
 import { InboundStreamCall } from './inbound-stream-call.js'
 import { InboundUnaryCall } from './inbound-unary-call.js'
 
@@ -17,7 +17,7 @@ const PATH_BYTES_MAX = 1024
 const CONTEXT_BYTES_MAX = 4096
 
 /** Serves the calls that a peer makes on one connection. */
-export class InboundCalls extends CallChannel<InboundCall> {
+export class InboundCalls extends CallChannel<InboundCall> implements InboundChannel {
   readonly #methods: ServedMethods
   #lastId = 0
 

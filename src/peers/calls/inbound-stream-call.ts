@@ -1,12 +1,11 @@
 import type { StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
-import { InboundCall, type InboundCallHeader } from './inbound-call.js'
-import type { InboundCalls } from './inbound-calls.js'
+import { InboundCall, type InboundCallHeader, type InboundChannel } from './inbound-call.js'
 
 export class InboundStreamCall extends InboundCall implements StreamCall {
   #listener: StreamListener | undefined
 
   constructor(
-    channel: InboundCalls,
+    channel: InboundChannel,
     head: InboundCallHeader,
     private readonly method: StreamMethod
   ) {

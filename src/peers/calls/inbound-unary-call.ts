@@ -1,7 +1,6 @@
 import type { UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
-import { InboundCall, type InboundCallHeader } from './inbound-call.js'
-import type { InboundCalls } from './inbound-calls.js'
+import { InboundCall, type InboundCallHeader, type InboundChannel } from './inbound-call.js'
 
 export class InboundUnaryCall extends InboundCall implements UnaryCall {
   protected readonly hasSingleResponse = true
@@ -9,7 +8,7 @@ export class InboundUnaryCall extends InboundCall implements UnaryCall {
   #cancelListener: (() => void) | undefined
 
   constructor(
-    channel: InboundCalls,
+    channel: InboundChannel,
     head: InboundCallHeader,
     private readonly method: UnaryMethod
   ) {

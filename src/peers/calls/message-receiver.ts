@@ -1,5 +1,11 @@
-import type { CallChannel, ChannelCall } from './call-channel.js'
 import { MESSAGE_COST_BYTES, WINDOW_BYTES } from './message-sender.js'
+
+/** What a receiver needs from its `CallChannel`. */
+interface ReceiverChannel {
+  heldBytes: number
+  readonly limits: { readonly heldBytesMax: number; readonly messageBytesMax: number }
+  sendCredit(id: number, bytes: number): void
+}
 
 export interface ReceiverOwner {
   /** Delivers a message, as a view of the received bytes. */
@@ -30,7 +36,7 @@ export class MessageReceiver {
   #onDrained: (() => void) | undefined
 
   constructor(
-    private readonly channel: CallChannel<ChannelCall>,
+    private readonly channel: ReceiverChannel,
     private readonly id: number,
     private readonly owner: ReceiverOwner
   ) {}

@@ -1,11 +1,19 @@
 import { FRAME_BYTES_MAX } from '../frames/frame.js'
-import type { CallChannel, ChannelCall } from './call-channel.js'
 
 /** The flow-control window: how many bytes one side of a call may send before the other side has consumed them. */
 export const WINDOW_BYTES = 256 * 1024
 /** Extra credit that each message costs, so that the number of empty messages is bounded too. */
 export const MESSAGE_COST_BYTES = 32
 const FRAGMENT_BYTES_MAX = FRAME_BYTES_MAX - 64
+
+/** What a sender needs from its `CallChannel`. */
+interface SenderChannel {
+  queuedBytes: number
+  readonly isBackpressured: boolean
+  hasCapacityFor(message: Buffer): boolean
+  sendMessage(id: number, fragment: Buffer, isMore: boolean): void
+  notifyOnDrain(sender: MessageSender): void
+}
 
 export interface SenderOwner {
   /** Called when the owner may write again after `write` returned false. */
@@ -25,7 +33,7 @@ export class MessageSender {
   #needsDrain = false
 
   constructor(
-    private readonly channel: CallChannel<ChannelCall>,
+    private readonly channel: SenderChannel,
     private readonly id: number,
     private readonly owner: SenderOwner
   ) {}

@@ -1,39 +1,12 @@
-import { type Clock, counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
-import type { GrpcMethod, GrpcService, RouteResolver } from '../../wire/grpc/index.js'
-import type { NodeCalls } from '../node-calls.js'
-import { ProxiedStreams } from './piped-streams.js'
+import { counter, gauge, type Measurement, type MetricsSource } from '../../kernel/index.js'
+import type { GrpcMethod, GrpcService } from '../../wire/grpc/index.js'
+import type { ForwardingContext, ForwardingOptions } from './forwarding-context.js'
 import { RetryBuffer } from './retry-buffer.js'
 import { retryableClientStream } from './retryable-stream.js'
 import { retryableUnary } from './retryable-unary.js'
 import { RouteWatcher } from './route-watcher.js'
 import { routedStream } from './routed-stream.js'
-
-export interface ForwardingOptions {
-  readonly routes: RouteResolver
-  readonly calls: NodeCalls
-  readonly clock: Clock
-  /** How long a call may wait for a node that can serve it (`axoniq.axonserver.replication.wait-for-leader-timeout`). */
-  readonly waitForLeaderMs: number
-  /** Maximum total size of the requests that are buffered for retries. */
-  readonly retryBufferBytesMax?: number
-}
-
-/** State shared by all forwarded calls. */
-export interface ForwardingContext extends ForwardingOptions {
-  readonly retryBuffer: RetryBuffer
-  readonly watcher: RouteWatcher
-  readonly proxied: ProxiedStreams
-  readonly counts: ForwardingCounts
-}
-
-export interface ForwardingCounts {
-  /** Calls forwarded to other nodes. */
-  sent: number
-  /** Calls retried, on any node, after an earlier attempt failed. */
-  retried: number
-  /** Calls currently waiting for a node that can serve them. */
-  waiting: number
-}
+import { ProxiedStreams } from './stream-proxy.js'
 
 const RETRY_BUFFER_BYTES_MAX = 256 * 1024 * 1024
 

@@ -1,5 +1,5 @@
 import type { CallRoute } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding.js'
+import type { ForwardingContext } from './forwarding-context.js'
 
 /** Delay before retrying a node that rejected the call, unless the route changes sooner. */
 const RETRY_MS = 100

@@ -2,7 +2,7 @@ import type { ServerCall } from '../../wire/grpc/index.js'
 import { encodeCaller, ServerError } from '../../wire/index.js'
 import type { OutgoingCall } from '../node-calls.js'
 import { CallDecorator } from './call-decorator.js'
-import type { ForwardingContext } from './forwarding.js'
+import type { ForwardingContext } from './forwarding-context.js'
 import {
   isConnectionFailure,
   isLeadershipError,

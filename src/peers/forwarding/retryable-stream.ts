@@ -5,7 +5,7 @@ import type {
   StreamListener,
   StreamMethod
 } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding.js'
+import type { ForwardingContext } from './forwarding-context.js'
 import { NodeSearch } from './node-search.js'
 import { RetryableCall } from './retryable-call.js'
 

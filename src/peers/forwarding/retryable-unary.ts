@@ -1,5 +1,5 @@
 import type { CallRoute, UnaryCall, UnaryMethod } from '../../wire/grpc/index.js'
-import type { ForwardingContext } from './forwarding.js'
+import type { ForwardingContext } from './forwarding-context.js'
 import { NodeSearch } from './node-search.js'
 import { RetryableCall } from './retryable-call.js'
 

@@ -1,6 +1,6 @@
 import type { CallRoute, StreamCall, StreamListener, StreamMethod } from '../../wire/grpc/index.js'
 import { encodeCaller, type ServerError } from '../../wire/index.js'
-import type { ForwardingContext } from './forwarding.js'
+import type { ForwardingContext } from './forwarding-context.js'
 import {
   isConnectionFailure,
   isSafeToRetry,

@@ -1,5 +1,5 @@
+import { MalformedFrameError } from './byte-reader.js'
 import { FRAME_BYTES_MAX } from './frame.js'
-import { MalformedFrameError } from './malformed-frame-error.js'
 
 const LENGTH_BYTES = 4
 /** Allowance for the framing around a maximum-size state transfer chunk. */

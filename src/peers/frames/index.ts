@@ -1,4 +1,4 @@
-export { ByteReader } from './byte-reader.js'
+export { ByteReader, MalformedFrameError } from './byte-reader.js'
 export { ByteWriter } from './byte-writer.js'
 export {
   decodeChallenge,
@@ -23,14 +23,6 @@ export {
   Lane,
   type Welcome
 } from './control-frames.js'
-export {
-  beginFrame,
-  FRAME_BYTES_MAX,
-  FrameKind,
-  type OpenedFrame,
-  openFrame,
-  U32_MAX
-} from './frame.js'
+export { beginFrame, FRAME_BYTES_MAX, FrameKind, type OpenedFrame, openFrame, U32_MAX } from './frame.js'
 export { FrameReader, lengthPrefix } from './frame-reader.js'
-export { MalformedFrameError } from './malformed-frame-error.js'
 export { computeProof, findProvenToken, type HandshakeTranscript, newNonce } from './token-proof.js'

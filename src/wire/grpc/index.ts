@@ -1,14 +1,13 @@
 export { ERROR_CODE_TRAILER, toCallStatus } from './call-status.js'
 export { ContextGate, type ContextUse, refusalOf, unknownContextError } from './context-gate.js'
-export { GrpcEndpoint } from './grpc-endpoint.js'
 export { type LocalCaller, LocalCalls } from './local-calls.js'
 export { MemoryQuota } from './memory-quota.js'
-export { messageBytesMax } from './message-limit.js'
 export { listMethod, unaryMethod } from './methods.js'
 export { type CallRoute, RouteResolver } from './route-resolver.js'
 export {
   type CallMetadata,
   type FinalResponses,
+  GrpcEndpoint,
   type GrpcMethod,
   GrpcService,
   type IdempotentRetry,
@@ -19,4 +18,4 @@ export {
   type UnaryCall,
   type UnaryMethod
 } from './service-api.js'
-export { waitForLeaderMs } from './wait-for-leader.js'
+export { messageBytesMax, waitForLeaderMs } from './settings.js'

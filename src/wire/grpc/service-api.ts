@@ -125,3 +125,11 @@ export interface GrpcService {
 }
 
 export const GrpcService = token<GrpcService>('wire/GrpcService@1')
+
+/** The endpoint at which gRPC clients reach this node. */
+export interface GrpcEndpoint {
+  /** The bound port, even if port 0 was configured. 0 until the server has started. */
+  readonly port: number
+}
+
+export const GrpcEndpoint = token<GrpcEndpoint>('wire/GrpcEndpoint@1')

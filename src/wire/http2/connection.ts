@@ -1,12 +1,9 @@
-import type { BufferPool } from './buffer-pool.js'
-import type { EndReason, Http2Counters } from './counters.js'
+import type { EndReason } from './counters.js'
 import { FloodGuard } from './flood-guard.js'
 import { type Frame, FrameReader } from './frame-reader.js'
-import { type ByteSink, FrameWriter } from './frame-writer.js'
-import type { Http2Limits } from './limits.js'
+import { type BufferPool, type ByteSink, FrameWriter } from './frame-writer.js'
 import { Liveness, type LivenessOptions } from './liveness.js'
-import type { MemoryBudget, MemoryConsumer } from './memory-budget.js'
-import { checkPriority } from './priority.js'
+import type { MemoryConsumer } from './memory-budget.js'
 import {
   ConnectionError,
   ErrorCode,
@@ -15,23 +12,17 @@ import {
   INITIAL_WINDOW_BYTES,
   WINDOW_BYTES_MAX
 } from './protocol.js'
-import type { RequestHead } from './request-head.js'
 import { SendScheduler } from './send-scheduler.js'
 import { applySettings, writeSettings } from './settings.js'
-import type { Http2Stream } from './stream.js'
-import { StreamManager } from './stream-manager.js'
+import {
+  checkPriority,
+  type RequestHandler,
+  StreamManager,
+  type StreamManagerOptions
+} from './stream-manager.js'
 
-export interface RequestHandler {
-  /** Called when the headers of a request have arrived. Set `stream.listener` to receive the body. */
-  onRequest(stream: Http2Stream, head: RequestHead): void
-}
-
-export interface ConnectionOptions extends LivenessOptions {
-  readonly limits: Http2Limits
-  /** Shared by all connections of a server. */
-  readonly counters: Http2Counters
+export interface ConnectionOptions extends LivenessOptions, StreamManagerOptions {
   readonly buffers: BufferPool
-  readonly memory: MemoryBudget
   /** A monotonic clock, in milliseconds. */
   readonly nowMs: () => number
 }

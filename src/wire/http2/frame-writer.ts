@@ -1,5 +1,22 @@
-import { BUFFER_BYTES, type BufferPool } from './buffer-pool.js'
 import { FRAME_BYTES_MAX, FRAME_HEADER_BYTES, FrameType } from './protocol.js'
+
+/** Size of a pooled buffer: enough for four maximum-size frames. */
+const BUFFER_BYTES = 64 * 1024 + 1024
+
+/** A pool of buffers for outgoing frames. A connection holds a buffer only while it has data to send. */
+export class BufferPool {
+  readonly #free: Buffer[] = []
+
+  constructor(private readonly freeMax = 64) {}
+
+  acquire(): Buffer {
+    return this.#free.pop() ?? Buffer.allocUnsafeSlow(BUFFER_BYTES)
+  }
+
+  release(buffer: Buffer): void {
+    if (this.#free.length < this.freeMax) this.#free.push(buffer)
+  }
+}
 
 /** The destination for a connection's outgoing bytes, usually a socket. */
 export interface ByteSink {

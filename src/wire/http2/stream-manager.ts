@@ -1,15 +1,27 @@
-import type { ConnectionOptions, RequestHandler } from './connection.js'
-import type { RefusalReason } from './counters.js'
+import type { Http2Counters, RefusalReason } from './counters.js'
 import type { FloodGuard } from './flood-guard.js'
 import type { Frame } from './frame-reader.js'
 import { HeaderBlockAssembler } from './header-block-assembler.js'
-import { checkPriority } from './priority.js'
+import type { Http2Limits } from './limits.js'
+import type { MemoryBudget } from './memory-budget.js'
 import { ConnectionError, ErrorCode, Flag, FrameType, protocolError } from './protocol.js'
 import { ReceiveWindow } from './receive-window.js'
 import type { RequestHead } from './request-head.js'
 import { type DecodedHeaders, RequestReader } from './request-reader.js'
 import type { SendScheduler } from './send-scheduler.js'
 import { Http2Stream, type StreamOwner } from './stream.js'
+
+export interface RequestHandler {
+  /** Called when the headers of a request have arrived. Set `stream.listener` to receive the body. */
+  onRequest(stream: Http2Stream, head: RequestHead): void
+}
+
+export interface StreamManagerOptions {
+  readonly limits: Http2Limits
+  /** Shared by all connections of a server. */
+  readonly counters: Http2Counters
+  readonly memory: MemoryBudget
+}
 
 /** `:status: 431`, encoded as a literal whose name is static index 8 (RFC 7541 §6.2.2). */
 const HEADERS_TOO_LARGE = Buffer.from('\x08\x03431', 'latin1')
@@ -37,7 +49,7 @@ export class StreamManager implements StreamOwner {
 
   constructor(
     private readonly handler: RequestHandler,
-    private readonly options: ConnectionOptions,
+    private readonly options: StreamManagerOptions,
     readonly scheduler: SendScheduler,
     private readonly floodGuard: FloodGuard
   ) {
@@ -300,4 +312,12 @@ export class StreamManager implements StreamOwner {
     this.#to -= from < to ? bytes[from]! : 0
     if (this.#to < this.#from) throw protocolError('the padding is longer than the frame payload')
   }
+}
+
+/** Validates the priority fields of a frame, which are otherwise ignored (RFC 9113 §5.3.2 and §6.3). */
+export function checkPriority({ streamId, bytes }: Frame, from: number, to: number): void {
+  if (to - from < 5)
+    throw new ConnectionError(ErrorCode.FRAME_SIZE_ERROR, 'the priority fields must be 5 bytes long')
+  if ((bytes.readUInt32BE(from) & 0x7fffffff) === streamId)
+    throw protocolError(`stream ${streamId} depends on itself`)
 }

@@ -1,6 +1,5 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import { readEmbeddedMessage } from './embedded-message.js'
-import { FieldReader, WireType } from './field-reader.js'
+import { FieldReader, readEmbeddedMessage, WireType } from './field-reader.js'
 
 /**
  * The value of a `MetaDataValue` or a `QueryValue`, which have the same fields. Integers are `bigint` and doubles are `number`; the
