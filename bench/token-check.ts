@@ -1,4 +1,10 @@
-import { AccessControl, type ApplicationRecord, keptOf, newToken, Passwords } from '../src/access/index.js'
+import {
+  AccessControl,
+  type ApplicationRecord,
+  newToken,
+  Passwords,
+  toStoredToken
+} from '../src/access/index.js'
 import { silentLogger, systemClock } from '../src/kernel/index.js'
 import type { Identity } from '../src/wire/index.js'
 import { median } from './raft/figures.js'
@@ -14,7 +20,7 @@ export function tokenCheck(): { readonly firstMicros: number; readonly knownMicr
     description: '',
     metaData: {},
     grants: [{ context: 'default', roles: ['USE_CONTEXT'] }],
-    ...keptOf(token)
+    ...toStoredToken(token)
   }))
   const state = { applications, users: [] }
   const checkAll = (control: AccessControl) => {

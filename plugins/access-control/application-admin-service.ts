@@ -1,8 +1,8 @@
 import {
   type AccessAdministration,
   type ApplicationRecord,
-  joinGrants,
-  keepLastAdministrator
+  mergeGrants,
+  requireRemainingAdministrator
 } from '../../src/access/index.js'
 import {
   ApplicationId,
@@ -30,10 +30,10 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
             name: applicationName,
             description,
             token,
-            grants: joinGrants(rolesPerContext),
+            grants: mergeGrants(rolesPerContext),
             metaData
           }
-          keepLastAdministrator(access.state, rights.identity, application)
+          requireRemainingAdministrator(access.state, rights.identity, application)
           const created = await access.saveApplication(application)
           return encodeMessage(Token, { token: created })
         },
@@ -48,7 +48,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         `${SERVICE}/DeleteApplication`,
         async (request, { rights }) => {
           const name = nameIn(request)
-          keepLastAdministrator(access.state, rights.identity, { name })
+          requireRemainingAdministrator(access.state, rights.identity, { name })
           await access.deleteApplication(name)
           return []
         },

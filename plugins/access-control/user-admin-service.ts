@@ -1,4 +1,4 @@
-import { type AccessAdministration, joinGrants } from '../../src/access/index.js'
+import { type AccessAdministration, mergeGrants } from '../../src/access/index.js'
 import { CreateOrUpdateUserRequest, DeleteUserRequest, UserOverview } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
@@ -13,7 +13,7 @@ export function userAdminService(access: AccessAdministration): GrpcService {
         `${SERVICE}/CreateOrUpdateUser`,
         async request => {
           const { userName, password, userRoles } = decodeMessage(CreateOrUpdateUserRequest, request)
-          const grants = joinGrants(userRoles.map(({ role, context }) => ({ context, roles: [role] })))
+          const grants = mergeGrants(userRoles.map(({ role, context }) => ({ context, roles: [role] })))
           await access.saveUser({ name: userName, password, grants })
           return []
         },

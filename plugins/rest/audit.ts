@@ -1,5 +1,5 @@
 import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { networkOf, RefusalLines } from '../../src/access/index.js'
+import { LogRateLimiter, networkOf } from '../../src/access/index.js'
 import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
 
 const READING_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
@@ -23,8 +23,8 @@ const LIMITED_PATH_MAX = 200
  * cause without any right are limited: refusals, logins and logouts.
  */
 export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: boolean): void {
-  const strangers = new RefusalLines(systemClock)
-  const known = new RefusalLines(systemClock)
+  const strangers = new LogRateLimiter(systemClock)
+  const known = new LogRateLimiter(systemClock)
   const limitedLine = (request: FastifyRequest) => {
     if (!request.rights.isIdentified) return strangers.next(networkOf(request.ip))
     const line = known.next(request.rights.identity.id)

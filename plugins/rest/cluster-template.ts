@@ -1,4 +1,4 @@
-import { NOBODY } from '../../src/access/index.js'
+import { EMPTY_ACCESS_STATE } from '../../src/access/index.js'
 import { ADMIN_CONTEXT, type Administration, type NodeAndRole } from '../../src/cluster/index.js'
 import { formatAddress } from '../../src/kernel/index.js'
 import { ServerError } from '../../src/wire/index.js'
@@ -6,7 +6,7 @@ import { ServerError } from '../../src/wire/index.js'
 /** Describes the cluster as `cluster-template.yml`, without tokens and passwords. The text depends neither on leaders nor on who joined first. */
 export async function clusterTemplate(
   administration: Administration,
-  { applications, users } = NOBODY
+  { applications, users } = EMPTY_ACCESS_STATE
 ): Promise<string> {
   // Such a node lists only its own contexts, so the others would lose their kind and their properties.
   if (administration.isInitialised && !administration.isAdminNode)

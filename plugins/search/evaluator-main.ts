@@ -1,8 +1,8 @@
 // The entry point of an evaluator process. It exits when its IPC channel to the node closes.
 import { createContext, Script } from 'node:vm'
-import { compileSelection, Search, type Selection, type Verdict } from '../../src/search/index.js'
+import { compileSelection, Search, type Selection, type SelectionResult } from '../../src/search/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { PackedEvents, StepAnswer, StepRequest, Steps } from './evaluator-steps.js'
+import type { PackedEvents, StepRequest, StepResponse, Steps } from './evaluator-steps.js'
 
 const TAKEN_BYTES_MAX = 64 * 1024
 const SELECT_MS = 50
@@ -23,14 +23,14 @@ const steps: Steps = {
     return backlog()
   },
   select(events) {
-    const judge = compiled(events.selection)
+    const evaluate = compiled(events.selection)
     const endMs = performance.now() + SELECT_MS
-    const verdicts: Verdict[] = []
+    const results: SelectionResult[] = []
     for (const [stored, token] of unpack(events)) {
-      verdicts.push(judge(stored, token))
+      results.push(evaluate(stored, token))
       if (performance.now() > endMs) break
     }
-    return verdicts
+    return results
   },
   take: countMax => ({ messages: search.waiting.take(countMax, TAKEN_BYTES_MAX), ...backlog() })
 }
@@ -45,17 +45,17 @@ function* unpack({ firstToken, bytes, lengths }: PackedEvents): Iterable<[stored
 
 function compiled(selection: Selection): ReturnType<typeof compileSelection> {
   const key = JSON.stringify(selection)
-  const judge = selections.get(key) ?? compileSelection(selection)
+  const evaluate = selections.get(key) ?? compileSelection(selection)
   if (selections.size >= SELECTIONS_MAX) selections.clear()
-  selections.set(key, judge)
-  return judge
+  selections.set(key, evaluate)
+  return evaluate
 }
 
 // Only a vm script can be interrupted. The timeout is enforced in this process so that it still applies if the node is killed.
 const timed = new Script('step()')
 const context = createContext()
 
-function answer({ step, input, timeoutMs }: StepRequest): StepAnswer {
+function handleRequest({ step, input, timeoutMs }: StepRequest): StepResponse {
   context.step = () => steps[step](input as never)
   try {
     return { result: timed.runInContext(context, { timeout: timeoutMs }) }
@@ -72,4 +72,4 @@ function answer({ step, input, timeoutMs }: StepRequest): StepAnswer {
   }
 }
 
-process.on('message', (request: StepRequest) => process.send!(answer(request)))
+process.on('message', (request: StepRequest) => process.send!(handleRequest(request)))

@@ -1,4 +1,4 @@
-import type { Scope, SearchOptions, Selection, Verdict } from '../../src/search/index.js'
+import type { Scope, SearchOptions, Selection, SelectionResult } from '../../src/search/index.js'
 import type { ErrorCode } from '../../src/wire/index.js'
 
 /** The amount of output that is buffered in an evaluator. */
@@ -22,7 +22,7 @@ export interface Steps {
   start(options: SearchOptions): { readonly columns: readonly string[]; readonly scope: Scope }
   add(events: PackedEvents): Backlog
   /** Evaluates a persistent stream's selection. If evaluation is slow, returns results for only a prefix so that other streams can run. */
-  select(events: PackedEvents & { readonly selection: Selection }): Verdict[]
+  select(events: PackedEvents & { readonly selection: Selection }): SelectionResult[]
   /** Removes and returns buffered rows, each encoded as a `QueryEventsResponse`. */
   take(countMax: number): Backlog & { readonly messages: readonly Buffer[] }
 }
@@ -33,6 +33,6 @@ export interface StepRequest {
   readonly timeoutMs: number
 }
 
-export type StepAnswer =
+export type StepResponse =
   | { readonly result: unknown }
   | { readonly code: ErrorCode; readonly message: string; readonly isInterrupted?: true }

@@ -1,7 +1,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { constants, setPriority } from 'node:os'
 import { ServerError } from '../../src/wire/index.js'
-import type { StepAnswer, StepRequest, Steps } from './evaluator-steps.js'
+import type { StepRequest, StepResponse, Steps } from './evaluator-steps.js'
 
 export interface EvaluatorLimits {
   /** myelin.search.memory-max */
@@ -16,7 +16,7 @@ export class Evaluator {
   #pending: { resolve(result: never): void; reject(error: unknown): void } | undefined
   #failure: ServerError | undefined
   #isInBackground = false
-  #isSpent = false
+  #isTainted = false
 
   constructor(private readonly limits: EvaluatorLimits) {
     const megabytes = Math.ceil(limits.heapBytesMax / 2 ** 20)
@@ -34,19 +34,19 @@ export class Evaluator {
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'ignore', 'ipc']
     })
-    this.#child.on('message', (answer: StepAnswer) => {
+    this.#child.on('message', (response: StepResponse) => {
       // An interrupted step may have left a library in an inconsistent state.
-      if ('isInterrupted' in answer) this.#isSpent = true
-      if ('result' in answer) this.#pending?.resolve(answer.result as never)
-      else this.#pending?.reject(new ServerError(answer.code, answer.message))
+      if ('isInterrupted' in response) this.#isTainted = true
+      if ('result' in response) this.#pending?.resolve(response.result as never)
+      else this.#pending?.reject(new ServerError(response.code, response.message))
       this.#pending = undefined
     })
-    this.#child.on('error', error => this.#fail(lost(error.message)))
+    this.#child.on('error', error => this.#fail(processFailed(error.message)))
     this.#child.on('exit', (code, signal) =>
       this.#fail(
         signal === 'SIGABRT' || signal === 'SIGTRAP'
           ? outOfMemory(megabytes)
-          : lost(signal ?? `exit code ${code}`)
+          : processFailed(signal ?? `exit code ${code}`)
       )
     )
   }
@@ -54,12 +54,12 @@ export class Evaluator {
   /** Whether the process can run another search. A process whose priority was lowered cannot, because raising it again needs privileges. */
   get isReusable(): boolean {
     return (
-      this.#failure === undefined && this.#pending === undefined && !this.#isInBackground && !this.#isSpent
+      this.#failure === undefined && this.#pending === undefined && !this.#isInBackground && !this.#isTainted
     )
   }
 
   /** Runs one step in the process. Only one step may be in flight at a time. */
-  ask<Step extends keyof Steps>(
+  run<Step extends keyof Steps>(
     step: Step,
     input: Parameters<Steps[Step]>[0]
   ): Promise<ReturnType<Steps[Step]>> {
@@ -93,7 +93,7 @@ export class Evaluator {
   }
 }
 
-function lost(reason: string): ServerError {
+function processFailed(reason: string): ServerError {
   return new ServerError(
     'AXONIQ-0001',
     `The search process failed (${reason}). Retry the search; if it fails again, check the node's memory and process limits`

@@ -21,7 +21,7 @@ const FOREGROUND_BYTES_MAX = 8 * 1024 * 1024
 
 /** Serves one EventStore.QueryEvents call: feeds events to an evaluator, and sends the resulting rows as the client's permits allow. */
 export class SearchCall implements StreamListener {
-  readonly #over = new AbortController()
+  readonly #ended = new AbortController()
   #admitted: Evaluator | undefined
   #deadline: Timer | undefined
   #backlog: Backlog = { rows: 0, textLength: 0 }
@@ -71,20 +71,20 @@ export class SearchCall implements StreamListener {
   }
 
   onCancel(): void {
-    this.#over.abort()
+    this.#ended.abort()
     this.#deadline?.cancel()
     this.searches.release(this)
     this.#wake()
   }
 
   end(): void {
-    if (this.#over.signal.aborted) return
+    if (this.#ended.signal.aborted) return
     this.onCancel()
     this.call.end()
   }
 
   #fail(error: unknown): void {
-    if (this.#over.signal.aborted) return
+    if (this.#ended.signal.aborted) return
     this.searches.counts.failed++
     this.onCancel()
     this.call.fail(error)
@@ -92,14 +92,14 @@ export class SearchCall implements StreamListener {
 
   /** Throws once the call has ended, because the evaluator may already be serving another search. */
   get #evaluator(): Evaluator {
-    this.#over.signal.throwIfAborted()
+    this.#ended.signal.throwIfAborted()
     return this.#admitted!
   }
 
   async #run({ query, liveEvents, querySnapshots }: QueryEventsRequest): Promise<void> {
     const { store } = this
     const { limits, clock } = this.searches
-    const { columns, scope } = await this.#evaluator.ask('start', {
+    const { columns, scope } = await this.#evaluator.run('start', {
       ...limits,
       query,
       nowMs: clock.now(),
@@ -113,8 +113,8 @@ export class SearchCall implements StreamListener {
 
   async #read(source: Source, isLive: boolean): Promise<void> {
     let isComplete = false
-    for await (const piece of source) {
-      if (piece !== 'caughtUp') await this.#add(piece)
+    for await (const batch of source) {
+      if (batch !== 'caughtUp') await this.#add(batch)
       else if (isComplete) {
         await this.#flush()
         await this.#wait()
@@ -135,7 +135,7 @@ export class SearchCall implements StreamListener {
     counts.events += events.length
     this.#readBytes += bytes.length
     if (this.#readBytes > FOREGROUND_BYTES_MAX) this.#evaluator.moveToBackground()
-    this.#backlog = await this.#evaluator.ask('add', {
+    this.#backlog = await this.#evaluator.run('add', {
       firstToken,
       bytes,
       tags,
@@ -169,7 +169,7 @@ export class SearchCall implements StreamListener {
   async #flush(): Promise<void> {
     const { clock, counts } = this.searches
     while (this.waitingRows > 0 && this.#canSend) {
-      const { messages, ...backlog } = await this.#evaluator.ask(
+      const { messages, ...backlog } = await this.#evaluator.run(
         'take',
         Math.min(this.#permits, ROWS_PER_STEP)
       )
@@ -189,7 +189,7 @@ export class SearchCall implements StreamListener {
   }
 
   #write(message: Buffer): void {
-    this.#over.signal.throwIfAborted()
+    this.#ended.signal.throwIfAborted()
     if (!this.call.write(message)) this.#isWritable = false
   }
 
@@ -201,6 +201,6 @@ export class SearchCall implements StreamListener {
     })
     timer.cancel()
     if (this.store.streamsEnded.aborted) this.end()
-    this.#over.signal.throwIfAborted()
+    this.#ended.signal.throwIfAborted()
   }
 }

@@ -58,12 +58,12 @@ export class Searches implements MetricsSource {
     if (this.#isStopped)
       throw new ServerError('AXONIQ-1500', 'This node is shutting down. Run the search on another node')
     if (this.#running.size >= concurrentMax)
-      throw this.#refuse(
+      throw this.#reject(
         `This node runs at most ${concurrentMax} concurrent searches. Try again later, or increase myelin.search.concurrent-max`
       )
     const ofCaller = [...this.#running.keys()].filter(({ caller }) => caller === search.caller)
     if (search.caller !== undefined && ofCaller.length >= concurrentPerCallerMax)
-      throw this.#refuse(
+      throw this.#reject(
         `This node runs at most ${concurrentPerCallerMax} concurrent searches per caller. Close one of your searches, or increase myelin.search.concurrent-per-caller-max`
       )
     const spare = this.#takeSpare()
@@ -116,10 +116,10 @@ export class Searches implements MetricsSource {
     if (second !== this.#starts.second) this.#starts = { second, count: 0 }
     if (++this.#starts.count <= this.#running.size + RESTARTS_PER_SECOND_MAX)
       return new Evaluator(this.limits)
-    throw this.#refuse('Searches are being started too quickly on this node. Try again in a second')
+    throw this.#reject('Searches are being started too quickly on this node. Try again in a second')
   }
 
-  #refuse(message: string): ServerError {
+  #reject(message: string): ServerError {
     this.counts.refused++
     return new ServerError('AXONIQ-1900', message)
   }

@@ -9,7 +9,7 @@ import {
   type Timer,
   token
 } from '../../src/kernel/index.js'
-import type { Selection, Verdict } from '../../src/search/index.js'
+import type { Selection, SelectionResult } from '../../src/search/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { Evaluator, type EvaluatorLimits } from './evaluator.js'
@@ -45,7 +45,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
     this.#slots = new Semaphore(limits.evaluatorsMax)
   }
 
-  async select(selection: Selection, run: EventRun): Promise<readonly (Verdict | 'undecided')[]> {
+  async select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]> {
     if (run.events.length === 0) return this.#check(selection, run)
     const { firstToken } = run
     const { from = 0, to = 0 } = this.#suspects.get(selection) ?? {}
@@ -66,7 +66,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
 
   stop(): void {
     this.#isStopped = true
-    for (const evaluator of this.#evaluators) this.#dismiss(evaluator)
+    for (const evaluator of this.#evaluators) this.#discard(evaluator)
   }
 
   *measurements(): Iterable<Measurement> {
@@ -89,7 +89,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
   }
 
   /** Validates a new stream's selection. An existing stream has one step in flight, but stream creations are unbounded and need a limit. */
-  async #check(selection: Selection, run: EventRun): Promise<readonly Verdict[]> {
+  async #check(selection: Selection, run: EventRun): Promise<readonly SelectionResult[]> {
     if (this.#checks >= CHECKS_MAX)
       throw new ServerError(
         'AXONIQ-1900',
@@ -99,24 +99,24 @@ export class StreamSelector implements EventSelector, MetricsSource {
     return this.#slots.run(() => this.#step(selection, run)).finally(() => this.#checks--)
   }
 
-  async #step(selection: Selection, { firstToken, events }: EventRun): Promise<readonly Verdict[]> {
+  async #step(selection: Selection, { firstToken, events }: EventRun): Promise<readonly SelectionResult[]> {
     const evaluator = this.#take()
-    const beganMs = this.clock.monotonicMs()
+    const startMs = this.clock.monotonicMs()
     try {
       const lengths = events.map(event => event.length)
-      return await evaluator.ask('select', { selection, firstToken, bytes: Buffer.concat(events), lengths })
+      return await evaluator.run('select', { selection, firstToken, bytes: Buffer.concat(events), lengths })
     } finally {
-      if (this.clock.monotonicMs() - beganMs < SLOW_STEP_MS) this.#slow.delete(selection)
+      if (this.clock.monotonicMs() - startMs < SLOW_STEP_MS) this.#slow.delete(selection)
       else this.#slow.add(selection)
-      if (!evaluator.isReusable) this.#dismiss(evaluator)
-      else this.#idle.push({ evaluator, timer: this.clock.after(IDLE_MS, () => this.#dismiss(evaluator)) })
+      if (!evaluator.isReusable) this.#discard(evaluator)
+      else this.#idle.push({ evaluator, timer: this.clock.after(IDLE_MS, () => this.#discard(evaluator)) })
     }
   }
 
   #take(): Evaluator {
     if (this.#isStopped)
       throw new ServerError('AXONIQ-1500', 'This node is shutting down. Connect to another node')
-    for (const { evaluator } of this.#idle) if (!evaluator.isReusable) this.#dismiss(evaluator)
+    for (const { evaluator } of this.#idle) if (!evaluator.isReusable) this.#discard(evaluator)
     const idle = this.#idle.pop()
     idle?.timer.cancel()
     const evaluator = idle?.evaluator ?? new Evaluator(this.limits)
@@ -124,7 +124,7 @@ export class StreamSelector implements EventSelector, MetricsSource {
     return evaluator
   }
 
-  #dismiss(evaluator: Evaluator): void {
+  #discard(evaluator: Evaluator): void {
     this.#idle.find(idle => idle.evaluator === evaluator)?.timer.cancel()
     this.#idle = this.#idle.filter(idle => idle.evaluator !== evaluator)
     this.#evaluators.delete(evaluator)

@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import type { NamedCommand } from '../../src/cli/index.js'
-import type { CertificatesMade } from './certificates/make-certificates.js'
+import type { CreatedCertificates } from './certificates/make-certificates.js'
 
 const DEFAULT_DIRECTORY = 'certs'
 const DEFAULT_DAYS = '397'
@@ -51,7 +51,7 @@ function wholeDays(text: string): number {
 }
 
 /** Lists the new files, along with the properties and command-line options that use them. */
-function describe({ authorityFile, isNewAuthority, nodes, clients }: CertificatesMade): string {
+function describe({ authorityFile, isNewAuthority, nodes, clients }: CreatedCertificates): string {
   const isNew = isNewAuthority ? ' (new; distribute it to all nodes and clients)' : ''
   const ssl = 'axoniq.axonserver.ssl'
   return [

@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { isIP } from 'node:net'
 import { checkServerIdentity, connect, type PeerCertificate, type SecureContext } from 'node:tls'
 import { canonicalHost, formatAddress, lookupHost } from '../../src/kernel/index.js'
-import type { PortPlan } from './port-plan.js'
+import type { PortConfig } from './port-config.js'
 
 interface Target {
   readonly host: string
@@ -13,7 +13,7 @@ interface Target {
  * Opens a TLS connection to another node, whose certificate must be valid for `host` and signed by a trusted CA. This node presents its own
  * certificate on request.
  */
-export function dial({ host, port }: Target, plan: PortPlan, secureContext: SecureContext): Socket {
+export function dial({ host, port }: Target, config: PortConfig, secureContext: SecureContext): Socket {
   const socket = connect({
     host,
     port,
@@ -28,7 +28,7 @@ export function dial({ host, port }: Target, plan: PortPlan, secureContext: Secu
   socket.cork()
   socket.once('secureConnect', () => socket.uncork())
   socket.prependOnceListener('error', (error: NodeJS.ErrnoException & { reason?: string }) => {
-    const reason = reasonOf(error, formatAddress(host, port), plan)
+    const reason = reasonOf(error, formatAddress(host, port), config)
     if (reason !== undefined) error.reason = reason
   })
   return socket
@@ -42,7 +42,7 @@ function identityProblem(host: string, certificate: PeerCertificate): Error | un
   return problem
 }
 
-function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string, { trust }: PortPlan) {
+function reasonOf({ code = '', message }: NodeJS.ErrnoException, address: string, { trust }: PortConfig) {
   switch (code) {
     case 'ERR_TLS_CERT_ALTNAME_INVALID':
       return message

@@ -1,7 +1,7 @@
 import type { X509Certificate } from 'node:crypto'
 import { counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
-import { dayOf, endOf } from './material/key-pair.js'
-import type { Material } from './material/material.js'
+import { expiryMs, formatDate } from './material/key-pair.js'
+import type { TlsMaterial } from './material/material.js'
 import { issuerOf, namesOf } from './material/names.js'
 import type { ServedPort } from './served-port.js'
 
@@ -10,18 +10,18 @@ const WARNING_MS = 30 * DAY_MS
 
 /** Returns the number of whole days until the certificate expires; negative once it has expired. */
 export function daysLeft(certificate: X509Certificate, nowMs: number): number {
-  return Math.floor((endOf(certificate) - nowMs) / DAY_MS)
+  return Math.floor((expiryMs(certificate) - nowMs) / DAY_MS)
 }
 
 /** Returns whether the certificate expires within 30 days, or within a third of its lifetime if that is shorter (some last only a week). */
 export function isExpiring(certificate: X509Certificate, nowMs: number): boolean {
-  const endMs = endOf(certificate)
+  const endMs = expiryMs(certificate)
   const lifeMs = endMs - Date.parse(certificate.validFrom)
   return endMs - nowMs < Math.min(WARNING_MS, lifeMs / 3)
 }
 
 /** Returns the certificates whose expiry would break a port: its own, and the trusted CA that expires last. */
-export function lifelinesOf({ certificate, authority }: Material): readonly X509Certificate[] {
+export function criticalCertificates({ certificate, authority }: TlsMaterial): readonly X509Certificate[] {
   return authority === undefined ? [certificate] : [certificate, authority]
 }
 
@@ -31,10 +31,11 @@ export function tlsHealth(ports: () => readonly ServedPort[], now: () => number)
     name: 'tls',
     check: () => {
       const nowMs = now()
-      const isWell = ({ material, refusal }: ServedPort) =>
-        refusal === undefined && !lifelinesOf(material).some(certificate => isExpiring(certificate, nowMs))
-      const details = Object.fromEntries(ports().map(port => [port.plan.port, describe(port, nowMs)]))
-      return { status: ports().every(isWell) ? 'UP' : 'WARN', details }
+      const isHealthy = ({ material, refusal }: ServedPort) =>
+        refusal === undefined &&
+        !criticalCertificates(material).some(certificate => isExpiring(certificate, nowMs))
+      const details = Object.fromEntries(ports().map(port => [port.config.port, describe(port, nowMs)]))
+      return { status: ports().every(isHealthy) ? 'UP' : 'WARN', details }
     }
   }
 }
@@ -42,9 +43,9 @@ export function tlsHealth(ports: () => readonly ServedPort[], now: () => number)
 export function tlsMetrics(ports: () => readonly ServedPort[], now: () => number): MetricsSource {
   return {
     *measurements() {
-      for (const { plan, material, handshakes, refusal } of ports()) {
-        const tags = { port: plan.port }
-        const days = (endOf(material.certificate) - now()) / DAY_MS
+      for (const { config, material, handshakes, refusal } of ports()) {
+        const tags = { port: config.port }
+        const days = (expiryMs(material.certificate) - now()) / DAY_MS
         yield gauge('myelin.tls.certificate.days', 'Days until the certificate expires', days, tags)
         const isRefused =
           '1 if updated certificate files were rejected as invalid or inconsistent, otherwise 0'
@@ -60,9 +61,9 @@ function describe({ material: { certificate, authority }, refusal }: ServedPort,
   return {
     names: namesOf(certificate),
     issuer: issuerOf(certificate),
-    validUntil: dayOf(certificate.validTo),
+    validUntil: formatDate(certificate.validTo),
     daysLeft: daysLeft(certificate, nowMs),
-    ...(authority && { authoritiesUntil: dayOf(authority.validTo) }),
+    ...(authority && { authoritiesUntil: formatDate(authority.validTo) }),
     ...(refusal !== undefined && { refused: refusal })
   }
 }

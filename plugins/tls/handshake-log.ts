@@ -7,7 +7,7 @@ const QUIET_MS = 60_000
 const REASONS_MAX = 100
 
 /** Explanations of error codes, for operators. */
-const MEANINGS: Readonly<Record<string, string>> = {
+const EXPLANATIONS: Readonly<Record<string, string>> = {
   ERR_SSL_WRONG_VERSION_NUMBER: 'the client does not use TLS',
   ERR_SSL_HTTP_REQUEST: 'the client does not use TLS: its URL starts with http:// instead of https://',
   ERR_SSL_PEER_DID_NOT_RETURN_A_CERTIFICATE:
@@ -62,7 +62,7 @@ export class HandshakeLog {
     const isRefused = socket.authorizationError !== null && socket.authorizationError !== undefined
     const reason = isRefused
       ? `the client's certificate was rejected (${code})`
-      : (meaningOf(code, this.port) ?? error?.message ?? code)
+      : (explain(code, this.port) ?? error?.message ?? code)
     this.options.log.warn(
       { port: this.port, peer: socket.remoteAddress ?? this.#closed?.peer, code, reason },
       'TLS handshake failed'
@@ -70,8 +70,8 @@ export class HandshakeLog {
   }
 }
 
-function meaningOf(code: string, port: TlsPort): string | undefined {
-  if (code !== 'ERR_SSL_NO_APPLICATION_PROTOCOL') return MEANINGS[code]
+function explain(code: string, port: TlsPort): string | undefined {
+  if (code !== 'ERR_SSL_NO_APPLICATION_PROTOCOL') return EXPLANATIONS[code]
   return port === 'grpc'
     ? 'the client does not offer HTTP/2, which gRPC requires; browsers and scripts must use server.port'
     : 'the client does not offer HTTP/1.1, which this port requires; gRPC clients must use axoniq.axonserver.port'

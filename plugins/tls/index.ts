@@ -2,7 +2,7 @@ import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../s
 import { Tls } from '../../src/wire/index.js'
 import { checkFiles } from './check-files.js'
 import { tlsHealth, tlsMetrics } from './expiry.js'
-import { asksForTls, portPlans, TlsPorts, TlsPortsToken } from './tls-ports.js'
+import { isTlsEnabled, portConfigs, TlsPorts, TlsPortsToken } from './tls-ports.js'
 
 /** Provides TLS for the ports that are configured for it, and for connections to other nodes. */
 export default definePlugin({
@@ -23,13 +23,13 @@ export default definePlugin({
       const ports = bound.get(TlsPortsToken)
       return tlsMetrics(() => ports.ports, bound.get(Clock).now)
     })
-    if (!asksForTls(settings)) return
+    if (!isTlsEnabled(settings)) return
     services.add(HealthCheck, bound => {
       const ports = bound.get(TlsPortsToken)
       return tlsHealth(() => ports.ports, bound.get(Clock).now)
     })
   },
-  start: ({ services, settings }) => services.get(TlsPortsToken).start(portPlans(settings)),
+  start: ({ services, settings }) => services.get(TlsPortsToken).start(portConfigs(settings)),
   stop: ({ services }) => services.get(TlsPortsToken).stop(),
   check: checkFiles
 })

@@ -1,11 +1,11 @@
 import { type Clock, type Logger, reasonOf, type Timer } from '../../src/kernel/index.js'
-import { daysLeft, isExpiring, lifelinesOf } from './expiry.js'
-import { dayOf } from './material/key-pair.js'
-import { type FileContents, materialOf, readFiles } from './material/material.js'
+import { criticalCertificates, daysLeft, isExpiring } from './expiry.js'
+import { formatDate } from './material/key-pair.js'
+import { type FileContents, parseMaterial, readFiles } from './material/material.js'
 import { subjectOf } from './material/names.js'
 import type { ServedPort } from './served-port.js'
 
-export interface RenewalOptions {
+export interface CertificateReloaderOptions {
   readonly ports: readonly ServedPort[]
   readonly clock: Clock
   readonly log: Logger
@@ -20,14 +20,14 @@ const REMINDER_MS = 24 * 60 * 60_000
  * replaces files by switching a symlink. Tools write the key and the certificate separately, so a port keeps its old certificate until all
  * of its new files are consistent.
  */
-export class Renewal {
+export class CertificateReloader {
   readonly #timer: Timer | undefined
   readonly #remindedMs = new Map<ServedPort, number>()
-  #isLooking = false
+  #isPolling = false
 
-  constructor(private readonly options: RenewalOptions) {
+  constructor(private readonly options: CertificateReloaderOptions) {
     const { clock, intervalMs, ports } = options
-    if (intervalMs > 0 && ports.length > 0) this.#timer = clock.every(intervalMs, () => void this.look())
+    if (intervalMs > 0 && ports.length > 0) this.#timer = clock.every(intervalMs, () => void this.poll())
     this.#remind()
   }
 
@@ -36,38 +36,38 @@ export class Renewal {
   }
 
   /** Checks all ports for changed files. Never rejects; problems are logged. */
-  async look(): Promise<void> {
+  async poll(): Promise<void> {
     // Polls must not pile up while the disk is unresponsive.
-    if (this.#isLooking) return
-    this.#isLooking = true
+    if (this.#isPolling) return
+    this.#isPolling = true
     for (const port of this.options.ports) await this.#renew(port)
-    this.#isLooking = false
+    this.#isPolling = false
     this.#remind()
   }
 
   async #renew(port: ServedPort): Promise<void> {
     const { log, clock } = this.options
-    const { plan, material: served } = port
+    const { config, material: served } = port
     try {
-      const files = await readFiles(plan)
+      const files = await readFiles(config)
       if (isSame(files, served.files)) {
         port.refusal = undefined
         return
       }
-      const material = await materialOf(plan, files, clock.now())
+      const material = await parseMaterial(config, files, clock.now())
       port.serve(material)
       const { certificate, warnings } = material
       log.info(
-        { port: plan.port, name: subjectOf(certificate), validUntil: dayOf(certificate.validTo) },
+        { port: config.port, name: subjectOf(certificate), validUntil: formatDate(certificate.validTo) },
         'reloaded certificates'
       )
-      for (const warning of warnings) log.warn({ port: plan.port }, warning)
+      for (const warning of warnings) log.warn({ port: config.port }, warning)
     } catch (error) {
       const reason = reasonOf(error)
       if (reason === port.refusal) return
       port.refusal = reason
       log.warn(
-        { port: plan.port, reason, validUntil: dayOf(served.certificate.validTo) },
+        { port: config.port, reason, validUntil: formatDate(served.certificate.validTo) },
         'rejected the updated certificate files; serving the previous certificate until they are valid'
       )
     }
@@ -77,16 +77,16 @@ export class Renewal {
     const { ports, clock, log } = this.options
     const nowMs = clock.now()
     for (const port of ports) {
-      const certificate = lifelinesOf(port.material).find(one => isExpiring(one, nowMs))
+      const certificate = criticalCertificates(port.material).find(one => isExpiring(one, nowMs))
       const isDue = nowMs - (this.#remindedMs.get(port) ?? Number.NEGATIVE_INFINITY) >= REMINDER_MS
       if (!isDue || certificate === undefined) continue
       this.#remindedMs.set(port, nowMs)
       const days = daysLeft(certificate, nowMs)
       const fields = {
-        port: port.plan.port,
+        port: port.config.port,
         name: subjectOf(certificate),
         days,
-        validUntil: dayOf(certificate.validTo)
+        validUntil: formatDate(certificate.validTo)
       }
       log.warn(fields, days < 0 ? 'certificate has expired; renew it' : 'certificate expires soon; renew it')
     }

@@ -4,9 +4,9 @@ import { checkServerIdentity } from 'node:tls'
 import type { Clock, Logger } from '../../src/kernel/index.js'
 import type { PortTls } from '../../src/wire/index.js'
 import { HandshakeLog } from './handshake-log.js'
-import type { Material } from './material/material.js'
+import type { TlsMaterial } from './material/material.js'
 import { commonNameOf, subjectOf, uriOf } from './material/names.js'
-import type { PortPlan } from './port-plan.js'
+import type { PortConfig } from './port-config.js'
 
 export interface ServedPortOptions {
   readonly clock: Clock
@@ -23,14 +23,14 @@ export class ServedPort implements PortTls {
   readonly #servers = new Set<Server>()
 
   constructor(
-    readonly plan: PortPlan,
-    private served: Material,
+    readonly config: PortConfig,
+    private served: TlsMaterial,
     options: ServedPortOptions
   ) {
-    this.handshakes = new HandshakeLog(plan.port, options)
+    this.handshakes = new HandshakeLog(config.port, options)
   }
 
-  get material(): Material {
+  get material(): TlsMaterial {
     return this.served
   }
 
@@ -39,7 +39,7 @@ export class ServedPort implements PortTls {
   }
 
   get options(): TlsOptions {
-    const { clientAuth, port, protocols } = this.plan
+    const { clientAuth, port, protocols } = this.config
     return {
       ...this.context,
       requestCert: clientAuth !== 'none',
@@ -56,7 +56,7 @@ export class ServedPort implements PortTls {
     this.handshakes.watch(server)
     trustIssuers(server)
     // The certificate is optional, but an invalid one is rejected.
-    if (this.plan.clientAuth === 'optional')
+    if (this.config.clientAuth === 'optional')
       server.prependListener('secureConnection', (socket: TLSSocket) => {
         if (socket.getPeerX509Certificate() === undefined || socket.authorized) return
         this.handshakes.failed(socket.authorizationError, socket)
@@ -65,7 +65,7 @@ export class ServedPort implements PortTls {
   }
 
   refusalOf(socket: TLSSocket, host: string): string | undefined {
-    const { clientAuth, trust } = this.plan
+    const { clientAuth, trust } = this.config
     if (clientAuth === 'none') return undefined
     const certificate = socket.getPeerX509Certificate()
     if (certificate === undefined)
@@ -82,7 +82,7 @@ export class ServedPort implements PortTls {
   }
 
   clientOf(socket: Socket): string | undefined {
-    const { principal } = this.plan
+    const { principal } = this.config
     if (principal === 'off' || !('getPeerX509Certificate' in socket)) return undefined
     const { authorized, getPeerX509Certificate } = socket as TLSSocket
     const certificate = authorized ? getPeerX509Certificate.call(socket) : undefined
@@ -91,7 +91,7 @@ export class ServedPort implements PortTls {
   }
 
   /** Switches new connections to the given certificates. Existing connections stay open. */
-  serve(material: Material): void {
+  serve(material: TlsMaterial): void {
     this.served = material
     this.refusal = undefined
     // `setSecureContext` resets any option that is omitted, so pass the complete context.

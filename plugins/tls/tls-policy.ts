@@ -16,7 +16,7 @@ export interface TlsPolicy {
 /** Versions that are never offered, even if they are configured. */
 const OBSOLETE_VERSION = /^(SSL(v[23](Hello)?)?|TLSv1(\.[01])?)$/i
 /** Authenticated suites with a strong cipher. A configured list can narrow the Node.js defaults but never widen them. */
-const SOUND_SUITE = /^(TLS_(AES_\d+_GCM|CHACHA20)_|(ECDHE-(RSA|ECDSA)-)?(AES|CHACHA20))/
+const STRONG_SUITE = /^(TLS_(AES_\d+_GCM|CHACHA20)_|(ECDHE-(RSA|ECDSA)-)?(AES|CHACHA20))/
 
 /** Reads `enabled-protocols` and `ciphers` under the prefix. Throws if they are invalid or leave no usable cipher suite. */
 export function tlsPolicy(settings: Settings, prefix: 'axoniq.axonserver.ssl' | 'server.ssl'): TlsPolicy {
@@ -63,7 +63,7 @@ function suitesOf(list: readonly string[], property: string, warnings: string[])
           `${property} contains "${name}", but OpenSSL expressions are not supported. List the cipher suites by name`
         )
       const suite = openSslName(name.toUpperCase())
-      if (SOUND_SUITE.test(suite) && available.has(suite.toLowerCase())) return [suite]
+      if (STRONG_SUITE.test(suite) && available.has(suite.toLowerCase())) return [suite]
       warnings.push(`${property} contains ${name}, which this server does not support. Remove it`)
       return []
     })

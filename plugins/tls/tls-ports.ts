@@ -2,9 +2,9 @@ import type { Socket } from 'node:net'
 import { type Clock, type Logger, type Settings, token } from '../../src/kernel/index.js'
 import { type PortTls, type Tls, type TlsPort, tlsDemand } from '../../src/wire/index.js'
 import { dial } from './dial.js'
-import { materialOf, readFiles } from './material/material.js'
-import { type PortPlan, portPlan } from './port-plan.js'
-import { Renewal } from './renewal.js'
+import { parseMaterial, readFiles } from './material/material.js'
+import { type PortConfig, portConfig } from './port-config.js'
+import { CertificateReloader } from './renewal.js'
 import { ServedPort } from './served-port.js'
 
 export interface TlsPortsOptions {
@@ -16,7 +16,7 @@ export interface TlsPortsOptions {
 /** Manages all TLS ports of this node. */
 export class TlsPorts implements Tls {
   #ports: ReadonlyMap<TlsPort, ServedPort> = new Map()
-  #renewal: Renewal | undefined
+  #renewal: CertificateReloader | undefined
 
   constructor(private readonly options: TlsPortsOptions) {}
 
@@ -25,16 +25,16 @@ export class TlsPorts implements Tls {
   }
 
   /** Loads each port's certificates and starts watching them for renewal. Throws if a file is unusable. */
-  async start(plans: readonly PortPlan[]): Promise<void> {
+  async start(configs: readonly PortConfig[]): Promise<void> {
     const { clock, log, checkIntervalMs } = this.options
-    const ports = plans.map(async plan => {
-      const material = await materialOf(plan, await readFiles(plan), clock.now())
-      for (const warning of material.warnings) log.warn({ port: plan.port }, warning)
-      return [plan.port, new ServedPort(plan, material, { clock, log })] as const
+    const ports = configs.map(async config => {
+      const material = await parseMaterial(config, await readFiles(config), clock.now())
+      for (const warning of material.warnings) log.warn({ port: config.port }, warning)
+      return [config.port, new ServedPort(config, material, { clock, log })] as const
     })
     this.#ports = new Map(await Promise.all(ports))
     if (ports.length > 0) adviseNewerNode(log)
-    this.#renewal = new Renewal({ ports: this.ports, clock, log, intervalMs: checkIntervalMs })
+    this.#renewal = new CertificateReloader({ ports: this.ports, clock, log, intervalMs: checkIntervalMs })
   }
 
   stop(): void {
@@ -48,7 +48,7 @@ export class TlsPorts implements Tls {
   connect(to: { readonly host: string; readonly port: number }): Socket {
     const internal = this.#ports.get('internal')
     if (internal === undefined) throw new Error('TLS is not configured for connections between nodes')
-    return dial(to, internal.plan, internal.material.secure)
+    return dial(to, internal.config, internal.material.secure)
   }
 }
 
@@ -66,12 +66,12 @@ function adviseNewerNode(log: Logger): void {
 export const TlsPortsToken = token<TlsPorts>('tls/TlsPorts@1')
 
 /** Returns whether the settings enable TLS for gRPC or HTTP. */
-export function asksForTls(settings: Settings): boolean {
+export function isTlsEnabled(settings: Settings): boolean {
   return (['grpc', 'http'] as const).some(port => tlsDemand(settings, port) !== undefined)
 }
 
 /** Returns the configuration of every port that uses TLS. Throws if a required property is missing. */
-export function portPlans(settings: Settings): readonly PortPlan[] {
+export function portConfigs(settings: Settings): readonly PortConfig[] {
   const hasActuatorPort = settings.number('management.server.port') !== settings.number('server.port')
   const names: readonly TlsPort[] = [
     'grpc',
@@ -79,5 +79,5 @@ export function portPlans(settings: Settings): readonly PortPlan[] {
     'http',
     ...(hasActuatorPort ? ['actuator' as const] : [])
   ]
-  return names.flatMap(name => portPlan(settings, name) ?? [])
+  return names.flatMap(name => portConfig(settings, name) ?? [])
 }

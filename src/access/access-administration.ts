@@ -4,7 +4,7 @@ import type { Grants } from './grants.js'
 import type { Passwords } from './passwords.js'
 
 /** Request to create or update an application. */
-export interface SaveApplication {
+export interface SaveApplicationRequest {
   readonly name: string
   readonly description: string
   /** If omitted, a new application gets a generated token and an existing one keeps its token. */
@@ -14,7 +14,7 @@ export interface SaveApplication {
 }
 
 /** Request to create or update a user. */
-export interface SaveUser {
+export interface SaveUserRequest {
   readonly name: string
   /** If omitted, an existing user keeps their password and a new user cannot log in. */
   readonly password?: string | undefined
@@ -26,11 +26,11 @@ export interface AccessAdministration {
   readonly state: AccessState
   readonly passwords: Passwords
   /** Creates or updates an application. Resolves with its new token, or with '' if the token is unchanged. */
-  saveApplication(application: SaveApplication): Promise<string>
+  saveApplication(application: SaveApplicationRequest): Promise<string>
   /** Replaces the application's token and resolves with the new one. The old token stops working. */
   renewToken(application: string): Promise<string>
   deleteApplication(name: string): Promise<void>
-  saveUser(user: SaveUser): Promise<void>
+  saveUser(user: SaveUserRequest): Promise<void>
   /** Deletes a user. Succeeds even if the user does not exist. */
   deleteUser(name: string): Promise<void>
   /** Registers a listener that is called whenever `state` changes. */

@@ -1,6 +1,6 @@
 import { ServerError } from '../wire/index.js'
 import type { AccessState, ApplicationRecord, UserRecord } from './access-records.js'
-import { EVERY_CONTEXT, type Grants } from './grants.js'
+import { ALL_CONTEXTS, type Grants } from './grants.js'
 
 /** A change to applications or users, as stored in the `_admin` log. Contains token and password hashes, never the secrets themselves. */
 export type AccessChange =
@@ -23,7 +23,7 @@ export const NAME_CHARACTERS_MAX = 255
  * Returns the state that results from a change. `hasContext` must also return true for `_admin`. Throws AXONIQ-2311 for an invalid name or
  * a duplicate token, AXONIQ-1300 for an unknown application, and AXONIQ-1302 for a role in an unknown context.
  */
-export function changeAccess(
+export function applyAccessChange(
   state: AccessState,
   change: AccessChange,
   hasContext: (name: string) => boolean
@@ -31,7 +31,7 @@ export function changeAccess(
   switch (change.kind) {
     case 'saveApplication': {
       const { application } = change
-      check(application, hasContext)
+      validate(application, hasContext)
       const found = state.applications.find(({ name }) => name === application.name)
       const { tokenHash = found?.tokenHash, tokenPrefix = found?.tokenPrefix } = application
       if (tokenHash === undefined || tokenPrefix === undefined) throw unknownApplication(application.name)
@@ -46,7 +46,7 @@ export function changeAccess(
       return { ...state, applications: state.applications.filter(application => application !== found) }
     }
     case 'saveUser': {
-      check(change.user, hasContext)
+      validate(change.user, hasContext)
       const found = state.users.find(({ name }) => name === change.user.name)
       const password = change.user.password ?? found?.password
       const user: UserRecord = { ...change.user, ...(password === undefined ? {} : { password }) }
@@ -92,13 +92,13 @@ function unknownApplication(name: string): ServerError {
   return new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
 }
 
-function check(
+function validate(
   { name, grants }: { readonly name: string; readonly grants: Grants },
   hasContext: (name: string) => boolean
 ): void {
   if (name === '' || name.length > NAME_CHARACTERS_MAX)
     throw new ServerError('AXONIQ-2311', `The name must be 1 to ${NAME_CHARACTERS_MAX} characters long`)
-  const missing = grants.find(({ context }) => context !== EVERY_CONTEXT && !hasContext(context))
+  const missing = grants.find(({ context }) => context !== ALL_CONTEXTS && !hasContext(context))
   if (missing !== undefined)
     throw new ServerError(
       'AXONIQ-1302',

@@ -10,17 +10,17 @@ import {
 } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AccessState } from './access-records.js'
-import { Attempts } from './attempts.js'
-import { AuthenticatedCallers } from './authenticated-callers.js'
+import { AccountIndex } from './account-index.js'
+import { AuthenticationCache } from './authentication-cache.js'
 import type { Authenticator } from './authenticator.js'
 import { AuthenticatorChain } from './authenticator-chain.js'
 import { allows, formatGrants, type Grants } from './grants.js'
-import { GuessedNames } from './guessed-names.js'
-import { KnownCallers } from './known-callers.js'
-import { LoginMemory } from './login-memory.js'
+import { LogRateLimiter } from './log-rate-limiter.js'
+import { LoginBackoff } from './login-backoff.js'
+import { NetworkBackoff } from './network-backoff.js'
 import { networkOf } from './network-of.js'
+import { PasswordCache } from './password-cache.js'
 import type { Passwords } from './passwords.js'
-import { RefusalLines } from './refusal-lines.js'
 
 export interface AccessControlOptions {
   readonly isClosed: boolean
@@ -46,26 +46,26 @@ export type RefusalReason =
 /** Authenticates and authorizes callers, using the cluster's applications and users and this node's authenticators. */
 export class AccessControl implements AccessGate {
   readonly refusals = new Map<RefusalReason, number>()
-  readonly authenticated: AuthenticatedCallers
-  readonly #attempts: Attempts
-  readonly #names: GuessedNames
+  readonly authenticated: AuthenticationCache
+  readonly #loginBackoff: LoginBackoff
+  readonly #networkBackoff: NetworkBackoff
   readonly #held = new Set<HeldCall>()
   /** Rate-limits log lines about unauthenticated callers. It is separate so that they cannot crowd out lines about authenticated ones. */
-  readonly #strangers: RefusalLines
+  readonly #unauthenticatedLog: LogRateLimiter
   /** Rate-limits log lines about authenticated callers that lack a permission. */
-  readonly #lacking: RefusalLines
-  readonly #logins: LoginMemory
-  #known: KnownCallers
+  readonly #unauthorizedLog: LogRateLimiter
+  readonly #passwordCache: PasswordCache
+  #index: AccountIndex
 
   constructor(private readonly options: AccessControlOptions) {
-    this.#attempts = new Attempts(options.clock)
-    this.#names = new GuessedNames(options.clock)
-    this.#strangers = new RefusalLines(options.clock)
-    this.#lacking = new RefusalLines(options.clock)
-    this.#logins = new LoginMemory(options.clock, options.loginTtlMs)
+    this.#loginBackoff = new LoginBackoff(options.clock)
+    this.#networkBackoff = new NetworkBackoff(options.clock)
+    this.#unauthenticatedLog = new LogRateLimiter(options.clock)
+    this.#unauthorizedLog = new LogRateLimiter(options.clock)
+    this.#passwordCache = new PasswordCache(options.clock, options.loginTtlMs)
     const chain = new AuthenticatorChain(options.authenticators ?? [], options.clock, options.audit)
-    this.authenticated = new AuthenticatedCallers(chain, options.clock, options.loginTtlMs)
-    this.#known = new KnownCallers(options.state())
+    this.authenticated = new AuthenticationCache(chain, options.clock, options.loginTtlMs)
+    this.#index = new AccountIndex(options.state())
   }
 
   get isClosed(): boolean {
@@ -79,49 +79,50 @@ export class AccessControl implements AccessGate {
 
   identify(credentials: Credentials): Identity | Promise<Identity> {
     const { authenticated } = this
-    const found =
-      authenticated.remembered(credentials) ??
+    const result =
+      authenticated.cached(credentials) ??
       this.#application(credentials) ??
-      authenticated.ask(credentials)
-    if (found instanceof Promise) return found.then(identity => identity ?? this.#refuseStranger(credentials))
-    return found ?? this.#refuseStranger(credentials)
+      authenticated.authenticate(credentials)
+    if (result instanceof Promise)
+      return result.then(identity => identity ?? this.#rejectUnauthenticated(credentials))
+    return result ?? this.#rejectUnauthenticated(credentials)
   }
 
   async login(name: string, password: string, from: string): Promise<Identity> {
     // No user can have such a long name, and `LoginBackoff` would retain it in memory.
     if (name.length > NAME_CHARACTERS_MAX)
-      throw this.#refuse('wrong password', { from }, 'Invalid user name or password')
-    const user = this.#callers().user(name)
+      throw this.#reject('wrong password', { from }, 'Invalid user name or password')
+    const user = this.#accounts().user(name)
     // Failures are counted per network, so that guesses from elsewhere cannot lock the user out.
     const network = networkOf(from)
     const key = `${name} from ${network}`
-    const refuseHaste = () => {
-      const waitMs = Math.max(this.#attempts.waitMs(key), this.#names.waitMs(network, key))
+    const checkBackoff = () => {
+      const waitMs = Math.max(this.#loginBackoff.waitMs(key), this.#networkBackoff.waitMs(network, key))
       if (waitMs <= 0) return
       const message = `Too many failed logins from ${from}. Try again in ${Math.ceil(waitMs / 1000)} s`
-      throw this.#refuse('too many attempts', { user: name, from }, message)
+      throw this.#reject('too many attempts', { user: name, from }, message)
     }
     // Check the backoff before the caches; otherwise a cached password could be guessed at full speed.
-    refuseHaste()
-    const question = { user: name, password, from }
-    const remembered = user === undefined ? this.authenticated.remembered(question) : undefined
-    if (remembered !== undefined) return remembered
-    if (user !== undefined && this.#logins.knows(key, password, user.shown)) return user
-    const isRight = await this.options.passwords.verify(password, user?.shown)
+    checkBackoff()
+    const request = { user: name, password, from }
+    const cached = user === undefined ? this.authenticated.cached(request) : undefined
+    if (cached !== undefined) return cached
+    if (user !== undefined && this.#passwordCache.has(key, password, user.shown)) return user
+    const isVerified = await this.options.passwords.verify(password, user?.shown)
     // Authenticators run after the slow hash so that it throttles guesses for them too. They never see a registered user's password.
-    const other = user === undefined ? await this.authenticated.ask(question) : undefined
+    const external = user === undefined ? await this.authenticated.authenticate(request) : undefined
     // Check the backoff again after waiting; otherwise an attacker could test many passwords concurrently.
-    refuseHaste()
-    if (isRight || other !== undefined) {
-      this.#attempts.succeeded(key)
-      this.#names.succeeded(network, key)
-      if (isRight) this.#logins.remember(key, password, user!.shown!)
+    checkBackoff()
+    if (isVerified || external !== undefined) {
+      this.#loginBackoff.succeeded(key)
+      this.#networkBackoff.succeeded(network, key)
+      if (isVerified) this.#passwordCache.add(key, password, user!.shown!)
       this.options.audit.info({ from }, `[${name}] logged in`)
-      return other ?? user!
+      return external ?? user!
     }
-    this.#attempts.failed(key)
-    this.#names.failed(network, key)
-    throw this.#refuse('wrong password', { user: name, from }, 'Invalid user name or password')
+    this.#loginBackoff.failed(key)
+    this.#networkBackoff.failed(network, key)
+    throw this.#reject('wrong password', { user: name, from }, 'Invalid user name or password')
   }
 
   may(identity: Identity, operation: Operation, context: string | undefined): boolean {
@@ -131,12 +132,12 @@ export class AccessControl implements AccessGate {
 
   check(identity: Identity, operation: Operation, context: string | undefined): void {
     if (this.may(identity, operation, context)) return
-    throw this.#lackOf(identity, operation, context)
+    throw this.#permissionError(identity, operation, context)
   }
 
   /** Returns the identity's current grants, or undefined if the identity is no longer valid. */
   grantsOf(identity: Identity): Grants | undefined {
-    return (identity.roles === undefined ? this.#callers() : this.authenticated).grantsOf(identity)
+    return (identity.roles === undefined ? this.#accounts() : this.authenticated).grantsOf(identity)
   }
 
   rolesOf(identity: Identity): readonly string[] {
@@ -154,7 +155,7 @@ export class AccessControl implements AccessGate {
       const { identity, operation, context } = call
       if (this.may(identity, operation, context)) continue
       this.#held.delete(call)
-      call.refuse(this.#lackOf(identity, operation, context))
+      call.refuse(this.#permissionError(identity, operation, context))
     }
   }
 
@@ -167,40 +168,40 @@ export class AccessControl implements AccessGate {
   }
 
   #application({ token, certificate }: Credentials): Identity | undefined {
-    if (token) return this.#callers().byToken(token)
-    return certificate === undefined ? undefined : this.#callers().application(certificate)
+    if (token) return this.#accounts().byToken(token)
+    return certificate === undefined ? undefined : this.#accounts().application(certificate)
   }
 
-  #refuseStranger({ token, from }: Credentials): never {
-    if (token) throw this.#refuse('unknown token', { from }, 'The access token is not valid')
-    throw this.#refuse('no token', { from }, 'This server requires an access token', 'AXONIQ-1000')
+  #rejectUnauthenticated({ token, from }: Credentials): never {
+    if (token) throw this.#reject('unknown token', { from }, 'The access token is not valid')
+    throw this.#reject('no token', { from }, 'This server requires an access token', 'AXONIQ-1000')
   }
 
-  #callers(): KnownCallers {
+  #accounts(): AccountIndex {
     const state = this.options.state()
-    if (this.#known.state !== state) this.#known = new KnownCallers(state)
-    return this.#known
+    if (this.#index.state !== state) this.#index = new AccountIndex(state)
+    return this.#index
   }
 
-  #lackOf(identity: Identity, operation: Operation, context = 'any'): ServerError {
+  #permissionError(identity: Identity, operation: Operation, context = 'any'): ServerError {
     const { name } = identity
     if (this.grantsOf(identity) === undefined)
-      return this.#refuse(
+      return this.#reject(
         'unknown token',
         { user: name },
         `The credentials of ${name} are no longer valid: the account was deleted, or its token or password has changed`
       )
-    const wanted: readonly string[] = OPERATIONS[operation]
-    return this.#refuse(
+    const required: readonly string[] = OPERATIONS[operation]
+    return this.#reject(
       'missing role',
       { user: name, operation, context },
-      wanted.length === 0
+      required.length === 0
         ? `${name} has no role in context ${context}`
-        : `${name} is not authorized for ${operation} in context ${context}: it requires role ${wanted.join(' or ')}`
+        : `${name} is not authorized for ${operation} in context ${context}: it requires role ${required.join(' or ')}`
     )
   }
 
-  #refuse(
+  #reject(
     reason: RefusalReason,
     fields: Readonly<Record<string, string>>,
     message: string,
@@ -208,7 +209,8 @@ export class AccessControl implements AccessGate {
   ): ServerError {
     this.refusals.set(reason, (this.refusals.get(reason) ?? 0) + 1)
     const { user = '<anonymous>', from } = fields
-    const line = from === undefined ? this.#lacking.next(user) : this.#strangers.next(networkOf(from))
+    const line =
+      from === undefined ? this.#unauthorizedLog.next(user) : this.#unauthenticatedLog.next(networkOf(from))
     if (line !== undefined)
       this.options.audit.warn({ ...fields, ...line }, `[${user}] access denied: ${reason}`)
     return new ServerError(code, message, { cause: reason })

@@ -27,4 +27,4 @@ export interface AccessState {
   readonly users: readonly UserRecord[]
 }
 
-export const NOBODY: AccessState = { applications: [], users: [] }
+export const EMPTY_ACCESS_STATE: AccessState = { applications: [], users: [] }

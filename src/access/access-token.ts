@@ -16,7 +16,7 @@ export function hashToken(token: string): string {
 }
 
 /** Returns the hash and prefix that are stored for a token. Throws AXONIQ-2311 if the token is short enough to be guessed. */
-export function keptOf(token: string): ApplicationToken {
+export function toStoredToken(token: string): ApplicationToken {
   if (token.length < CHARACTERS_MIN)
     throw new ServerError('AXONIQ-2311', `The token must be at least ${CHARACTERS_MIN} characters long`)
   return { tokenHash: hashToken(token), tokenPrefix: token.slice(0, PREFIX_CHARACTERS) }

@@ -3,13 +3,13 @@ import { type Identity, ServerError } from '../wire/index.js'
 import { NAME_CHARACTERS_MAX } from './access-change.js'
 import type { AuthenticationRequest, Authenticator, Principal } from './authenticator.js'
 import { formatGrants, parseGrants } from './grants.js'
+import { LogRateLimiter } from './log-rate-limiter.js'
 import { networkOf } from './network-of.js'
 import { NetworkQuota } from './network-quota.js'
-import { RefusalLines } from './refusal-lines.js'
 
-export type Question = Omit<AuthenticationRequest, 'signal'>
+export type AuthenticationInput = Omit<AuthenticationRequest, 'signal'>
 
-export interface Answer {
+export interface AuthenticationResult {
   readonly identity: Identity
   readonly ttlMs: number
 }
@@ -28,7 +28,7 @@ export class AuthenticatorChain {
   /** Number of requests that failed or timed out. */
   failures = 0
   readonly #links: readonly Link[]
-  readonly #lines: RefusalLines
+  readonly #lines: LogRateLimiter
 
   constructor(
     authenticators: readonly Authenticator[],
@@ -38,7 +38,7 @@ export class AuthenticatorChain {
     this.#links = [...authenticators]
       .sort((one, other) => (one.order ?? 0) - (other.order ?? 0))
       .map(authenticator => ({ authenticator, pending: new NetworkQuota(PENDING_LIMITS) }))
-    this.#lines = new RefusalLines(clock)
+    this.#lines = new LogRateLimiter(clock)
   }
 
   get pending(): number {
@@ -49,40 +49,43 @@ export class AuthenticatorChain {
    * Returns the first authenticator's result that identifies the caller, or undefined if none does or one rejects the caller. Returns a
    * promise only if an authenticator does. Throws AXONIQ-1500 if one fails, and AXONIQ-1900 if one has too many pending requests.
    */
-  ask(question: Question, index = 0): Answer | undefined | Promise<Answer | undefined> {
+  authenticate(
+    request: AuthenticationInput,
+    index = 0
+  ): AuthenticationResult | undefined | Promise<AuthenticationResult | undefined> {
     const link = this.#links[index]
     if (link === undefined) return undefined
-    const next = (answer: Answer | 'passed' | undefined) =>
-      answer === 'passed' ? this.ask(question, index + 1) : answer
-    const answer = this.#askOne(link, question)
-    return answer instanceof Promise ? answer.then(next) : next(answer)
+    const next = (outcome: AuthenticationResult | 'passed' | undefined) =>
+      outcome === 'passed' ? this.authenticate(request, index + 1) : outcome
+    const outcome = this.#runOne(link, request)
+    return outcome instanceof Promise ? outcome.then(next) : next(outcome)
   }
 
-  #askOne({ authenticator, pending }: Link, question: Question) {
-    const network = networkOf(question.from)
+  #runOne({ authenticator, pending }: Link, request: AuthenticationInput) {
+    const network = networkOf(request.from)
     pending.check(network)
-    const late = new AbortController()
+    const timeout = new AbortController()
     try {
       const principal = authenticator.authenticate({
-        ...question,
+        ...request,
         get signal() {
-          return late.signal
+          return timeout.signal
         }
       })
-      if (!principal || !('then' in principal)) return answerOf(authenticator, principal)
+      if (!principal || !('then' in principal)) return toResult(authenticator, principal)
       return pending
-        .count(network, this.#inTime(principal, late))
-        .then(given => answerOf(authenticator, given))
+        .count(network, this.#withDeadline(principal, timeout))
+        .then(resolved => toResult(authenticator, resolved))
         .catch((error: unknown) => this.#failed(authenticator, error))
     } catch (error) {
       return this.#failed(authenticator, error)
     }
   }
 
-  async #inTime<T>(answer: Promise<T>, late: AbortController): Promise<T> {
-    const result = await withTimeout({ clock: this.clock, timeoutMs: DEADLINE_MS }, () => answer)
+  async #withDeadline<T>(outcome: Promise<T>, timeout: AbortController): Promise<T> {
+    const result = await withTimeout({ clock: this.clock, timeoutMs: DEADLINE_MS }, () => outcome)
     if (result !== TIMED_OUT) return result
-    late.abort()
+    timeout.abort()
     throw new Error(`timed out after ${DEADLINE_MS} ms`)
   }
 
@@ -99,7 +102,10 @@ export class AuthenticatorChain {
   }
 }
 
-function answerOf(authenticator: Authenticator, principal: Principal | undefined): Answer | 'passed' {
+function toResult(
+  authenticator: Authenticator,
+  principal: Principal | undefined
+): AuthenticationResult | 'passed' {
   if (!principal) return 'passed'
   const { name, roles, ttlMs = Number.POSITIVE_INFINITY } = principal
   if (

@@ -1,7 +1,7 @@
 import { isRole, OPERATIONS, type Operation, ROLES, type Role, ServerError } from '../wire/index.js'
 
 /** The wildcard context. Its grants apply to all contexts, including future ones. */
-export const EVERY_CONTEXT = '*'
+export const ALL_CONTEXTS = '*'
 const ADMIN_CONTEXT = '_admin'
 /** Cluster-wide roles, which take effect only if they are granted in `_admin`. */
 const CLUSTER_ROLES: ReadonlySet<Role> = new Set<Role>(['ADMIN', 'VIEW_CONFIGURATION'])
@@ -18,15 +18,15 @@ export type Grants = readonly Grant[]
 export function parseGrants(texts: readonly string[]): Grants {
   const byContext = new Map<string, Set<Role>>()
   for (const text of texts) {
-    const [name = '', context = EVERY_CONTEXT] = splitAtFirst(text.trim(), '@')
+    const [name = '', context = ALL_CONTEXTS] = splitAtFirst(text.trim(), '@')
     const known = byContext.get(context) ?? new Set<Role>()
-    byContext.set(context, known.add(roleOf(name)))
+    byContext.set(context, known.add(parseRole(name)))
   }
-  return grantsOf(byContext)
+  return toGrants(byContext)
 }
 
 /** Merges entries for the same context; an empty context means all contexts. Throws AXONIQ-2510 for an unknown role. */
-export function joinGrants(
+export function mergeGrants(
   given: readonly { readonly context: string; readonly roles: readonly string[] }[]
 ): Grants {
   return parseGrants(given.flatMap(({ context, roles }) => roles.map(role => `${role}@${context || '*'}`)))
@@ -41,22 +41,22 @@ export function formatGrants(grants: Grants): string[] {
 export function allows(grants: Grants, operation: Operation, context: string | undefined): boolean {
   if (operation === 'OPEN' || (operation === 'AUTHENTICATED' && context === undefined)) return true
   if (operation === 'AUTHENTICATED') return seesContext(grants, context!)
-  const wanted: readonly Role[] = OPERATIONS[operation]
-  return wanted.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
+  const required: readonly Role[] = OPERATIONS[operation]
+  return required.some(role => has(grants, role, CLUSTER_ROLES.has(role) ? ADMIN_CONTEXT : context))
 }
 
 /** Returns whether listings include the context: the caller has a role in it, or may view the whole cluster's configuration. */
 export function seesContext(grants: Grants, context: string): boolean {
-  const isThere = grants.some(grant => grant.context === context || grant.context === EVERY_CONTEXT)
-  return isThere || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))
+  const hasRole = grants.some(grant => grant.context === context || grant.context === ALL_CONTEXTS)
+  return hasRole || [...CLUSTER_ROLES].some(role => has(grants, role, ADMIN_CONTEXT))
 }
 
 function has(grants: Grants, role: Role, context: string | undefined): boolean {
-  const isMeant = (name: string) => context === undefined || name === context || name === EVERY_CONTEXT
-  return grants.some(grant => isMeant(grant.context) && grant.roles.includes(role))
+  const matches = (name: string) => context === undefined || name === context || name === ALL_CONTEXTS
+  return grants.some(grant => matches(grant.context) && grant.roles.includes(role))
 }
 
-function roleOf(name: string): Role {
+function parseRole(name: string): Role {
   if (isRole(name)) return name
   throw new ServerError('AXONIQ-2510', `Unknown role "${name}". Valid roles are ${ROLES.join(', ')}`)
 }
@@ -66,7 +66,7 @@ function splitAtFirst(text: string, separator: string): string[] {
   return at < 0 ? [text] : [text.slice(0, at), text.slice(at + 1)]
 }
 
-function grantsOf(byContext: ReadonlyMap<string, ReadonlySet<Role>>): Grants {
+function toGrants(byContext: ReadonlyMap<string, ReadonlySet<Role>>): Grants {
   return [...byContext]
     .map(([context, given]) => ({ context, roles: [...given].sort() }))
     .sort((a, b) => (a.context < b.context ? -1 : 1))

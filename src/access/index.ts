@@ -1,21 +1,25 @@
-export { AccessAdministration, type SaveApplication, type SaveUser } from './access-administration.js'
-export { type AccessChange, changeAccess, withoutContext } from './access-change.js'
+export {
+  AccessAdministration,
+  type SaveApplicationRequest,
+  type SaveUserRequest
+} from './access-administration.js'
+export { type AccessChange, applyAccessChange, withoutContext } from './access-change.js'
 export type { RefusalReason } from './access-control.js'
 export { AccessControl, type AccessControlOptions } from './access-control.js'
 export {
   type AccessState,
   type ApplicationRecord,
-  NOBODY
+  EMPTY_ACCESS_STATE
 } from './access-records.js'
-export { hashToken, keptOf, newToken } from './access-token.js'
+export { hashToken, newToken, toStoredToken } from './access-token.js'
 export { type AuthenticationRequest, Authenticator, type Principal } from './authenticator.js'
 export {
   formatGrants,
   type Grants,
-  joinGrants,
+  mergeGrants,
   parseGrants
 } from './grants.js'
+export { LogRateLimiter } from './log-rate-limiter.js'
 export { networkOf } from './network-of.js'
-export { keepLastAdministrator, refuseOwnAccount } from './own-account.js'
+export { requireOtherAccount, requireRemainingAdministrator } from './own-account.js'
 export { Passwords } from './passwords.js'
-export { RefusalLines } from './refusal-lines.js'

@@ -1,10 +1,10 @@
 import { type Identity, ServerError } from '../wire/index.js'
 import type { AccessState } from './access-records.js'
+import { applicationId, userId } from './account-index.js'
 import { allows, type Grants } from './grants.js'
-import { applicationId, userId } from './known-callers.js'
 
 /** Throws AXONIQ-1001 if the caller is this user. Users cannot change or delete their own accounts, so the last administrator remains. */
-export function refuseOwnAccount(caller: Identity | undefined, user: string): void {
+export function requireOtherAccount(caller: Identity | undefined, user: string): void {
   if (caller?.id === userId(user))
     throw new ServerError('AXONIQ-1001', 'You cannot change your own account. Ask another administrator')
 }
@@ -13,7 +13,7 @@ export function refuseOwnAccount(caller: Identity | undefined, user: string): vo
  * Throws AXONIQ-1001 if an application would give up its own ADMIN role while no other account has it. `grants` are the application's
  * grants after the change; omit them for a deletion.
  */
-export function keepLastAdministrator(
+export function requireRemainingAdministrator(
   { applications, users }: AccessState,
   caller: Identity | undefined,
   { name, grants = [] }: { readonly name: string; readonly grants?: Grants }

@@ -21,7 +21,7 @@ interface Cost {
 export class Passwords {
   readonly #mutex = new Mutex()
   /** A dummy hash that is verified for unknown users, so that response times do not reveal which names exist. */
-  readonly #nobody =
+  readonly #dummyHash =
     `scrypt$${COST.N}$${COST.r}$${COST.p}$${randomBytes(SALT_BYTES).toString('base64')}$${randomBytes(KEY_BYTES).toString('base64')}`
 
   get waiting(): number {
@@ -36,12 +36,14 @@ export class Passwords {
   }
 
   /** Returns whether the password matches the hash. For an unknown user, pass undefined: the check takes equally long and returns false. */
-  async verify(password: string, kept: string | undefined): Promise<boolean> {
-    const [, N, r, p, salt = '', key = ''] = (kept ?? this.#nobody).split('$')
+  async verify(password: string, storedHash: string | undefined): Promise<boolean> {
+    const [, N, r, p, salt = '', key = ''] = (storedHash ?? this.#dummyHash).split('$')
     const cost = { N: Number(N), r: Number(r), p: Number(p) }
     const derived = await this.#derive(password, Buffer.from(salt, 'base64'), cost)
     const expected = Buffer.from(key, 'base64')
-    return derived.length === expected.length && timingSafeEqual(derived, expected) && kept !== undefined
+    return (
+      derived.length === expected.length && timingSafeEqual(derived, expected) && storedHash !== undefined
+    )
   }
 
   #derive(password: string, salt: Buffer, cost: Cost): Promise<Buffer> {

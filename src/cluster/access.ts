@@ -2,11 +2,11 @@ import {
   type AccessAdministration,
   type AccessChange,
   type AccessState,
-  keptOf,
   newToken,
   type Passwords,
-  type SaveApplication,
-  type SaveUser
+  type SaveApplicationRequest,
+  type SaveUserRequest,
+  toStoredToken
 } from '../access/index.js'
 import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
@@ -22,20 +22,20 @@ export class ClusterAccess implements AccessAdministration {
     return this.cluster.admin.metadata.access
   }
 
-  async saveApplication({ token, ...application }: SaveApplication): Promise<string> {
+  async saveApplication({ token, ...application }: SaveApplicationRequest): Promise<string> {
     if (token === undefined || token === '') {
       // The application may exist although this node does not know it yet. A new token would lock it out.
       const isThere = await this.#change(application)
       if (isThere) return ''
     }
     const given = token || newToken()
-    await this.#send({ kind: 'saveApplication', application: { ...application, ...keptOf(given) } })
+    await this.#send({ kind: 'saveApplication', application: { ...application, ...toStoredToken(given) } })
     return given
   }
 
   async renewToken(name: string): Promise<string> {
     const token = newToken()
-    await this.#send({ kind: 'renewToken', name, ...keptOf(token) })
+    await this.#send({ kind: 'renewToken', name, ...toStoredToken(token) })
     return token
   }
 
@@ -43,7 +43,7 @@ export class ClusterAccess implements AccessAdministration {
     return this.#send({ kind: 'deleteApplication', name })
   }
 
-  async saveUser({ password, ...user }: SaveUser): Promise<void> {
+  async saveUser({ password, ...user }: SaveUserRequest): Promise<void> {
     const hashed =
       password === undefined || password === '' ? {} : { password: await this.passwords.hash(password) }
     await this.#send({ kind: 'saveUser', user: { ...user, ...hashed } })
@@ -58,7 +58,7 @@ export class ClusterAccess implements AccessAdministration {
   }
 
   /** Changes an application and keeps its token. False: there is no such application. */
-  async #change(application: Omit<SaveApplication, 'token'>): Promise<boolean> {
+  async #change(application: Omit<SaveApplicationRequest, 'token'>): Promise<boolean> {
     try {
       await this.#send({ kind: 'saveApplication', application })
       return true

@@ -1,9 +1,9 @@
 import { readEventContent, ServerError } from '../wire/index.js'
 import { EVENT_COLUMNS, eventCells } from './expressions/event-columns.js'
 import type { RowSink } from './pipeline/row.js'
+import { RowBuffer } from './pipeline/row-buffer.js'
 import { type Scope, scopeOf } from './pipeline/scope.js'
 import { compileStage, limit } from './pipeline/stages.js'
-import { WaitingRows } from './pipeline/waiting-rows.js'
 import { Parser } from './syntax/parser.js'
 import { QueryError } from './syntax/query-error.js'
 
@@ -27,7 +27,7 @@ export interface SearchOptions {
 export class Search {
   readonly columns: readonly string[]
   readonly scope: Scope
-  readonly waiting: WaitingRows
+  readonly waiting: RowBuffer
   readonly #first: RowSink
 
   constructor(options: SearchOptions) {
@@ -44,7 +44,7 @@ export class Search {
     const isShown = (column: string) =>
       column === 'token' ? this.scope.aggregateId === undefined : column !== 'tags' || options.hasTags
     this.columns = columns === EVENT_COLUMNS ? columns.filter(isShown) : columns
-    this.waiting = new WaitingRows(this.columns, options.rowBytesMax)
+    this.waiting = new RowBuffer(this.columns, options.rowBytesMax)
     this.#first = stages.reduceRight<RowSink>((next, stage) => stage.connect(next), this.waiting)
   }
 

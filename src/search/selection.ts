@@ -24,13 +24,16 @@ export interface Selection {
 }
 
 /** The result for one event: false if the filter excludes it, otherwise the CRC-32 of its sequence key, or true if no path yields a key. */
-export type Verdict = boolean | number
+export type SelectionResult = boolean | number
 
 /**
  * Compiles a selection. Throws AXONIQ-2511 if the filter or a path is invalid. A condition that throws for an event counts as false. The
  * returned function has no time limit, so it must not run on the node's main thread.
  */
-export function compileSelection({ filter, paths }: Selection): (stored: Buffer, token: number) => Verdict {
+export function compileSelection({
+  filter,
+  paths
+}: Selection): (stored: Buffer, token: number) => SelectionResult {
   const matches = compileFilter(filter)
   const finders = paths.map(path => ({ payloadType: path.payloadType, find: compilePath(path) }))
   return (stored, token) => {

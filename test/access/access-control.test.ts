@@ -2,11 +2,11 @@ import t from 'tap'
 import {
   AccessControl,
   type AccessState,
-  changeAccess,
-  keptOf,
-  NOBODY,
+  applyAccessChange,
+  EMPTY_ACCESS_STATE,
   Passwords,
   parseGrants,
+  toStoredToken,
   withoutContext
 } from '../../src/access/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
@@ -18,7 +18,7 @@ const contexts = new Set(['_admin', 'orders', 'bills'])
 function application(name: string, token: string, ...roles: string[]) {
   return {
     kind: 'saveApplication' as const,
-    application: { name, description: '', metaData: {}, grants: parseGrants(roles), ...keptOf(token) }
+    application: { name, description: '', metaData: {}, grants: parseGrants(roles), ...toStoredToken(token) }
   }
 }
 
@@ -40,15 +40,15 @@ function controlWith(state: AccessState) {
     clock,
     audit: silentLogger
   })
-  const change = (change: Parameters<typeof changeAccess>[1]) => {
-    world.state = changeAccess(world.state, change, name => contexts.has(name))
+  const change = (change: Parameters<typeof applyAccessChange>[1]) => {
+    world.state = applyAccessChange(world.state, change, name => contexts.has(name))
     control.changed()
   }
   return { control, change, passwords, world, clock }
 }
 
 t.test('identifies a caller by its token, and authorizes it by its roles', async t => {
-  const { control, change } = controlWith(NOBODY)
+  const { control, change } = controlWith(EMPTY_ACCESS_STATE)
   t.throws(() => control.identify({ from: 'x' }), { code: 'AXONIQ-1000' })
   t.throws(() => control.identify({ token: TOKEN, from: 'x' }), { code: 'AXONIQ-1001' })
   change(application('shop', TOKEN, 'PUBLISH_EVENTS@orders'))
@@ -65,7 +65,7 @@ t.test('identifies a caller by its token, and authorizes it by its roles', async
 })
 
 t.test('terminates calls whose caller loses the required role, and leaves other calls running', async t => {
-  const { control, change } = controlWith(NOBODY)
+  const { control, change } = controlWith(EMPTY_ACCESS_STATE)
   change(application('shop', TOKEN, 'READ_EVENTS@orders', 'MONITOR@bills'))
   const ended: string[] = []
   const hold = (operation: 'LIST_EVENTS' | 'AUTHENTICATED', context: string) =>
@@ -83,7 +83,7 @@ t.test('terminates calls whose caller loses the required role, and leaves other 
   t.same(ended, [])
   change(application('shop', TOKEN, 'MONITOR@bills'))
   t.same(ended, ['LIST_EVENTS AXONIQ-1001'])
-  change({ kind: 'renewToken', name: 'shop', ...keptOf('another-token-long-enough') })
+  change({ kind: 'renewToken', name: 'shop', ...toStoredToken('another-token-long-enough') })
   t.same(
     ended,
     ['LIST_EVENTS AXONIQ-1001', 'AUTHENTICATED AXONIQ-1001'],
@@ -96,7 +96,7 @@ t.test('terminates calls whose caller loses the required role, and leaves other 
   )
   const identity = control.identify({ certificate: 'shop', from: 'x' }) as Identity
   control.hold({ identity, operation: 'AUTHENTICATED', context: 'bills', refuse: () => ended.push('last') })
-  change({ kind: 'renewToken', name: 'shop', ...keptOf('a-third-token-long-enough') })
+  change({ kind: 'renewToken', name: 'shop', ...toStoredToken('a-third-token-long-enough') })
   t.equal(control.held, 1, 'renewing the token does not terminate calls that use a certificate')
   change({ kind: 'deleteApplication', name: 'shop' })
   t.equal(ended.at(-1), 'last')
@@ -104,7 +104,7 @@ t.test('terminates calls whose caller loses the required role, and leaves other 
 })
 
 t.test('users log in with their password, and wrong passwords delay further attempts', async t => {
-  const { control, change, passwords } = controlWith(NOBODY)
+  const { control, change, passwords } = controlWith(EMPTY_ACCESS_STATE)
   const password = await passwords.hash('secret')
   change({ kind: 'saveUser', user: { name: 'ann', password, grants: parseGrants(['ADMIN']) } })
   const identity = await control.login('ann', 'secret', 'here')
@@ -150,7 +150,7 @@ t.test('users log in with their password, and wrong passwords delay further atte
 })
 
 t.test('concurrent logins cannot bypass the backoff', async t => {
-  const { control, change, passwords, clock } = controlWith(NOBODY)
+  const { control, change, passwords, clock } = controlWith(EMPTY_ACCESS_STATE)
   change({ kind: 'saveUser', user: { name: 'ann', password: await passwords.hash('secret'), grants: [] } })
   for (let i = 0; i < 6; i++)
     await t.rejects(control.login('ann', 'wrong', 'there'), { message: /Invalid user name or password/ })
@@ -165,15 +165,17 @@ t.test('concurrent logins cannot bypass the backoff', async t => {
 })
 
 t.test('rejects invalid changes, and removes the grants for a deleted context', async t => {
-  const state = changeAccess(NOBODY, application('shop', TOKEN, 'USE_CONTEXT@orders'), name =>
-    contexts.has(name)
+  const state = applyAccessChange(
+    EMPTY_ACCESS_STATE,
+    application('shop', TOKEN, 'USE_CONTEXT@orders'),
+    name => contexts.has(name)
   )
-  const refused = (change: Parameters<typeof changeAccess>[1], code: string) =>
-    t.throws(() => changeAccess(state, change, name => contexts.has(name)), { code })
+  const refused = (change: Parameters<typeof applyAccessChange>[1], code: string) =>
+    t.throws(() => applyAccessChange(state, change, name => contexts.has(name)), { code })
   refused(application('thief', TOKEN, 'USE_CONTEXT@orders'), 'AXONIQ-2311')
   refused(application('shop', TOKEN, 'USE_CONTEXT@nowhere'), 'AXONIQ-1302')
   refused({ kind: 'deleteApplication', name: 'nobody' }, 'AXONIQ-1300')
-  t.throws(() => keptOf('short'), { message: /16 characters/ })
+  t.throws(() => toStoredToken('short'), { message: /16 characters/ })
   t.same(
     withoutContext(state, 'orders').applications[0]?.grants,
     [],

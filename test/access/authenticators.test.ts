@@ -107,8 +107,8 @@ for (const [what, last] of [
   ['has different roles', { ...GUEST, roles: ['READ'] }]
 ] as const) {
   t.test(`a stream survives an authenticator failure, and is terminated when its caller ${what}`, async t => {
-    const answers = [() => GUEST, () => GUEST, () => JSON.parse('{'), () => last]
-    const { identify, clock, gate } = gateWith(async () => answers.shift()!())
+    const results = [() => GUEST, () => GUEST, () => JSON.parse('{'), () => last]
+    const { identify, clock, gate } = gateWith(async () => results.shift()!())
     let isOpen = true
     gate.hold({
       identity: await identify('a'),
@@ -152,9 +152,9 @@ for (const transport of ['own', 'grpc-js'] as const) {
   )
 
   t.test(`a call loses no messages while it waits for the authenticator: ${transport}`, async t => {
-    let answer = () => {}
-    const answered = new Promise<void>(resolve => (answer = resolve))
-    const { gate } = gateWith(({ token }) => answered.then(() => (token === 'good' ? GUEST : undefined)))
+    let release = () => {}
+    const released = new Promise<void>(resolve => (release = resolve))
+    const { gate } = gateWith(({ token }) => released.then(() => (token === 'good' ? GUEST : undefined)))
     const { method, calls } = recorder('/a.B/Stream', 'clientStream', ({ call }) => {
       call.resume()
       return { onHalfClose: () => call.end() }
@@ -177,7 +177,7 @@ for (const transport of ['own', 'grpc-js'] as const) {
     cancelled.destroy(new Error('gone'))
     await eventually(() => activeCalls(server) === 4, 'one call has ended')
     t.equal(calls.length, 0)
-    answer()
+    release()
     t.same(
       (await Promise.all(outcomes)).map(({ errorCode, status }) => errorCode ?? status),
       ['0', '0', 'AXONIQ-1001', 'AXONIQ-1001']

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { allows, seesContext } from '../../src/access/grants.js'
-import { formatGrants, joinGrants, parseGrants } from '../../src/access/index.js'
+import { formatGrants, mergeGrants, parseGrants } from '../../src/access/index.js'
 import type { Operation } from '../../src/wire/index.js'
 import { ROLES as ALL_ROLES } from '../../src/wire/index.js'
 
@@ -13,7 +13,7 @@ t.test('roles are written as ROLE@context; without a context they apply to all c
     { context: 'orders', roles: ['PUBLISH_EVENTS', 'READ_EVENTS'] }
   ])
   t.same(formatGrants(grants), ['PUBLISH_EVENTS@orders', 'READ_EVENTS@orders', 'USE_CONTEXT@*'])
-  t.same(joinGrants([{ context: '', roles: ['MONITOR'] }]), [{ context: '*', roles: ['MONITOR'] }])
+  t.same(mergeGrants([{ context: '', roles: ['MONITOR'] }]), [{ context: '*', roles: ['MONITOR'] }])
   t.throws(() => parseGrants(['KING@orders']), { code: 'AXONIQ-2510', message: /KING/ })
 })
 

@@ -12,7 +12,7 @@ t.test('does not signal a process that failed to spawn, because the signal would
   const evaluator = new Evaluator(LIMITS)
   evaluator.kill()
   t.equal(signals().length, 0)
-  await t.rejects(evaluator.ask('take', 1), /search process failed/)
+  await t.rejects(evaluator.run('take', 1), /search process failed/)
 })
 
 t.test('limits process spawns per second when a client repeatedly cancels and restarts a search', async t => {
@@ -22,7 +22,7 @@ t.test('limits process spawns per second when a client repeatedly cancels and re
     const search = { waitingRows: 0, end() {} }
     searches
       .admit(search)
-      .ask('take', 1)
+      .run('take', 1)
       .catch(() => {})
     searches.release(search)
   }
@@ -58,5 +58,5 @@ t.test('reuses an evaluator for the next search, and stops it after one idle min
   t.equal(searches.admit(search), evaluator)
   searches.release(search)
   clock.advance(60_000)
-  await t.rejects(evaluator.ask('take', 1), /search process failed/)
+  await t.rejects(evaluator.run('take', 1), /search process failed/)
 })

@@ -50,8 +50,8 @@ function send(url: string, token: string, body?: unknown): Promise<Response> {
 
 /** Returns the response's status and body as one string. */
 async function http(path: string, body?: unknown, token = USER): Promise<string> {
-  const answer = await send(b.url + path, token, body)
-  return `${answer.status} ${(await answer.text()).replaceAll(/^:\n\n/gm, '')}`
+  const response = await send(b.url + path, token, body)
+  return `${response.status} ${(await response.text()).replaceAll(/^:\n\n/gm, '')}`
 }
 
 const administer = (path: string, body: unknown) =>
@@ -312,7 +312,7 @@ t.test('a search ends on node shutdown, at its deadline, or when a step times ou
   const evaluator = new Evaluator({ heapBytesMax: 2 ** 27, stepTimeoutMs: 500 })
   t.teardown(() => evaluator.kill())
   const bytes = testEvent('x', 0)
-  const started = evaluator.ask('start', {
+  const started = evaluator.run('start', {
     query: endless,
     nowMs: 0,
     hasTags: false,
@@ -321,7 +321,7 @@ t.test('a search ends on node shutdown, at its deadline, or when a step times ou
     rowBytesMax: 1024
   })
   await t.rejects(
-    started.then(() => evaluator.ask('add', { firstToken: 0, bytes, lengths: [bytes.length] })),
+    started.then(() => evaluator.run('add', { firstToken: 0, bytes, lengths: [bytes.length] })),
     /step-timeout/
   )
 })

@@ -2,8 +2,8 @@ import {
   AccessControl,
   type AccessControlOptions,
   type AccessState,
+  EMPTY_ACCESS_STATE,
   hashToken,
-  NOBODY,
   Passwords,
   parseGrants
 } from '../../src/access/index.js'
@@ -15,7 +15,7 @@ export function accessControl(
   options: Partial<AccessControlOptions> = {}
 ) {
   let state: AccessState = {
-    ...NOBODY,
+    ...EMPTY_ACCESS_STATE,
     applications: Object.entries(applications).map(([name, roles]) => ({
       name,
       description: '',
@@ -35,7 +35,7 @@ export function accessControl(
     ...options
   })
   const deleteAll = () => {
-    state = NOBODY
+    state = EMPTY_ACCESS_STATE
     gate.changed()
   }
   return { gate, deleteAll }

@@ -1,12 +1,16 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { type Issued, issue, type Request } from '../../plugins/tls/certificates/issue.js'
+import {
+  type CertificateRequest,
+  type IssuedCertificate,
+  issue
+} from '../../plugins/tls/certificates/issue.js'
 
 const DAY_MS = 24 * 60 * 60_000
 
 /** A certificate authority for tests, which writes the certificates that it issues into files. */
 export class TestAuthority {
-  readonly issued: Issued
+  readonly issued: IssuedCertificate
 
   constructor(
     readonly directory: string,
@@ -26,7 +30,7 @@ export class TestAuthority {
     return join(this.directory, `${this.name}.pem`)
   }
 
-  issue(changes: Partial<Request> = {}): Issued {
+  issue(changes: Partial<CertificateRequest> = {}): IssuedCertificate {
     const request = {
       name: 'node',
       hosts: ['localhost', '127.0.0.1'],
@@ -34,11 +38,11 @@ export class TestAuthority {
       days: 100,
       nowMs: Date.now()
     }
-    return issue({ ...request, ...changes } as Request, this.issued)
+    return issue({ ...request, ...changes } as CertificateRequest, this.issued)
   }
 
   /** Issues a certificate and writes it as `name.pem` and `name.key`. */
-  write(name: string, changes: Partial<Request> = {}): { certificate: string; key: string } {
+  write(name: string, changes: Partial<CertificateRequest> = {}): { certificate: string; key: string } {
     const issued = this.issue({ name, ...changes })
     const [certificate, key] = [join(this.directory, `${name}.pem`), join(this.directory, `${name}.key`)]
     writeFileSync(certificate, issued.certificate)

@@ -2,10 +2,10 @@ import {
   type AccessAdministration,
   type ApplicationRecord,
   formatGrants,
-  joinGrants,
-  keepLastAdministrator,
+  mergeGrants,
   parseGrants,
-  refuseOwnAccount
+  requireOtherAccount,
+  requireRemainingAdministrator
 } from '../../../src/access/index.js'
 import { ROLES, ServerError } from '../../../src/wire/index.js'
 import { readMetaData } from '../administration-requests.js'
@@ -46,10 +46,10 @@ export function accountRoutes(access: AccessAdministration): Routes {
         name,
         description: description ?? '',
         token: token || undefined,
-        grants: joinGrants(given.map(({ context, roles }) => ({ context, roles: roles ?? [] }))),
+        grants: mergeGrants(given.map(({ context, roles }) => ({ context, roles: roles ?? [] }))),
         metaData: metaData == null ? {} : readMetaData(metaData)
       }
-      keepLastAdministrator(access.state, request.rights.identity, application)
+      requireRemainingAdministrator(access.state, request.rights.identity, application)
       const created = await access.saveApplication(application)
       return reply.type('text/plain; charset=utf-8').send(created)
     })
@@ -61,7 +61,7 @@ export function accountRoutes(access: AccessAdministration): Routes {
       needs('DELETE_APP', ACCESS.deleteApplication),
       async (request, reply) => {
         const name = pathParameter(request, 'name')
-        keepLastAdministrator(access.state, request.rights.identity, { name })
+        requireRemainingAdministrator(access.state, request.rights.identity, { name })
         await access.deleteApplication(name)
         return reply.send()
       }
@@ -76,14 +76,14 @@ export function accountRoutes(access: AccessAdministration): Routes {
     )
     app.post('/v1/users', needs('MERGE_USER', ACCESS.saveUser), async (request, reply) => {
       const { userName: name, password, roles } = objectBody<UserBody>(request)
-      refuseOwnAccount(request.rights.identity, name)
+      requireOtherAccount(request.rights.identity, name)
       const grants = parseGrants(roles ?? [])
       await access.saveUser({ name, password: password || undefined, grants })
       return reply.send()
     })
     app.delete('/v1/users/:name', needs('DELETE_USER', ACCESS.deleteUser), async (request, reply) => {
       const name = pathParameter(request, 'name')
-      refuseOwnAccount(request.rights.identity, name)
+      requireOtherAccount(request.rights.identity, name)
       await access.deleteUser(name)
       return reply.send()
     })

@@ -3,12 +3,12 @@ import { isIP } from 'node:net'
 import forge from 'node-forge'
 
 /** A certificate and its private key, both PEM-encoded. */
-export interface Issued {
+export interface IssuedCertificate {
   readonly certificate: string
   readonly key: string
 }
 
-export interface Request {
+export interface CertificateRequest {
   /** The common name. */
   readonly name: string
   /** Host names and IP addresses for the subject alternative names. */
@@ -20,14 +20,14 @@ export interface Request {
 
 const DAY_MS = 24 * 60 * 60_000
 /** Certificates are backdated by an hour to tolerate clock skew. */
-const EARLIER_MS = 60 * 60_000
+const BACKDATE_MS = 60 * 60_000
 const KEY_BITS = 2048
 /** `GeneralName` tags (RFC 5280 §4.2.1.6). */
 const DNS_NAME = 2
 const IP_ADDRESS = 7
 
 /** Issues an X.509 v3 certificate with all the extensions that strict clients require. It is self-signed if `authority` is omitted. */
-export function issue(request: Request, authority?: Issued): Issued {
+export function issue(request: CertificateRequest, authority?: IssuedCertificate): IssuedCertificate {
   const { publicKey, privateKey } = generateKeyPairSync('rsa', {
     modulusLength: KEY_BITS,
     publicKeyEncoding: { type: 'spki', format: 'pem' },
@@ -40,7 +40,7 @@ export function issue(request: Request, authority?: Issued): Issued {
   certificate.publicKey = pki.publicKeyFromPem(publicKey)
   // Must be positive (RFC 5280 §4.1.2.2).
   certificate.serialNumber = `01${randomBytes(15).toString('hex')}`
-  certificate.validity.notBefore = new Date(nowMs - EARLIER_MS)
+  certificate.validity.notBefore = new Date(nowMs - BACKDATE_MS)
   certificate.validity.notAfter = new Date(nowMs + days * DAY_MS)
   certificate.setSubject([{ name: 'commonName', value: name }])
   certificate.setIssuer(issuer ? issuer.subject.attributes : certificate.subject.attributes)
@@ -55,7 +55,7 @@ export function issue(request: Request, authority?: Issued): Issued {
   return { certificate: pki.certificateToPem(certificate).replaceAll('\r', ''), key: privateKey }
 }
 
-function extensionsOf({ use, hosts }: Request): object[] {
+function extensionsOf({ use, hosts }: CertificateRequest): object[] {
   if (use === 'authority')
     return [
       { name: 'basicConstraints', critical: true, cA: true, pathLenConstraint: 0 },

@@ -2,7 +2,7 @@ import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { canonicalHost, reasonOf } from '../../../src/kernel/index.js'
-import { type Issued, issue } from './issue.js'
+import { type IssuedCertificate, issue } from './issue.js'
 
 export interface CertificatesRequest {
   readonly directory: string
@@ -12,15 +12,15 @@ export interface CertificatesRequest {
   readonly days: number
 }
 
-export interface CertificatesMade {
+export interface CreatedCertificates {
   readonly authorityFile: string
   /** Whether the CA was created by this call. */
   readonly isNewAuthority: boolean
-  readonly nodes: readonly CertificateMade[]
-  readonly clients: readonly CertificateMade[]
+  readonly nodes: readonly CreatedCertificate[]
+  readonly clients: readonly CreatedCertificate[]
 }
 
-export interface CertificateMade {
+export interface CreatedCertificate {
   readonly name: string
   readonly certificateFile: string
   readonly keyFile: string
@@ -28,10 +28,10 @@ export interface CertificateMade {
 
 const AUTHORITY_DAYS = 3650
 /** Loopback names, which every node certificate includes. */
-const OWN_MACHINE = ['localhost', '127.0.0.1', '::1']
+const LOOPBACK_HOSTS = ['localhost', '127.0.0.1', '::1']
 
 /** Writes development certificates. The first call also creates the CA, which later calls reuse. */
-export function makeCertificates(request: CertificatesRequest): CertificatesMade {
+export function makeCertificates(request: CertificatesRequest): CreatedCertificates {
   const { directory, nodes, clients, days } = request
   const nowMs = Date.now()
   mkdirSync(directory, { recursive: true })
@@ -41,7 +41,7 @@ export function makeCertificates(request: CertificatesRequest): CertificatesMade
     known ??
     issue({ name: 'Myelin development CA', hosts: [], use: 'authority', days: AUTHORITY_DAYS, nowMs })
   if (known === undefined) write(authorityFiles, authority)
-  const make = (name: string, hosts: readonly string[], use: 'node' | 'client'): CertificateMade => {
+  const make = (name: string, hosts: readonly string[], use: 'node' | 'client'): CreatedCertificate => {
     const files = filesOf(directory, name)
     write(files, issue({ name, hosts, use, days, nowMs }, authority))
     return { name, ...files }
@@ -50,13 +50,13 @@ export function makeCertificates(request: CertificatesRequest): CertificatesMade
     authorityFile: authorityFiles.certificateFile,
     isNewAuthority: known === undefined,
     nodes: nodes.map(hosts =>
-      make(hosts[0]!, [...new Set([...hosts.map(canonicalHost), ...OWN_MACHINE])], 'node')
+      make(hosts[0]!, [...new Set([...hosts.map(canonicalHost), ...LOOPBACK_HOSTS])], 'node')
     ),
     clients: clients.map(name => make(name, [], 'client'))
   }
 }
 
-type Files = Omit<CertificateMade, 'name'>
+type Files = Omit<CreatedCertificate, 'name'>
 
 function filesOf(directory: string, name: string): Files {
   const base = join(directory, name.replace(/[^\w.-]/g, '_'))
@@ -66,7 +66,7 @@ function filesOf(directory: string, name: string): Files {
 /**
  * Returns undefined if there is no CA yet. Throws if it is incomplete or expired, because replacing it would break everyone who trusts it.
  */
-function readAuthority({ certificateFile, keyFile }: Files): Issued | undefined {
+function readAuthority({ certificateFile, keyFile }: Files): IssuedCertificate | undefined {
   if (!existsSync(certificateFile) && !existsSync(keyFile)) return undefined
   try {
     const issued = { certificate: readFileSync(certificateFile, 'utf8'), key: readFileSync(keyFile, 'utf8') }
@@ -84,7 +84,7 @@ function readAuthority({ certificateFile, keyFile }: Files): Issued | undefined 
 }
 
 /** Replaces each file atomically, because a server may be reading it. */
-function write({ certificateFile, keyFile }: Files, { certificate, key }: Issued): void {
+function write({ certificateFile, keyFile }: Files, { certificate, key }: IssuedCertificate): void {
   for (const [file, content, mode] of [
     [keyFile, key, 0o600],
     [certificateFile, certificate, 0o644]

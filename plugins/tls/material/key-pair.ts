@@ -31,28 +31,28 @@ export function checkPair({ key, chain }: KeyPair, origin: Origin): void {
 }
 
 /** Returns the certificate's expiry time, in milliseconds since the epoch. */
-export function endOf({ validTo }: X509Certificate): number {
+export function expiryMs({ validTo }: X509Certificate): number {
   return Date.parse(validTo)
 }
 
 function checkKey(key: KeyObject, chain: readonly X509Certificate[], { chainFile, keyFile }: Origin): void {
-  const place = chain.findIndex(certificate => certificate.checkPrivateKey(key))
-  if (place === 0) return
-  if (place > 0)
+  const index = chain.findIndex(certificate => certificate.checkPrivateKey(key))
+  if (index === 0) return
+  if (index > 0)
     throw new UnusableFileError(
       chainFile,
-      `starts with the certificate of ${subjectOf(chain[0]!)}, but the key in ${keyFile.path} matches certificate number ${place + 1}`,
+      `starts with the certificate of ${subjectOf(chain[0]!)}, but the key in ${keyFile.path} matches certificate number ${index + 1}`,
       "Put the server's certificate first, followed by its issuers in order"
     )
   throw new UnusableFileError(
     keyFile,
     `does not match the certificate in ${chainFile.path} (${chainFile.property}), which is for ${subjectOf(chain[0]!)}`,
-    `Specify the key that was used to request that certificate${remedyInside(chainFile, keyFile)}`
+    `Specify the key that was used to request that certificate${internalKeyHint(chainFile, keyFile)}`
   )
 }
 
 /** If only the internal port's chain is configured, the shared key is used. The operator may have forgotten to set the internal key. */
-function remedyInside(chainFile: NamedFile, keyFile: NamedFile): string {
+function internalKeyHint(chainFile: NamedFile, keyFile: NamedFile): string {
   const isForgotten = chainFile.property.includes('internal') && !keyFile.property.includes('internal')
   return isForgotten
     ? '; set axoniq.axonserver.ssl.internal-private-key-file if it differs from the shared key'
@@ -61,10 +61,10 @@ function remedyInside(chainFile: NamedFile, keyFile: NamedFile): string {
 
 function checkDates(certificate: X509Certificate, { chainFile, nowMs }: Origin): void {
   const { validFrom, validTo } = certificate
-  if (nowMs > endOf(certificate))
+  if (nowMs > expiryMs(certificate))
     throw new UnusableFileError(
       chainFile,
-      `contains a certificate that expired on ${dayOf(validTo)}`,
+      `contains a certificate that expired on ${formatDate(validTo)}`,
       'Renew it (in development, run myelin certs)'
     )
   if (nowMs < Date.parse(validFrom))
@@ -94,6 +94,6 @@ function checkUsage(certificate: X509Certificate, { chainFile, purpose }: Origin
 }
 
 /** Formats a date as YYYY-MM-DD in UTC. */
-export function dayOf(date: string | number): string {
+export function formatDate(date: string | number): string {
   return new Date(date).toISOString().slice(0, 10)
 }

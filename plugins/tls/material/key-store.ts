@@ -62,9 +62,9 @@ function chooseKey(
   const aliases = keys.map(bag => bag.attributes?.friendlyName?.[0] as string | undefined)
   const { alias } = file
   // Aliases are case-insensitive in Java.
-  const place =
+  const index =
     alias === undefined ? 0 : aliases.findIndex(name => name?.toLowerCase() === alias.toLowerCase())
-  const bag = keys[place]
+  const bag = keys[index]
   if (bag === undefined)
     throw new UnusableFileError(
       file,

@@ -1,15 +1,15 @@
 import type { X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls'
 import { reasonOf } from '../../../src/kernel/index.js'
-import type { PairFiles, PortPlan } from '../port-plan.js'
-import { checkPair, dayOf, endOf, type KeyPair } from './key-pair.js'
+import type { KeyPairFiles, PortConfig } from '../port-config.js'
+import { checkPair, expiryMs, formatDate, type KeyPair } from './key-pair.js'
 import { openKeyStore } from './key-store.js'
 import { type NamedFile, readNamedFile, UnusableFileError } from './named-file.js'
-import { isFor, issuerOf, namesOf, subjectOf } from './names.js'
+import { issuerOf, matchesHost, namesOf, subjectOf } from './names.js'
 import { pemCertificates, pemKey } from './pem.js'
 
 /** A port's certificate, key and trusted CAs, loaded from its files and validated. */
-export interface Material {
+export interface TlsMaterial {
   /** The file contents that this material was loaded from. */
   readonly files: FileContents
   /** The options for TLS servers. */
@@ -26,7 +26,7 @@ export interface Material {
 export type FileContents = ReadonlyMap<NamedFile, Buffer>
 
 /** Reads a port's files sequentially, so that the error always names the first unusable one. */
-export async function readFiles({ pair, trust }: PortPlan): Promise<FileContents> {
+export async function readFiles({ pair, trust }: PortConfig): Promise<FileContents> {
   const own = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store]
   const contents = new Map<NamedFile, Buffer>()
   for (const file of trust === undefined ? own : [...own, trust])
@@ -35,13 +35,17 @@ export async function readFiles({ pair, trust }: PortPlan): Promise<FileContents
 }
 
 /** Parses and validates a port's files. Throws `UnusableFileError` if one is unusable. */
-export async function materialOf(plan: PortPlan, files: FileContents, nowMs: number): Promise<Material> {
-  const { pair, purpose } = plan
-  const { warnings, ...policy } = plan.policy
+export async function parseMaterial(
+  config: PortConfig,
+  files: FileContents,
+  nowMs: number
+): Promise<TlsMaterial> {
+  const { pair, purpose } = config
+  const { warnings, ...policy } = config.policy
   const [chainFile, keyFile] = pair.kind === 'pem' ? [pair.chain, pair.key] : [pair.store, pair.store]
   const opened = await openPair(pair, files)
   checkPair(opened, { chainFile, keyFile, purpose, nowMs })
-  const authorities = trustOf(plan, files, nowMs)
+  const authorities = trustOf(config, files, nowMs)
   const context: SecureContextOptions = {
     key: opened.key.export({ type: 'pkcs8', format: 'pem' }),
     cert: opened.chain.map(certificate => certificate.toString()).join(''),
@@ -57,11 +61,11 @@ export async function materialOf(plan: PortPlan, files: FileContents, nowMs: num
     secure,
     certificate: opened.chain[0]!,
     authority: authorities?.[0],
-    warnings: [...warnings, ...warningsOf(plan, opened, nowMs)]
+    warnings: [...warnings, ...warningsOf(config, opened, nowMs)]
   }
 }
 
-async function openPair(pair: PairFiles, files: FileContents): Promise<KeyPair> {
+async function openPair(pair: KeyPairFiles, files: FileContents): Promise<KeyPair> {
   if (pair.kind === 'keyStore') return openKeyStore(pair.store, files.get(pair.store)!)
   const chain = pemCertificates(pair.chain, files.get(pair.chain)!)
   return { key: pemKey(pair.key, files.get(pair.key)!), chain }
@@ -69,17 +73,17 @@ async function openPair(pair: PairFiles, files: FileContents): Promise<KeyPair> 
 
 /** Returns the trusted CAs, latest expiry first. */
 function trustOf(
-  { trust }: PortPlan,
+  { trust }: PortConfig,
   files: FileContents,
   nowMs: number
 ): readonly X509Certificate[] | undefined {
   if (trust === undefined) return undefined
-  const authorities = [...pemCertificates(trust, files.get(trust)!)].sort((a, b) => endOf(b) - endOf(a))
-  const last = endOf(authorities[0]!)
+  const authorities = [...pemCertificates(trust, files.get(trust)!)].sort((a, b) => expiryMs(b) - expiryMs(a))
+  const last = expiryMs(authorities[0]!)
   if (last < nowMs)
     throw new UnusableFileError(
       trust,
-      `contains only expired certificates; the last one expired on ${dayOf(last)}`,
+      `contains only expired certificates; the last one expired on ${formatDate(last)}`,
       "Add your CA's current certificate to the file"
     )
   return authorities
@@ -98,17 +102,21 @@ function secureContext(context: SecureContextOptions, chainFile: NamedFile): Sec
   }
 }
 
-function warningsOf({ host, hostProperty }: PortPlan, { chain }: KeyPair, nowMs: number): readonly string[] {
+function warningsOf(
+  { host, hostProperty }: PortConfig,
+  { chain }: KeyPair,
+  nowMs: number
+): readonly string[] {
   const [own, ...issuers] = chain as [X509Certificate, ...X509Certificate[]]
   const warnings: string[] = []
-  if (!isFor(own, host))
+  if (!matchesHost(own, host))
     warnings.push(
       `The certificate is for ${namesOf(own).join(', ') || 'no host'}, but this node advertises ${host}, so clients and peers will reject it. Issue a certificate that includes ${host}, or set axoniq.axonserver.${hostProperty} to a name in the certificate`
     )
   for (const [index, issuer] of issuers.entries()) {
-    if (endOf(issuer) < nowMs)
+    if (expiryMs(issuer) < nowMs)
       warnings.push(
-        `The chain contains a certificate for ${subjectOf(issuer)} that expired on ${dayOf(issuer.validTo)}`
+        `The chain contains a certificate for ${subjectOf(issuer)} that expired on ${formatDate(issuer.validTo)}`
       )
     if (!chain[index]!.checkIssued(issuer))
       warnings.push(

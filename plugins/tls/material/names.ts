@@ -32,7 +32,7 @@ export function namesOf(certificate: X509Certificate): readonly string[] {
 }
 
 /** Returns whether the certificate is valid for a host name or IP address. */
-export function isFor(certificate: X509Certificate, host: string): boolean {
+export function matchesHost(certificate: X509Certificate, host: string): boolean {
   const name =
     isIP(host) === 0
       ? certificate.checkHost(canonicalHost(host), { subject: 'default' })

@@ -1,4 +1,4 @@
-import { type AccessState, changeAccess, NOBODY } from '../../access/index.js'
+import { type AccessState, applyAccessChange, EMPTY_ACCESS_STATE } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
@@ -69,7 +69,7 @@ export class ClusterMetadata {
 
   /** Applications and users. The same object until one of them changes. */
   get access(): AccessState {
-    return this.#state.access ?? NOBODY
+    return this.#state.access ?? EMPTY_ACCESS_STATE
   }
 
   get recoveries(): readonly Recovery[] {
@@ -222,7 +222,10 @@ function changed(state: MetadataState, change: MetadataChange): MetadataState {
     case 'access': {
       const hasContext = (name: string) =>
         name === ADMIN_CONTEXT || state.contexts.some(context => context.name === name)
-      return { ...state, access: changeAccess(state.access ?? NOBODY, change.change, hasContext) }
+      return {
+        ...state,
+        access: applyAccessChange(state.access ?? EMPTY_ACCESS_STATE, change.change, hasContext)
+      }
     }
     case 'continueAlone':
       return continueAlone(state, change)

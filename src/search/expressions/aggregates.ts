@@ -2,10 +2,10 @@ import { add, average, type Numeric } from '../values/numbers.js'
 import { compare, numberOf, type Value } from '../values/value.js'
 
 /** Consumes the next value and returns the aggregate of all values so far. */
-export type Total = (value: Value) => Value
+export type Accumulator = (value: Value) => Value
 
 /** The aggregate functions by name. Each factory creates a fresh accumulator. */
-export const AGGREGATES: ReadonlyMap<string, () => Total> = new Map([
+export const AGGREGATES: ReadonlyMap<string, () => Accumulator> = new Map([
   ['count', counted],
   ['min', () => extreme(-1)],
   ['max', () => extreme(1)],
@@ -13,12 +13,12 @@ export const AGGREGATES: ReadonlyMap<string, () => Total> = new Map([
   ['avg', () => summed(average)]
 ])
 
-function counted(): Total {
+function counted(): Accumulator {
   let count = 0
   return value => (value === null || value === false ? count : ++count)
 }
 
-function extreme(direction: number): Total {
+function extreme(direction: number): Accumulator {
   let best: Value = null
   return value => {
     if (value !== null && (best === null || direction * compare(value, best) > 0)) best = value
@@ -26,7 +26,7 @@ function extreme(direction: number): Total {
   }
 }
 
-function summed(result: (sum: Numeric, count: number) => Value): Total {
+function summed(result: (sum: Numeric, count: number) => Value): Accumulator {
   let sum: Numeric = 0
   let count = 0
   return value => {

@@ -1,7 +1,7 @@
 import type { Call, Term } from '../syntax/parser.js'
 import { QueryError } from '../syntax/query-error.js'
 import { isTrue, keyOf, textOf, type Value } from '../values/value.js'
-import { AGGREGATES, type Total } from './aggregates.js'
+import { type Accumulator, AGGREGATES } from './aggregates.js'
 import { type Cells, EVENT_COLUMNS } from './event-columns.js'
 import { FUNCTIONS, type QueryFunction } from './functions.js'
 
@@ -9,11 +9,11 @@ import { FUNCTIONS, type QueryFunction } from './functions.js'
  * Evaluates an expression for one row. Aggregate functions keep their state in `accumulators`, so pass the same initially empty array for
  * all rows of a group.
  */
-export type Evaluate = (cells: Cells, totals: Total[]) => Value
+export type Evaluate = (cells: Cells, accumulators: Accumulator[]) => Value
 
 /** Compiles terms into closures; query text is never executed as code. Both compilation and evaluation can throw a `QueryError`. */
 export class Compiler {
-  #totals = 0
+  #accumulatorCount = 0
 
   /** `columns` are the columns of the input rows. */
   constructor(private readonly columns: readonly string[]) {}
@@ -22,22 +22,23 @@ export class Compiler {
     if (term.kind === 'literal') return () => term.value
     if (term.kind === 'column') return this.#column(term.name, term.at)
     const args = term.args.map(arg => this.compile(arg))
-    if (term.name === 'and') return (cells, totals) => args.every(arg => isTrue(arg(cells, totals)))
-    if (term.name === 'or') return (cells, totals) => args.some(arg => isTrue(arg(cells, totals)))
+    if (term.name === 'and')
+      return (cells, accumulators) => args.every(arg => isTrue(arg(cells, accumulators)))
+    if (term.name === 'or') return (cells, accumulators) => args.some(arg => isTrue(arg(cells, accumulators)))
     if (term.name === 'metadata') {
       const metaData = this.#column('metaData', term.at)
-      return (cells, totals) =>
+      return (cells, accumulators) =>
         entryOf(
-          metaData(cells, totals),
-          args.map(arg => textOf(arg(cells, totals)))
+          metaData(cells, accumulators),
+          args.map(arg => textOf(arg(cells, accumulators)))
         )
     }
-    const startTotal = AGGREGATES.get(term.name)
-    if (startTotal !== undefined) return this.#aggregate(term, startTotal, args[0])
-    const apply = functionOf(term)
-    return (cells, totals) => {
-      const values = args.map(arg => arg(cells, totals))
-      return atPlace(term, () => apply(...values))
+    const createAccumulator = AGGREGATES.get(term.name)
+    if (createAccumulator !== undefined) return this.#aggregate(term, createAccumulator, args[0])
+    const apply = resolveFunction(term)
+    return (cells, accumulators) => {
+      const values = args.map(arg => arg(cells, accumulators))
+      return withPosition(term, () => apply(...values))
     }
   }
 
@@ -53,12 +54,12 @@ export class Compiler {
     return columns.includes(first) ? cells => entryOf(cells(first), keys) : () => null
   }
 
-  #aggregate(call: Call, start: () => Total, input: Evaluate = () => true): Evaluate {
+  #aggregate(call: Call, start: () => Accumulator, input: Evaluate = () => true): Evaluate {
     checkArity(call, [call.name === 'count' ? 0 : 1, 1])
-    const slot = this.#totals++
-    return (cells, totals) => {
-      totals[slot] ??= start()
-      return totals[slot](input(cells, totals))
+    const slot = this.#accumulatorCount++
+    return (cells, accumulators) => {
+      accumulators[slot] ??= start()
+      return accumulators[slot](input(cells, accumulators))
     }
   }
 }
@@ -73,16 +74,16 @@ export function aliasOf(term: Term): string {
 }
 
 /** Throws a `QueryError` unless the number of arguments is within the inclusive bounds. */
-export function checkArity({ at, name, args }: Call, [least, most]: QueryFunction['arity']): void {
-  if (args.length >= least && args.length <= most) return
-  const [bound, count] = args.length < least ? ['least', least] : ['most', most]
+export function checkArity({ at, name, args }: Call, [min, max]: QueryFunction['arity']): void {
+  if (args.length >= min && args.length <= max) return
+  const [bound, count] = args.length < min ? ['least', min] : ['most', max]
   throw new QueryError(
     at,
     `expected at ${bound} ${count} argument${count === 1 ? '' : 's'} for ${name}, but found ${args.length}`
   )
 }
 
-function functionOf(call: Call): (...values: Value[]) => Value {
+function resolveFunction(call: Call): (...values: Value[]) => Value {
   const found = FUNCTIONS.get(call.name)
   if (found === undefined) {
     const names = [...FUNCTIONS.keys(), ...AGGREGATES.keys(), 'metadata']
@@ -94,7 +95,7 @@ function functionOf(call: Call): (...values: Value[]) => Value {
   if ('apply' in found) return found.apply
   const literals = call.args.slice(1).flatMap(arg => (arg.kind === 'literal' ? [textOf(arg.value)] : []))
   if (literals.length === call.args.length - 1) {
-    const prepared = atPlace(call, () => found.prepare(...literals))
+    const prepared = withPosition(call, () => found.prepare(...literals))
     return subject => prepared(subject)
   }
   let last: { key: string; prepared: (subject: Value) => Value } | undefined
@@ -105,7 +106,7 @@ function functionOf(call: Call): (...values: Value[]) => Value {
   }
 }
 
-function atPlace<T>({ at, name }: Call, work: () => T): T {
+function withPosition<T>({ at, name }: Call, work: () => T): T {
   try {
     return work()
   } catch (error) {

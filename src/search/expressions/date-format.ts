@@ -40,15 +40,15 @@ const FIELDS: Readonly<Record<string, Field>> = {
 /** Returns a formatter for a Java SimpleDateFormat pattern, with English names and ISO 8601 weeks. The zone defaults to the server's. */
 export function dateFormat(pattern = 'yyyy-MM-dd HH:mm:ss', zone?: string): (epochMs: number) => string {
   const offsetAt = zoneOffset(zone)
-  const parts = (pattern.match(/'(''|[^'])*'|([A-Za-z])\2*|./gs) ?? []).map(partOf)
+  const fields = (pattern.match(/'(''|[^'])*'|([A-Za-z])\2*|./gs) ?? []).map(compileField)
   return epochMs => {
     const offset = offsetAt(epochMs)
     const time = new Date(epochMs + offset * MINUTE_MS)
-    return parts.map(part => part(time, offset)).join('')
+    return fields.map(render => render(time, offset)).join('')
   }
 }
 
-function partOf(text: string): (time: Date, offsetMinutes: number) => string {
+function compileField(text: string): (time: Date, offsetMinutes: number) => string {
   if (text.startsWith("'")) return () => text.slice(1, -1).replaceAll("''", "'") || "'"
   if (!/[A-Za-z]/.test(text)) return () => text
   const field = FIELDS[text[0]!]

@@ -1,6 +1,6 @@
 import { RE2JS } from 're2js'
 import { add, divide, modulo, multiply, type Numeric, subtract } from '../values/numbers.js'
-import { compare, isTrue, requireNumber, textOf, type Value, wholeNumber } from '../values/value.js'
+import { compare, isTrue, requireNumber, textOf, toInteger, type Value } from '../values/value.js'
 import { dateFormat } from './date-format.js'
 import { jsonPath } from './json-path.js'
 import { xmlPath } from './xml-path.js'
@@ -60,12 +60,12 @@ export const FUNCTIONS: ReadonlyMap<string, QueryFunction> = new Map(
       apply: (list, delimiter) => (list === null ? null : itemsOf(list).map(textOf).join(textOf(delimiter)))
     },
     formatdate: { arity: [1, 3], prepare: ofTime },
-    year: datePart('yyyy'),
-    month: datePart('MM'),
-    week: datePart('w'),
-    day: datePart('d'),
-    hour: datePart('HH'),
-    minute: datePart('mm')
+    year: dateField('yyyy'),
+    month: dateField('MM'),
+    week: dateField('w'),
+    day: dateField('d'),
+    hour: dateField('HH'),
+    minute: dateField('mm')
   })
 )
 
@@ -83,9 +83,9 @@ function itemsOf(value: Value): Value[] {
   return Array.isArray(value) ? value : [value]
 }
 
-function contains(whole: Value, part: Value): boolean {
-  if (whole === null || part === null) return false
-  return (Array.isArray(whole) ? whole.map(textOf) : textOf(whole)).includes(textOf(part))
+function contains(whole: Value, fragment: Value): boolean {
+  if (whole === null || fragment === null) return false
+  return (Array.isArray(whole) ? whole.map(textOf) : textOf(whole)).includes(textOf(fragment))
 }
 
 function matcher(pattern: string): (subject: Value) => boolean {
@@ -103,17 +103,17 @@ function ofText(operate: (text: string, ...positions: number[]) => Value) {
   return (subject: Value, ...positions: Value[]) =>
     subject === null || positions.includes(null)
       ? null
-      : operate(textOf(subject), ...positions.map(position => Math.max(0, wholeNumber(position))))
+      : operate(textOf(subject), ...positions.map(position => Math.max(0, toInteger(position))))
 }
 
 function ofTime(pattern?: string, zone?: string): (subject: Value) => Value {
   const format = dateFormat(pattern, zone)
   return subject => {
-    const epochMs = subject === null ? Number.NaN : new Date(wholeNumber(subject)).getTime()
+    const epochMs = subject === null ? Number.NaN : new Date(toInteger(subject)).getTime()
     return Number.isNaN(epochMs) ? null : format(epochMs)
   }
 }
 
-function datePart(pattern: string): QueryFunction {
+function dateField(pattern: string): QueryFunction {
   return { arity: [1, 2], prepare: zone => ofTime(pattern, zone) }
 }

@@ -16,11 +16,11 @@ export class Limit implements RowSink {
   put(row: Row): void {
     const { id } = row
     if (!this.#keys.has(id.key)) {
-      const place = this.#placeOf(id)
-      if (this.#keys.size >= this.count && place === this.#first) return
-      this.#ids.splice(place, 0, id)
+      const index = this.#insertionIndex(id)
+      if (this.#keys.size >= this.count && index === this.#first) return
+      this.#ids.splice(index, 0, id)
       this.#keys.add(id.key)
-      if (this.#keys.size > this.count) this.#dropLowest()
+      if (this.#keys.size > this.count) this.#evictLowest()
     }
     this.next.put(row)
   }
@@ -34,7 +34,7 @@ export class Limit implements RowSink {
     this.next.remove(id)
   }
 
-  #dropLowest(): void {
+  #evictLowest(): void {
     const lowest = this.#ids[this.#first++]!
     this.#keys.delete(lowest.key)
     this.next.remove(lowest)
@@ -43,7 +43,7 @@ export class Limit implements RowSink {
     this.#first = 0
   }
 
-  #placeOf({ values }: RowId): number {
+  #insertionIndex({ values }: RowId): number {
     let low = this.#first
     let high = this.#ids.length
     // The binary search probes the end first, because events arrive in id order.

@@ -26,7 +26,7 @@ export interface RowChange {
  * Encodes a row as a `QueryEventsResponse` of at most `bytesMax` bytes, truncating the longest strings if necessary. Throws AXONIQ-2002 if
  * the row still does not fit.
  */
-export function rowMessage({ id, sort, cells }: RowChange, bytesMax: number): Buffer {
+export function encodeRow({ id, sort, cells }: RowChange, bytesMax: number): Buffer {
   const keys = [encodeTypedList(FIELDS.id, keyValues(id)), encodeTypedList(FIELDS.sort, keyValues(sort))]
   const values = new Map(cells)
   const encode = () =>
@@ -36,9 +36,9 @@ export function rowMessage({ id, sort, cells }: RowChange, bytesMax: number): Bu
   if (excess <= 0) return whole
   const texts = cells.map(([column, value]) => ({ column, text: Buffer.from(String(value)) }))
   for (const { column, text } of texts.sort((a, b) => b.text.length - a.text.length)) {
-    const kept = Math.max(0, text.length - excess - NOTE_BYTES)
-    values.set(column, `${text.toString('utf8', 0, kept)}… (${text.length - kept} more bytes)`)
-    excess -= text.length - kept - NOTE_BYTES
+    const retained = Math.max(0, text.length - excess - NOTE_BYTES)
+    values.set(column, `${text.toString('utf8', 0, retained)}… (${text.length - retained} more bytes)`)
+    excess -= text.length - retained - NOTE_BYTES
     if (excess <= 0) return encode()
   }
   throw new ServerError(

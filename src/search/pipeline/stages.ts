@@ -1,5 +1,5 @@
 import { ServerError } from '../../wire/index.js'
-import { AGGREGATES, type Total } from '../expressions/aggregates.js'
+import { type Accumulator, AGGREGATES } from '../expressions/aggregates.js'
 import { aliasOf, Compiler, checkArity } from '../expressions/compiler.js'
 import type { Cells } from '../expressions/event-columns.js'
 import type { Call, Term } from '../syntax/parser.js'
@@ -64,12 +64,12 @@ function countOf(call: Call, rowsMax: number): number {
 
 function filter(condition: Term, columns: readonly string[]): Stage {
   const evaluate = new Compiler(columns).compile(condition)
-  const totals: Total[] = []
+  const accumulators: Accumulator[] = []
   return {
     columns,
     connect: next => ({
       // An earlier version of a group's row may have passed the filter. Sinks ignore the removal of an unknown row.
-      put: row => (isTrue(evaluate(row.cells, totals)) ? next.put(row) : next.remove(row.id)),
+      put: row => (isTrue(evaluate(row.cells, accumulators)) ? next.put(row) : next.remove(row.id)),
       remove: id => next.remove(id)
     })
   }
@@ -107,11 +107,11 @@ function group(
   const keysOf = compileAll(keys, before)
   const valuesOf = compileAll(values, before)
   const columns = columnsOf([...keys, ...values])
-  const groups = new Map<string, { id: RowId; totals: Total[] }>()
+  const groups = new Map<string, { id: RowId; accumulators: Accumulator[] }>()
   const groupOf = (keyValues: Value[]) => {
     const key = keyOf(keyValues)
     if (!groups.has(key))
-      groups.set(key, { id: { key, values: keys.length === 0 ? columns : keyValues }, totals: [] })
+      groups.set(key, { id: { key, values: keys.length === 0 ? columns : keyValues }, accumulators: [] })
     if (groups.size <= groupsMax) return groups.get(key)!
     throw new ServerError(
       'AXONIQ-2002',
@@ -123,8 +123,12 @@ function group(
     connect: next => ({
       put: ({ cells }) => {
         const keyValues = keysOf(cells)
-        const { id, totals } = groupOf(keyValues)
-        next.put({ id, sort: keyValues, cells: cellsOf(columns, [...keyValues, ...valuesOf(cells, totals)]) })
+        const { id, accumulators } = groupOf(keyValues)
+        next.put({
+          id,
+          sort: keyValues,
+          cells: cellsOf(columns, [...keyValues, ...valuesOf(cells, accumulators)])
+        })
       },
       remove: () => {}
     })
@@ -134,8 +138,9 @@ function group(
 function compileAll(terms: readonly Term[], columns: readonly string[]) {
   const compiler = new Compiler(columns)
   const compiled = terms.map(term => compiler.compile(term))
-  const ofAllRows: Total[] = []
-  return (cells: Cells, totals = ofAllRows) => compiled.map(evaluate => evaluate(cells, totals))
+  const sharedAccumulators: Accumulator[] = []
+  return (cells: Cells, accumulators = sharedAccumulators) =>
+    compiled.map(evaluate => evaluate(cells, accumulators))
 }
 
 /** Duplicate names get a numeric suffix, because a row is sent as a map. */

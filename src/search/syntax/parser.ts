@@ -21,7 +21,7 @@ export interface Query {
 const LENGTH_MAX = 16_384
 const DEPTH_MAX = 100
 /** Operator precedence; higher numbers bind more tightly. */
-const STRENGTHS = new Map(
+const OPERATOR_PRECEDENCE = new Map(
   Object.entries({
     or: 1,
     and: 2,
@@ -39,7 +39,7 @@ const STRENGTHS = new Map(
     '%': 8
   })
 )
-const STRENGTH_OF = { not: 3, infixFunction: 6, sign: 9 }
+const PRECEDENCE = { not: 3, infixFunction: 6, sign: 9 }
 
 /** Parses a query or an expression by precedence climbing. Throws a `QueryError` that gives the position and what was expected there. */
 export class Parser {
@@ -92,9 +92,9 @@ export class Parser {
   #term(outer = 0): Term {
     if (++this.#depth > DEPTH_MAX) this.#fail(`at most ${DEPTH_MAX} levels of nesting`)
     let term = this.#operand()
-    while (strengthOf(this.#next) > outer) {
+    while (precedenceOf(this.#next) > outer) {
       const operator = this.#advance()
-      term = call(operator, [term, this.#term(strengthOf(operator))])
+      term = call(operator, [term, this.#term(precedenceOf(operator))])
     }
     this.#depth--
     return term
@@ -110,18 +110,18 @@ export class Parser {
       return { at, kind: 'literal', value }
     }
     if (this.#take('[')) return { at, kind: 'call', name: 'list', args: this.#arguments(']') }
-    if (this.#take('not')) return call(token, [this.#term(STRENGTH_OF.not)])
+    if (this.#take('not')) return call(token, [this.#term(PRECEDENCE.not)])
     if (this.#take('(')) {
       const term = this.#term()
       this.#expect(')', 'an operator or )')
       return term
     }
-    if (strengthOf(token) > 0 && this.#tokens[this.#position + 1]?.text === '(') {
+    if (precedenceOf(token) > 0 && this.#tokens[this.#position + 1]?.text === '(') {
       this.#position += 2
       return call(token, this.#arguments(')'))
     }
-    if (this.#take('-') || this.#take('+')) return call(token, [this.#term(STRENGTH_OF.sign)])
-    if (strengthOf(token) !== STRENGTH_OF.infixFunction)
+    if (this.#take('-') || this.#take('+')) return call(token, [this.#term(PRECEDENCE.sign)])
+    if (precedenceOf(token) !== PRECEDENCE.infixFunction)
       this.#fail('a column, a function, a number, a quoted string, ( or [')
     let name = this.#word()
     while (this.#take('.')) name += `.${this.#word()}`
@@ -169,8 +169,8 @@ function call({ at, text }: Token, args: Term[]): Call {
 }
 
 /** Returns 0 for a token that is not an infix operator. */
-function strengthOf({ kind, text }: Token): number {
+function precedenceOf({ kind, text }: Token): number {
   const name = text.toLowerCase()
   const isFunction = kind === 'word' && name !== 'as' && name !== 'not'
-  return STRENGTHS.get(name) ?? (isFunction ? STRENGTH_OF.infixFunction : 0)
+  return OPERATOR_PRECEDENCE.get(name) ?? (isFunction ? PRECEDENCE.infixFunction : 0)
 }

@@ -24,7 +24,7 @@ export function requireNumber(value: Value): Numeric {
   return number
 }
 
-export function wholeNumber(value: Value): number {
+export function toInteger(value: Value): number {
   return Math.trunc(Number(requireNumber(value)))
 }
 

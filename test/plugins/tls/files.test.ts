@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
 import { checkFiles } from '../../../plugins/tls/check-files.js'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { future, past, TestAuthority } from '../../support/certificates.js'
@@ -15,11 +15,11 @@ const ssl = 'axoniq.axonserver.ssl'
 
 function readerIn(t: Test, directory = t.testdir()) {
   const warnings: string[] = []
-  const log = { ...silentLogger, warn: (...said: unknown[]) => void warnings.push(String(said.at(-1))) }
+  const log = { ...silentLogger, warn: (...args: unknown[]) => void warnings.push(String(args.at(-1))) }
   const start = async (properties: Readonly<Record<string, string | boolean>>) => {
     const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
     const settings = settingsFrom({ 'axoniq.axonserver.hostname': 'localhost', ...properties }, directory)
-    await ports.start(portPlans(settings))
+    await ports.start(portConfigs(settings))
     return ports
   }
   return { directory, warnings, start, authority: new TestAuthority(directory) }
@@ -144,7 +144,7 @@ t.test('rejects incomplete settings and names the missing property', async t => 
     [`${ssl}.internal-private-key-file`]: 'internal.key'
   })
   t.same(
-    ports.ports.map(({ plan, options }) => [plan.port, options.minVersion]),
+    ports.ports.map(({ config, options }) => [config.port, options.minVersion]),
     [
       ['grpc', 'TLSv1.2'],
       ['internal', 'TLSv1.3']
@@ -190,7 +190,7 @@ t.test('HTTP accepts PKCS#12 files with old and new ciphers, and finds the key b
       'server.ssl.key-alias': 'AxonServer'
     }
     const [http] = (await start(properties)).ports
-    t.equal(http!.plan.port, 'http')
+    t.equal(http!.config.port, 'http')
     t.equal(http!.context.cert, certificate + authority.issued.certificate, 'the chain is complete')
     await t.rejects(start({ ...properties, 'server.ssl.key-store-password': 'wrong' }), {
       message: /cannot be opened with the configured password\. Check server\.ssl\.key-store-password/

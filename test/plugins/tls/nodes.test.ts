@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { callNode } from '../../../src/peers/index.js'
@@ -26,7 +26,7 @@ interface Changes {
 async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
   const { name = `node-${++incarnations}`, hosts = [host], clientAuth = 'require', isPlain = false } = changes
   const warnings: string[] = []
-  const warn = (...said: unknown[]) => void warnings.push(JSON.stringify(said))
+  const warn = (...args: unknown[]) => void warnings.push(JSON.stringify(args))
   const log = { ...silentLogger, warn }
   const files = (changes.authority ?? authority).write(name, { hosts })
   const settings = settingsFrom({
@@ -38,7 +38,7 @@ async function start(t: Test, authority: TestAuthority, changes: Changes = {}) {
     [`${ssl}.internal-client-auth`]: clientAuth
   })
   const tls = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
-  await tls.start(portPlans(settings))
+  await tls.start(portConfigs(settings))
   const network = new PeerNetwork({
     node: name,
     incarnation: ++incarnations,
@@ -89,9 +89,9 @@ t.test('a rejected node is told why, and its peer logs the reason', async t => {
     node.warnings.some(line => /is not valid for 127\.0\.0\.1/.test(line))
   )
 
-  const stranger = await start(t, authority, { authority: foreign })
-  t.match(await node.call(stranger), /CA is not in .*ca\.pem/)
-  t.match(await stranger.call(node), /was rejected .*its CA is not in .*ca\.pem/)
+  const untrusted = await start(t, authority, { authority: foreign })
+  t.match(await node.call(untrusted), /CA is not in .*ca\.pem/)
+  t.match(await untrusted.call(node), /was rejected .*its CA is not in .*ca\.pem/)
 
   const easy = await start(t, authority, { clientAuth: 'none' })
   t.equal(await easy.call(node), 'hello', 'nodes present their certificate even if they do not require one')

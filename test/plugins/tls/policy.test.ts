@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { connect, createServer } from 'node:tls'
 import t from 'tap'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import type { TlsPort } from '../../../src/wire/index.js'
@@ -22,7 +22,7 @@ async function start(changes: Record<string, string>): Promise<TlsPorts> {
     ...changes
   })
   const ports = new TlsPorts({ clock: systemClock, log: silentLogger, checkIntervalMs: 0 })
-  await ports.start(portPlans(settings))
+  await ports.start(portConfigs(settings))
   return ports
 }
 
@@ -88,7 +88,7 @@ t.test('refuses to start with versions or cipher suites that it cannot enforce',
 })
 
 t.test('HTTPS and gRPC can trust different CAs', async t => {
-  const [grpc, , http] = portPlans(
+  const [grpc, , http] = portConfigs(
     settingsFrom({
       [`${ssl}.enabled`]: true,
       [`${ssl}.cert-chain-file`]: 'node.pem',

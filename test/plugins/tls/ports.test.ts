@@ -9,7 +9,7 @@ import t, { type Test } from 'tap'
 import { needs } from '../../../plugins/rest/needs.js'
 import { issue } from '../../../plugins/tls/certificates/issue.js'
 import tls from '../../../plugins/tls/index.js'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TestKernel } from '../../../src/testing.js'
@@ -42,7 +42,7 @@ async function portsOf(
   const warnings: unknown[] = []
   const log = { ...silentLogger, warn: (fields: unknown) => void warnings.push(fields) }
   const ports = new TlsPorts({ clock: systemClock, log, checkIntervalMs: 0 })
-  await ports.start(portPlans(settingsFrom(properties)))
+  await ports.start(portConfigs(settingsFrom(properties)))
   return { authority, ports, warnings }
 }
 
@@ -162,7 +162,7 @@ t.test('trusting only the issuing CA is sufficient, even after a renewal', async
       return once(socket.on('error', () => {}).resume(), 'close')
     }
     await follows()
-    const served = ports.ports.find(({ plan }) => plan.port === name)!
+    const served = ports.ports.find(({ config }) => config.port === name)!
     served.serve(served.material)
     await follows()
     connections.stopAccepting()
@@ -228,11 +228,11 @@ t.test('closes connections that start no handshake, to free capacity for others'
   await connections.listen()
   t.teardown(() => connections.stopAccepting())
   t.teardown(() => connections.destroy())
-  const strangers = Array.from({ length: 10 }, () =>
+  const idleSockets = Array.from({ length: 10 }, () =>
     connectTcp(connections.port, '127.0.0.1').on('error', () => {})
   )
   await eventually(
-    () => strangers.filter(({ closed }) => closed).length === 7,
+    () => idleSockets.filter(({ closed }) => closed).length === 7,
     'all but the newest connections are closed'
   )
   const node = ports.connect({ host: '127.0.0.1', port: connections.port })

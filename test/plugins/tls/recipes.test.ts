@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
 import forge from 'node-forge'
 import t, { type Test } from 'tap'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TcpListener, type TlsPort } from '../../../src/wire/index.js'
@@ -98,7 +98,7 @@ async function checkAllPorts(t: Test, directory: string): Promise<void> {
     'server.ssl.key-store-password': 'axonserver',
     'server.ssl.key-alias': 'axonserver'
   }
-  await tls.start(portPlans(settingsFrom(settings, directory)))
+  await tls.start(portConfigs(settingsFrom(settings, directory)))
 
   const listen = async (port: TlsPort) => {
     const accepted: TLSSocket[] = []

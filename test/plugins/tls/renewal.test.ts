@@ -6,7 +6,7 @@ import { connect as connectTls, type TLSSocket } from 'node:tls'
 import t, { type Test } from 'tap'
 import { issue } from '../../../plugins/tls/certificates/issue.js'
 import { tlsHealth, tlsMetrics } from '../../../plugins/tls/expiry.js'
-import { portPlans, TlsPorts } from '../../../plugins/tls/tls-ports.js'
+import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { TestAuthority } from '../../support/certificates.js'
@@ -20,8 +20,8 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
   const authority = new TestAuthority(directory)
   authority.write('node', { name: 'first' })
   copyFileSync(authority.file, join(directory, 'clients.pem'))
-  const said: string[] = []
-  const note = (...words: unknown[]) => void said.push(words.map(word => JSON.stringify(word)).join(' '))
+  const logLines: string[] = []
+  const note = (...args: unknown[]) => void logLines.push(args.map(arg => JSON.stringify(arg)).join(' '))
   const ports = new TlsPorts({
     clock: systemClock,
     log: { ...silentLogger, warn: note, info: note },
@@ -37,7 +37,7 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
     },
     directory
   )
-  await ports.start(portPlans(settings))
+  await ports.start(portConfigs(settings))
   t.teardown(() => ports.stop())
   const echo = recorder('/test.Service/Echo', 'bidiStream', ({ call }) => ({
     onMessage: message => void call.write(message)
@@ -60,22 +60,22 @@ async function served(t: Test, properties: Readonly<Record<string, string>> = {}
       socket.once('error', (error: NodeJS.ErrnoException) => resolve(error.code ?? error.message))
       socket.once('close', () => resolve('closed'))
     })
-  return { directory, authority, ports, said, server, options, shown }
+  return { directory, authority, ports, said: logLines, server, options, shown }
 }
 
 t.test('serves renewed certificates without a restart, and open streams continue', async t => {
-  const { directory, authority, ports, said, server, options, shown } = await served(t)
+  const { directory, authority, ports, said: logLines, server, options, shown } = await served(t)
   const session = connectHttp2(`https://127.0.0.1:${server.port}`, { ca: options.ca })
   t.teardown(() => session.destroy())
   const stream = request(session, '/test.Service/Echo')
-  let answered = 0
+  let receivedBytes = 0
   stream.on('data', (bytes: Buffer) => {
-    answered += bytes.length
+    receivedBytes += bytes.length
   })
   const exchangeOne = async () => {
-    const before = answered
+    const before = receivedBytes
     stream.write(frame(Buffer.from('hello')))
-    await eventually(() => answered >= before + 10, 'the stream responds')
+    await eventually(() => receivedBytes >= before + 10, 'the stream responds')
   }
   await exchangeOne()
   t.equal(await shown(), 'first')
@@ -83,7 +83,7 @@ t.test('serves renewed certificates without a restart, and open streams continue
   const renewed = authority.issue({ name: 'second' })
   writeFileSync(join(directory, 'node.pem'), renewed.certificate)
   const isRefused = (line: string) => /does not match the certificate/.test(line) && /"grpc"/.test(line)
-  await eventually(() => said.some(isRefused), 'the incomplete renewal is reported')
+  await eventually(() => logLines.some(isRefused), 'the incomplete renewal is reported')
   t.equal(await shown(), 'first', 'the old certificate and key stay in use')
   const health = tlsHealth(() => ports.ports, Date.now)
   t.match(await health.check(), {
@@ -93,15 +93,15 @@ t.test('serves renewed certificates without a restart, and open streams continue
 
   writeFileSync(join(directory, 'node.key'), renewed.key)
   await eventually(
-    () => said.filter(line => /reloaded certificates/.test(line)).length === 2,
+    () => logLines.filter(line => /reloaded certificates/.test(line)).length === 2,
     'the renewal is complete on both ports'
   )
   t.equal(await shown(), 'second')
   await exchangeOne()
   t.match(await health.check(), { status: 'UP' })
-  t.equal(said.filter(isRefused).length, 1, 'it is logged once')
-  const figures = [...tlsMetrics(() => ports.ports, Date.now).measurements()]
-  const days = figures.find(({ name }) => name === 'myelin.tls.certificate.days')
+  t.equal(logLines.filter(isRefused).length, 1, 'it is logged once')
+  const measurements = [...tlsMetrics(() => ports.ports, Date.now).measurements()]
+  const days = measurements.find(({ name }) => name === 'myelin.tls.certificate.days')
   t.equal(Math.round(days!.value), 100)
 })
 
@@ -114,7 +114,12 @@ t.test('renewed certificates are served on every address of localhost', async t 
   t.teardown(() => {
     dns.lookup = lookup
   })
-  const { authority, ports, said, options } = await served(t, {
+  const {
+    authority,
+    ports,
+    said: logLines,
+    options
+  } = await served(t, {
     'server.ssl.certificate': 'node.pem',
     'server.ssl.certificate-private-key': 'node.key'
   })
@@ -132,24 +137,34 @@ t.test('renewed certificates are served on every address of localhost', async t 
   t.equal(await shownAt('127.0.0.1'), 'first')
   authority.write('node', { name: 'second' })
   const isRenewed = (line: string) => /reloaded certificates/.test(line) && /"http"/.test(line)
-  await eventually(() => said.some(isRenewed), 'the renewal is complete')
+  await eventually(() => logLines.some(isRenewed), 'the renewal is complete')
   t.equal(await shownAt('127.0.0.1'), 'second')
   t.match(await shownAt('::1'), /^(second|nobody)$/)
 })
 
 t.test('also reports a CA that expires soon', async t => {
   const day = 24 * 60 * 60_000
-  const { directory, ports, said } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
+  const {
+    directory,
+    ports,
+    said: logLines
+  } = await served(t, { [`${ssl}.trust-manager-file`]: 'clients.pem' })
   const health = tlsHealth(() => ports.ports, Date.now)
   t.match(await health.check(), { status: 'UP' })
   const old = issue({ name: 'Old', hosts: [], use: 'authority', days: 365, nowMs: Date.now() - 340 * day })
   writeFileSync(join(directory, 'clients.pem'), old.certificate)
-  await eventually(() => said.some(line => /"Old","days":24,.*expires soon/.test(line)), 'the log warns')
+  await eventually(() => logLines.some(line => /"Old","days":24,.*expires soon/.test(line)), 'the log warns')
   t.match(await health.check(), { status: 'WARN' })
 })
 
 t.test('the CA for client certificates can be replaced without a restart', async t => {
-  const { directory, authority, ports, said, shown } = await served(t, {
+  const {
+    directory,
+    authority,
+    ports,
+    said: logLines,
+    shown
+  } = await served(t, {
     [`${ssl}.client-auth`]: 'require',
     [`${ssl}.trust-manager-file`]: 'clients.pem'
   })
@@ -164,11 +179,11 @@ t.test('the CA for client certificates can be replaced without a restart', async
     disconnected,
     'a certificate from another CA is rejected'
   )
-  t.match(said.join('\n'), /client's certificate was rejected/)
+  t.match(logLines.join('\n'), /client's certificate was rejected/)
   t.ok(ports.ports[0]!.handshakes.failures >= 2)
 
   copyFileSync(other.file, join(directory, 'clients.pem'))
-  await eventually(() => said.some(line => /reloaded certificates/.test(line)), 'the CA is replaced')
+  await eventually(() => logLines.some(line => /reloaded certificates/.test(line)), 'the CA is replaced')
   t.equal(await shown({ cert: foreign.certificate, key: foreign.key }), 'first')
   t.match(await shown({ cert, key }), disconnected, 'a certificate from the old CA is rejected')
 })

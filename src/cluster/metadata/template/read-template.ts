@@ -1,13 +1,13 @@
 import {
   type AccessChange,
   type AccessState,
-  changeAccess,
+  applyAccessChange,
+  EMPTY_ACCESS_STATE,
   type Grants,
-  joinGrants,
-  keptOf,
-  NOBODY,
+  mergeGrants,
   newToken,
-  Passwords
+  Passwords,
+  toStoredToken
 } from '../../../access/index.js'
 import { isSameHost, parseAddress } from '../../../kernel/index.js'
 import type { PeerAddress } from '../../../peers/index.js'
@@ -114,9 +114,9 @@ async function readAccess(
   users: TemplateValue,
   contexts: readonly string[]
 ): Promise<AccessState> {
-  let access = NOBODY
+  let access = EMPTY_ACCESS_STATE
   const change = (item: TemplateValue, saving: AccessChange) => {
-    access = item.check(() => changeAccess(access, saving, name => contexts.includes(name)))
+    access = item.check(() => applyAccessChange(access, saving, name => contexts.includes(name)))
   }
   for (const item of applications.items()) {
     const { name, description, token, roles, metaData } = item.fields(
@@ -131,7 +131,7 @@ async function readAccess(
       description: description.text(''),
       grants: readGrants(roles),
       metaData: readMap(metaData),
-      ...token.check(() => keptOf(readSecret(token) || newToken()))
+      ...token.check(() => toStoredToken(readSecret(token) || newToken()))
     }
     change(item, { kind: 'saveApplication', application })
   }
@@ -160,12 +160,12 @@ function readSecret(value: TemplateValue): string {
 }
 
 function readGrants(list: TemplateValue): Grants {
-  return joinGrants(
+  return mergeGrants(
     list.items().flatMap(item => {
       const { context, roles } = item.fields('context', 'roles')
       return roles
         .items()
-        .flatMap(role => role.check(() => joinGrants([{ context: context.text(), roles: [role.text()] }])))
+        .flatMap(role => role.check(() => mergeGrants([{ context: context.text(), roles: [role.text()] }])))
     })
   )
 }

@@ -1,4 +1,4 @@
-import type { Selection, Verdict } from '../../../search/index.js'
+import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
 import { type SequencingPolicy, sequencingPolicy } from './sequencing-policy.js'
@@ -55,7 +55,7 @@ export class EventHashes {
     return hashes
   }
 
-  #hashOf(stored: Buffer, token: number, verdict: Verdict | 'undecided'): number {
+  #hashOf(stored: Buffer, token: number, verdict: SelectionResult | 'undecided'): number {
     if (verdict === false) return NO_SEGMENT
     if (typeof verdict === 'number') return verdict
     if (verdict === 'undecided') {

@@ -1,5 +1,5 @@
 import { defaultNumber, token } from '../../../kernel/index.js'
-import type { Selection, Verdict } from '../../../search/index.js'
+import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 
 export interface StreamOptions {
@@ -34,7 +34,7 @@ export interface EventSelector {
    * The verdicts on the first events of the run, at least on one if it has any. `undecided`: the event took too much time or memory.
    * Rejects with AXONIQ-2511 if the selection cannot be read. A stream passes the same `selection` object each time.
    */
-  select(selection: Selection, run: EventRun): Promise<readonly (Verdict | 'undecided')[]>
+  select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]>
 }
 
 export const EventSelector = token<EventSelector>('eventstore/EventSelector@1')

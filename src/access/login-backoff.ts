@@ -6,7 +6,7 @@ const FREE_FAILURES = 5
 const FIRST_WAIT_MS = 1_000
 const WAIT_MS_MAX = 60_000
 /** A key's failures are forgotten this long after the last one. */
-export const FORGET_MS = 15 * 60_000
+export const FAILURE_TTL_MS = 15 * 60_000
 const KEYS_MAX = 10_000
 
 interface Failures {
@@ -15,11 +15,11 @@ interface Failures {
 }
 
 /** Applies exponential backoff to failed logins, per key. */
-export class Attempts {
+export class LoginBackoff {
   readonly #failures: LRUCache<string, Failures>
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
-    this.#failures = lruCache(KEYS_MAX, { clock, ttlMs: FORGET_MS })
+    this.#failures = lruCache(KEYS_MAX, { clock, ttlMs: FAILURE_TTL_MS })
   }
 
   /** Number of keys with recent failures. */
@@ -46,12 +46,12 @@ export class Attempts {
 
   #untilMs(key: string): number {
     const found = this.#failures.peek(key)
-    return found === undefined ? 0 : found.lastMs + waitMsAfter(found.count)
+    return found === undefined ? 0 : found.lastMs + backoffMs(found.count)
   }
 }
 
 /** Returns the delay, in milliseconds, that follows this many failures. */
-export function waitMsAfter(failures: number): number {
+export function backoffMs(failures: number): number {
   return failures <= FREE_FAILURES
     ? 0
     : Math.min(WAIT_MS_MAX, FIRST_WAIT_MS * 2 ** (failures - FREE_FAILURES - 1))

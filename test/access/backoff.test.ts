@@ -1,11 +1,11 @@
 import t from 'tap'
-import { Attempts } from '../../src/access/attempts.js'
-import { GuessedNames } from '../../src/access/guessed-names.js'
+import { LoginBackoff } from '../../src/access/login-backoff.js'
+import { NetworkBackoff } from '../../src/access/network-backoff.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('doubles the delay with each further failure', async t => {
   const clock = new ManualClock()
-  const attempts = new Attempts(clock)
+  const attempts = new LoginBackoff(clock)
   for (let i = 0; i < 5; i++) attempts.failed('from a')
   t.equal(attempts.waitMs('from a'), 0, 'the first five failures incur no delay')
   attempts.failed('from a')
@@ -23,7 +23,7 @@ t.test('doubles the delay with each further failure', async t => {
 
 t.test('tracks at most 10,000 keys, and expires them', async t => {
   const clock = new ManualClock()
-  const attempts = new Attempts(clock)
+  const attempts = new LoginBackoff(clock)
   for (let i = 0; i < 10_100; i++) attempts.failed(`from ${i}`)
   t.equal(attempts.size, 10_000)
   clock.advance(16 * 60_000)
@@ -33,7 +33,7 @@ t.test('tracks at most 10,000 keys, and expires them', async t => {
 
 t.test('names that fail repeatedly share one backoff, which does not delay other names', async t => {
   const clock = new ManualClock()
-  const names = new GuessedNames(clock)
+  const names = new NetworkBackoff(clock)
   for (let i = 0; i < 20; i++) names.failed('proxy', `user-${i}`)
   names.succeeded('proxy', 'ann')
   t.equal(names.waitMs('proxy', 'bob'), 60_000, "another user's successful login does not reset the backoff")

@@ -2,7 +2,7 @@ import { createHmac, randomBytes } from 'node:crypto'
 import { isDeepStrictEqual } from 'node:util'
 import { type Clock, lruCache } from '../kernel/index.js'
 import { type Identity, ServerError } from '../wire/index.js'
-import type { Answer, AuthenticatorChain, Question } from './authenticator-chain.js'
+import type { AuthenticationInput, AuthenticationResult, AuthenticatorChain } from './authenticator-chain.js'
 import { type Grants, parseGrants } from './grants.js'
 import { networkOf } from './network-of.js'
 import { NetworkQuota } from './network-quota.js'
@@ -11,23 +11,23 @@ interface Caller {
   readonly identity: Identity
   readonly grants: Grants
   /** The credentials, retained for revalidation. Undefined for a login, because passwords are never retained. */
-  readonly question: Question | undefined
+  readonly request: AuthenticationInput | undefined
   /** Monotonic time at which the identity must be revalidated. */
   staleMs: number
   /** Monotonic time at which the identity loses all permissions. */
-  endMs: number
+  expiresMs: number
 }
 
-const REMEMBERED_MAX = 10_000
+const ENTRIES_MAX = 10_000
 const WAITING_LIMITS = { totalMax: 20_000, perNetworkMax: 5_000 }
 /** A login cannot be revalidated, so it expires; otherwise an active browser session would keep its roles forever. */
 const LOGIN_MS_MAX = 60 * 60_000
 
 /** Caches the identities that authenticators return, so that most calls do not have to wait for an authenticator. */
-export class AuthenticatedCallers {
+export class AuthenticationCache {
   /** Calls that are waiting for an authentication that an earlier call started. */
   readonly waiting = new NetworkQuota(WAITING_LIMITS)
-  readonly #byKey = lruCache<string, Caller>(REMEMBERED_MAX)
+  readonly #byKey = lruCache<string, Caller>(ENTRIES_MAX)
   /** Also contains evicted callers that an open stream or a session still references. */
   readonly #byIdentity = new WeakMap<Identity, Caller>()
   readonly #pending = new Map<string, Promise<Identity | undefined>>()
@@ -44,9 +44,9 @@ export class AuthenticatedCallers {
   }
 
   /** Returns the cached identity for these credentials, or undefined if there is none or it is stale. */
-  remembered(question: Question): Identity | undefined {
-    const caller = this.#byKey.size === 0 ? undefined : this.#byKey.get(this.#keyOf(question))
-    return caller !== undefined && this.clock.monotonicMs() < Math.min(caller.staleMs, caller.endMs)
+  cached(request: AuthenticationInput): Identity | undefined {
+    const caller = this.#byKey.size === 0 ? undefined : this.#byKey.get(this.#keyOf(request))
+    return caller !== undefined && this.clock.monotonicMs() < Math.min(caller.staleMs, caller.expiresMs)
       ? caller.identity
       : undefined
   }
@@ -55,19 +55,19 @@ export class AuthenticatedCallers {
    * Runs the authenticators and caches the result. Returns undefined if none accepts the credentials. Concurrent calls with the same
    * credentials share one request.
    */
-  ask(question: Question): Identity | undefined | Promise<Identity | undefined> {
-    const { token, authorization, certificate, password, from } = question
+  authenticate(request: AuthenticationInput): Identity | undefined | Promise<Identity | undefined> {
+    const { token, authorization, certificate, password, from } = request
     if (!(token || authorization || certificate || password)) return undefined
-    const key = this.#keyOf(question)
+    const key = this.#keyOf(request)
     const pending = this.#pending.get(key)
     if (pending !== undefined) {
       this.waiting.check(networkOf(from))
       return this.waiting.count(networkOf(from), pending)
     }
-    const remember = (answer: Answer | undefined) => answer && this.#remember(key, question, answer)
-    const answer = this.chain.ask(question)
-    if (!(answer instanceof Promise)) return remember(answer)
-    const identity = answer.then(remember).finally(() => this.#pending.delete(key))
+    const store = (result: AuthenticationResult | undefined) => result && this.#store(key, request, result)
+    const result = this.chain.authenticate(request)
+    if (!(result instanceof Promise)) return store(result)
+    const identity = result.then(store).finally(() => this.#pending.delete(key))
     this.#pending.set(key, identity)
     return identity
   }
@@ -79,32 +79,32 @@ export class AuthenticatedCallers {
   grantsOf(identity: Identity): Grants | undefined {
     const caller = this.#byIdentity.get(identity)
     if (caller === undefined) return parseGrants(identity.roles ?? [])
-    return this.clock.monotonicMs() < caller.endMs ? caller.grants : undefined
+    return this.clock.monotonicMs() < caller.expiresMs ? caller.grants : undefined
   }
 
   /** Revalidates a stale identity, and revokes it if the authenticators now reject it or return different roles. */
   async recheck(identity: Identity): Promise<void> {
     const caller = this.#byIdentity.get(identity)
-    if (caller?.question === undefined || this.clock.monotonicMs() < caller.staleMs) return
+    if (caller?.request === undefined || this.clock.monotonicMs() < caller.staleMs) return
     try {
-      const current = this.remembered(caller.question) ?? (await this.ask(caller.question))
+      const current = this.cached(caller.request) ?? (await this.authenticate(caller.request))
       if (isDeepStrictEqual(current, identity)) caller.staleMs = this.#byIdentity.get(current!)!.staleMs
-      else caller.endMs = Number.NEGATIVE_INFINITY
+      else caller.expiresMs = Number.NEGATIVE_INFINITY
     } catch (error) {
       // An authenticator outage must not terminate all open streams. The next check retries.
       if (!(error instanceof ServerError)) throw error
     }
   }
 
-  #remember(key: string, question: Question, { identity, ttlMs }: Answer): Identity {
+  #store(key: string, request: AuthenticationInput, { identity, ttlMs }: AuthenticationResult): Identity {
     const nowMs = this.clock.monotonicMs()
-    const isLogin = question.password !== undefined
+    const isLogin = request.password !== undefined
     const caller = {
       identity,
       grants: parseGrants(identity.roles ?? []),
-      question: isLogin ? undefined : question,
+      request: isLogin ? undefined : request,
       staleMs: nowMs + Math.min(ttlMs, this.ttlMs),
-      endMs: isLogin ? nowMs + LOGIN_MS_MAX : Number.POSITIVE_INFINITY
+      expiresMs: isLogin ? nowMs + LOGIN_MS_MAX : Number.POSITIVE_INFINITY
     }
     this.#byKey.set(key, caller)
     this.#byIdentity.set(identity, caller)
@@ -112,7 +112,14 @@ export class AuthenticatedCallers {
   }
 
   /** The key covers everything that an authenticator sees. The token comes last because only it can contain the separator. */
-  #keyOf({ from, certificate = '', authorization = '', token = '', user, password }: Question): string {
+  #keyOf({
+    from,
+    certificate = '',
+    authorization = '',
+    token = '',
+    user,
+    password
+  }: AuthenticationInput): string {
     if (password === undefined) return `${from}\n${certificate}\n${authorization}\n${token}`
     return createHmac('sha256', this.#secret)
       .update(JSON.stringify([from, user, password]))

@@ -7,9 +7,9 @@ import type { NamedFile } from './material/named-file.js'
 import { type TlsPolicy, tlsPolicy } from './tls-policy.js'
 
 /** The TLS configuration of one port. */
-export interface PortPlan {
+export interface PortConfig {
   readonly port: TlsPort
-  readonly pair: PairFiles
+  readonly pair: KeyPairFiles
   /** The file of trusted CAs. If undefined, the public CAs are trusted. */
   readonly trust: NamedFile | undefined
   readonly clientAuth: 'none' | 'optional' | 'require'
@@ -23,33 +23,33 @@ export interface PortPlan {
   readonly hostProperty: string
 }
 
-export type PairFiles =
+export type KeyPairFiles =
   | { readonly kind: 'pem'; readonly chain: NamedFile; readonly key: NamedFile }
   | { readonly kind: 'keyStore'; readonly store: KeyStoreFile }
 
 const SSL = 'axoniq.axonserver.ssl'
 
 /** Returns a port's TLS configuration, or undefined if the port does not use TLS. Throws if a required property is missing. */
-export function portPlan(settings: Settings, port: TlsPort): PortPlan | undefined {
+export function portConfig(settings: Settings, port: TlsPort): PortConfig | undefined {
   const demand = tlsDemand(settings, port)
   if (demand === undefined) return undefined
   const { advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
   if (port === 'internal')
     return {
-      ...internalPlan(settings, demand),
+      ...internalConfig(settings, demand),
       host: internalAdvertisedHost,
       hostProperty: 'internal-hostname'
     }
-  const plan = port === 'grpc' ? grpcPlan(settings, demand) : httpPlan(settings, demand, port)
-  return { ...plan, host: advertisedHost, hostProperty: 'hostname' }
+  const config = port === 'grpc' ? grpcConfig(settings, demand) : httpConfig(settings, demand, port)
+  return { ...config, host: advertisedHost, hostProperty: 'hostname' }
 }
 
-type Plan = Omit<PortPlan, 'host' | 'hostProperty'>
+type PartialConfig = Omit<PortConfig, 'host' | 'hostProperty'>
 
-function grpcPlan(settings: Settings, demand: string): Plan {
-  const clientAuth = settings.string(`${SSL}.client-auth`) as PortPlan['clientAuth']
+function grpcConfig(settings: Settings, demand: string): PartialConfig {
+  const clientAuth = settings.string(`${SSL}.client-auth`) as PortConfig['clientAuth']
   const trust = fileOf(settings, `${SSL}.trust-manager-file`)
-  refuseBlindTrust(clientAuth, `${SSL}.client-auth`, trust, `${SSL}.trust-manager-file`)
+  requireTrustFile(clientAuth, `${SSL}.client-auth`, trust, `${SSL}.trust-manager-file`)
   return {
     port: 'grpc',
     pair: pemOf(settings, demand, [`${SSL}.cert-chain-file`], [`${SSL}.private-key-file`]),
@@ -63,10 +63,10 @@ function grpcPlan(settings: Settings, demand: string): Plan {
 }
 
 /** Both ends are Myelin nodes, so only the newest allowed TLS version is needed. */
-function internalPlan(settings: Settings, demand: string): Plan {
+function internalConfig(settings: Settings, demand: string): PartialConfig {
   const clientAuth = settings.string(`${SSL}.internal-client-auth`) as 'none' | 'require'
   const trust = fileOf(settings, `${SSL}.internal-trust-manager-file`)
-  refuseBlindTrust(clientAuth, `${SSL}.internal-client-auth`, trust, `${SSL}.internal-trust-manager-file`)
+  requireTrustFile(clientAuth, `${SSL}.internal-client-auth`, trust, `${SSL}.internal-trust-manager-file`)
   const policy = tlsPolicy(settings, SSL)
   return {
     port: 'internal',
@@ -84,7 +84,7 @@ function internalPlan(settings: Settings, demand: string): Plan {
   }
 }
 
-function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator'): Plan {
+function httpConfig(settings: Settings, demand: string, port: 'http' | 'actuator'): PartialConfig {
   if (settings.isSet('server.ssl.enabled') && !settings.boolean('server.ssl.enabled'))
     throw new Error(`${demand} is true, but server.ssl.enabled is false. Remove one of the two settings`)
   const { mode, property } = httpClientAuth(settings)
@@ -92,7 +92,7 @@ function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator')
   const clientAuth = port === 'actuator' ? 'none' : mode
   const trust =
     fileOf(settings, 'server.ssl.trust-certificate') ?? fileOf(settings, `${SSL}.trust-manager-file`)
-  refuseBlindTrust(clientAuth, property, trust, `${SSL}.trust-manager-file`)
+  requireTrustFile(clientAuth, property, trust, `${SSL}.trust-manager-file`)
   return {
     port,
     pair: httpPair(settings, demand),
@@ -104,7 +104,7 @@ function httpPlan(settings: Settings, demand: string, port: 'http' | 'actuator')
   }
 }
 
-function httpPair(settings: Settings, demand: string): PairFiles {
+function httpPair(settings: Settings, demand: string): KeyPairFiles {
   const store = fileOf(settings, 'server.ssl.key-store')
   if (store === undefined)
     return pemOf(
@@ -122,8 +122,8 @@ function httpPair(settings: Settings, demand: string): PairFiles {
   return { kind: 'keyStore', store: { ...store, password, alias: settings.string('server.ssl.key-alias') } }
 }
 
-function principalOf(settings: Settings): PortPlan['principal'] {
-  return settings.string(`${SSL}.client-cert-principal`) as PortPlan['principal']
+function principalOf(settings: Settings): PortConfig['principal'] {
+  return settings.string(`${SSL}.client-cert-principal`) as PortConfig['principal']
 }
 
 /** Takes each file from the first property in its list that is set. */
@@ -132,7 +132,7 @@ function pemOf(
   demand: string,
   chainProperties: readonly PropertyName[],
   keyProperties: readonly PropertyName[]
-): PairFiles {
+): KeyPairFiles {
   const first = (properties: readonly PropertyName[]) => {
     const property = properties.find(name => settings.isSet(name)) ?? properties.at(-1)!
     const file = fileOf(settings, property)
@@ -146,8 +146,8 @@ function pemOf(
 }
 
 /** Throws if client certificates are enabled without a trust file, because any certificate from a public CA would be accepted. */
-function refuseBlindTrust(
-  clientAuth: PortPlan['clientAuth'],
+function requireTrustFile(
+  clientAuth: PortConfig['clientAuth'],
   property: string,
   trust: NamedFile | undefined,
   trustProperty: string

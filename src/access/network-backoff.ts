@@ -1,6 +1,6 @@
 import type { LRUCache } from 'lru-cache'
 import { type Clock, lruCache } from '../kernel/index.js'
-import { FORGET_MS, waitMsAfter } from './attempts.js'
+import { backoffMs, FAILURE_TTL_MS } from './login-backoff.js'
 
 /** The backoff reaches its maximum at this many names. */
 const NAMES_MAX = 12
@@ -16,12 +16,12 @@ interface Guess {
  * Applies backoff to a network that tries many user names (password spraying). It counts distinct names rather than failures because all
  * users behind a proxy share one address, and a script that retries an outdated password must not delay the others.
  */
-export class GuessedNames {
+export class NetworkBackoff {
   /** Each network's names, sorted by the time of their last failure. */
   readonly #networks: LRUCache<string, readonly Guess[]>
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {
-    this.#networks = lruCache(NETWORKS_MAX, { clock, ttlMs: FORGET_MS })
+    this.#networks = lruCache(NETWORKS_MAX, { clock, ttlMs: FAILURE_TTL_MS })
   }
 
   /** Number of networks with recent failures. */
@@ -38,7 +38,7 @@ export class GuessedNames {
     const guesses = this.#recent(network)
     const hasFailed = guesses.some(guess => guess.name === name)
     const sinceMs = Math.max(...guesses.map(({ firstMs, lastMs }) => (hasFailed ? lastMs : firstMs)))
-    return Math.max(0, sinceMs + waitMsAfter(guesses.length) - this.clock.monotonicMs())
+    return Math.max(0, sinceMs + backoffMs(guesses.length) - this.clock.monotonicMs())
   }
 
   failed(network: string, name: string): void {
@@ -60,6 +60,6 @@ export class GuessedNames {
 
   #recent(network: string): readonly Guess[] {
     const nowMs = this.clock.monotonicMs()
-    return (this.#networks.peek(network) ?? []).filter(({ lastMs }) => nowMs - lastMs < FORGET_MS)
+    return (this.#networks.peek(network) ?? []).filter(({ lastMs }) => nowMs - lastMs < FAILURE_TTL_MS)
   }
 }

@@ -7,10 +7,10 @@ interface Caller extends Identity {
   readonly grants: Grants
 }
 
-const REMEMBERED_MAX = 10_000
+const CACHED_TOKENS_MAX = 10_000
 
 /** An index of the applications and users in one `AccessState`. It must be rebuilt when the state changes. */
-export class KnownCallers {
+export class AccountIndex {
   readonly #byHash = new Map<string, Caller>()
   readonly #byId = new Map<string, Caller>()
   /** Caches valid tokens so that they are hashed only once. */
@@ -27,10 +27,10 @@ export class KnownCallers {
 
   /** Returns the application that has this token, if any. */
   byToken(token: string): Identity | undefined {
-    const remembered = this.#byToken.get(token)
-    if (remembered !== undefined) return remembered
+    const cached = this.#byToken.get(token)
+    if (cached !== undefined) return cached
     const found = this.#byHash.get(hashToken(token))
-    if (found !== undefined && this.#byToken.size < REMEMBERED_MAX) this.#byToken.set(token, found)
+    if (found !== undefined && this.#byToken.size < CACHED_TOKENS_MAX) this.#byToken.set(token, found)
     return found
   }
 

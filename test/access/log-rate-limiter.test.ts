@@ -1,10 +1,10 @@
 import t from 'tap'
-import { RefusalLines } from '../../src/access/index.js'
+import { LogRateLimiter } from '../../src/access/index.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
 t.test('repeated rejections do not flood the log', async t => {
   const clock = new ManualClock()
-  const lines = new RefusalLines(clock)
+  const lines = new LogRateLimiter(clock)
   const written = (count: number, callerOf: (i: number) => string) =>
     Array.from({ length: count }, (_, i) => lines.next(callerOf(i))).filter(line => line !== undefined).length
   t.equal(

@@ -1,8 +1,8 @@
 import type { Row, RowId, RowSink } from './row.js'
-import { type RowChange, rowMessage, typedValue } from './row-message.js'
+import { encodeRow, type RowChange, typedValue } from './row-message.js'
 
 /** Buffers the changes that have not been sent to the client yet. Only the latest change to each row is retained. */
-export class WaitingRows implements RowSink {
+export class RowBuffer implements RowSink {
   /** Total length of the buffered strings, in characters. */
   textLength = 0
   readonly #changes = new Map<RowId['key'], RowChange>()
@@ -43,7 +43,7 @@ export class WaitingRows implements RowSink {
     let bytes = 0
     for (const [key, change] of this.#changes) {
       if (messages.length >= countMax || bytes >= bytesMax) break
-      const message = rowMessage(change, this.rowBytesMax)
+      const message = encodeRow(change, this.rowBytesMax)
       messages.push(message)
       bytes += message.length
       this.textLength -= lengthOf(change)

@@ -5,10 +5,10 @@ const LINES_MAX = 10
 const CALLERS_MAX = 100
 
 /** Limits log lines to 10 per caller and minute, because a caller can be rejected thousands of times per second. */
-export class RefusalLines {
+export class LogRateLimiter {
   /** Number of lines logged in the current period, by caller. */
   readonly #lines = new Map<string, number>()
-  #beganMs = Number.NEGATIVE_INFINITY
+  #periodStartMs = Number.NEGATIVE_INFINITY
   #skipped = 0
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
@@ -19,9 +19,9 @@ export class RefusalLines {
    */
   next(caller: string): { readonly skipped?: number } | undefined {
     const nowMs = this.clock.monotonicMs()
-    if (nowMs - this.#beganMs >= PERIOD_MS) {
+    if (nowMs - this.#periodStartMs >= PERIOD_MS) {
       this.#lines.clear()
-      this.#beganMs = nowMs
+      this.#periodStartMs = nowMs
     }
     const lines = this.#lines.get(caller) ?? 0
     if (lines >= LINES_MAX || (lines === 0 && this.#lines.size >= CALLERS_MAX)) {

@@ -3,7 +3,7 @@ import { type Clock, lruCache } from '../kernel/index.js'
 
 interface Login {
   /** The stored password hash at the time of the login. If it changes, the password must be verified again. */
-  readonly kept: string
+  readonly storedHash: string
   readonly digest: Buffer
   readonly untilMs: number
 }
@@ -11,7 +11,7 @@ interface Login {
 const USERS_MAX = 1_000
 
 /** Caches verified passwords as HMACs, because scripts send their credentials with every request and scrypt is slow. */
-export class LoginMemory {
+export class PasswordCache {
   readonly #key = randomBytes(32)
   readonly #logins = lruCache<string, Login>(USERS_MAX)
 
@@ -21,15 +21,16 @@ export class LoginMemory {
   ) {}
 
   /** Returns whether this password was recently verified against this stored hash. */
-  knows(user: string, password: string, kept: string | undefined): boolean {
+  has(user: string, password: string, storedHash: string | undefined): boolean {
     const login = this.#logins.get(user)
-    if (login === undefined || login.kept !== kept || this.clock.monotonicMs() >= login.untilMs) return false
+    if (login === undefined || login.storedHash !== storedHash || this.clock.monotonicMs() >= login.untilMs)
+      return false
     return timingSafeEqual(login.digest, this.#digest(password))
   }
 
-  remember(user: string, password: string, kept: string): void {
+  add(user: string, password: string, storedHash: string): void {
     const untilMs = this.clock.monotonicMs() + this.ttlMs
-    this.#logins.set(user, { kept, digest: this.#digest(password), untilMs })
+    this.#logins.set(user, { storedHash, digest: this.#digest(password), untilMs })
   }
 
   #digest(password: string): Buffer {
