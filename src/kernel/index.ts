@@ -11,6 +11,7 @@ export {
 export { BackgroundTask } from './async/background-task.js'
 export { batched, coalesced } from './async/batching.js'
 export { DelayedTask } from './async/delayed-task.js'
+export { InFlight } from './async/in-flight.js'
 export { KeyedQueue } from './async/keyed-queue.js'
 export { Mutex } from './async/mutex.js'
 export { Semaphore } from './async/semaphore.js'

@@ -6,6 +6,7 @@ import {
   batched,
   coalesced,
   DelayedTask,
+  InFlight,
   KeyedQueue,
   ManualClock,
   Mutex,
@@ -532,4 +533,21 @@ t.test('Throttle', async t => {
     await t.rejects(throttle.wait(), abortReason)
     t.equal(clock.pending, 0)
   })
+})
+
+t.test('InFlight.idle waits for failing operations, and for those that start meanwhile', async t => {
+  const inFlight = new InFlight()
+  const settle: (() => void)[] = []
+  const failing = inFlight.track(new Promise((_, reject) => settle.push(() => reject(new Error('failed')))))
+  let isIdle = false
+  const idle = inFlight.idle().then(() => {
+    isIdle = true
+  })
+  void inFlight.track(new Promise<void>(resolve => settle.push(resolve)))
+  settle[0]!()
+  await t.rejects(failing, /failed/)
+  await new Promise(setImmediate)
+  t.notOk(isIdle, 'the second operation is still in progress')
+  settle[1]!()
+  await idle
 })

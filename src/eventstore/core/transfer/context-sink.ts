@@ -1,5 +1,6 @@
 import assert from 'node:assert'
 import type { GroupPosition, StateSink } from '../../../consensus/index.js'
+import { InFlight } from '../../../kernel/index.js'
 import { isSameSegment, type KeyValueStore, type SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
@@ -36,39 +37,32 @@ export interface ContextSinkOptions {
 export class ContextSink implements StateSink {
   #manifest: Manifest | undefined
   #state: 'open' | 'committing' | 'ended' = 'open'
-  readonly #running = new Set<Promise<unknown>>()
+  readonly #running = new InFlight()
   #isClosing = false
 
   constructor(private readonly options: ContextSinkOptions) {}
 
   begin(bytes: Buffer): Promise<Buffer> {
-    return this.#track(this.#begin(bytes))
+    return this.#running.track(this.#begin(bytes))
   }
 
   write(bytes: Buffer): Promise<void> {
-    return this.#track(this.#write(bytes))
+    return this.#running.track(this.#write(bytes))
   }
 
   commit(position: GroupPosition): Promise<void> {
-    return this.#track(this.#commit(position))
+    return this.#running.track(this.#commit(position))
   }
 
   async abort(): Promise<void> {
-    if (this.#state === 'open') await this.#track(this.#end(false))
+    if (this.#state === 'open') await this.#running.track(this.#end(false))
   }
 
   /** Like `abort`, but first waits for the calls under way: they could create files or keys after the context has been removed. */
   async close(): Promise<void> {
     this.#isClosing = true
-    while (this.#running.size > 0) await Promise.allSettled(this.#running)
+    await this.#running.idle()
     await this.abort()
-  }
-
-  #track<T>(call: Promise<T>): Promise<T> {
-    const forget = () => this.#running.delete(call)
-    this.#running.add(call)
-    call.then(forget, forget)
-    return call
   }
 
   async #begin(bytes: Buffer): Promise<Buffer> {

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { InFlight } from '../../../kernel/index.js'
 import { openIfExists } from '../../file-system.js'
 import { StorageCorruptionError, StorageIoError } from '../../log-storage.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
@@ -34,7 +35,7 @@ export class SegmentIntegrity {
   /** Running checks that were triggered by failed reads. */
   readonly #checks = new Map<Segment, Promise<void>>()
   readonly #corrupt: Set<Segment>
-  readonly #running = new Set<Promise<unknown>>()
+  readonly #running = new InFlight()
 
   constructor(
     private readonly options: SegmentFilesOptions,
@@ -89,7 +90,7 @@ export class SegmentIntegrity {
    */
   check(firstToken: number, throttle?: BeforeRead): Promise<void> {
     const segment = this.dependencies.segments.find(firstToken)
-    return segment === undefined ? Promise.resolve() : this.#track(this.#check(segment, throttle))
+    return segment === undefined ? Promise.resolve() : this.#running.track(this.#check(segment, throttle))
   }
 
   /**
@@ -104,7 +105,7 @@ export class SegmentIntegrity {
   ): Promise<void> {
     const segment = this.dependencies.segments.find(firstToken)
     if (segment?.corruption === undefined) return Promise.resolve()
-    return this.#track(this.#repair(segment, [this.source, ...others], summaries))
+    return this.#running.track(this.#repair(segment, [this.source, ...others], summaries))
   }
 
   /**
@@ -139,14 +140,14 @@ export class SegmentIntegrity {
   }
 
   /** Resolves once no check or repair is running. Closing the segments aborts them. */
-  async idle(): Promise<void> {
-    await Promise.allSettled(this.#running)
+  idle(): Promise<void> {
+    return this.#running.idle()
   }
 
   #checkOnce(segment: Segment): Promise<void> {
     const check =
       this.#checks.get(segment) ??
-      this.#track(this.#check(segment)).finally(() => this.#checks.delete(segment))
+      this.#running.track(this.#check(segment)).finally(() => this.#checks.delete(segment))
     this.#checks.set(segment, check)
     return check
   }
@@ -277,10 +278,5 @@ export class SegmentIntegrity {
 
   #isListed(segment: Segment): boolean {
     return this.dependencies.segments.find(segment.firstToken) === segment
-  }
-
-  #track(work: Promise<void>): Promise<void> {
-    this.#running.add(work)
-    return work.finally(() => this.#running.delete(work))
   }
 }

@@ -1,4 +1,4 @@
-import { reasonOf } from '../../../../kernel/index.js'
+import { InFlight, reasonOf } from '../../../../kernel/index.js'
 import { type BeforeRead, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { Cost } from '../../../core/read/pace.js'
 import type { Term } from '../../../core/tags/terms.js'
@@ -44,7 +44,7 @@ export class TagTable implements PostingSource, TableRange {
   readonly nextToken: number
   readonly level: number
   readonly #cacheId: number
-  readonly #reads = new Set<Promise<unknown>>()
+  readonly #reads = new InFlight()
   #root!: TableBlock
   #filter!: TermFilter
   #isClosed = false
@@ -122,7 +122,7 @@ export class TagTable implements PostingSource, TableRange {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await Promise.allSettled(this.#reads)
+    await this.#reads.idle()
     this.options.cache.evictFile(this.#cacheId)
     await this.options.file.close()
   }
@@ -157,8 +157,7 @@ export class TagTable implements PostingSource, TableRange {
     try {
       const bytes = Buffer.allocUnsafeSlow(count * BLOCK_BYTES)
       const reading = this.#file.read(bytes, first * BLOCK_BYTES)
-      this.#reads.add(reading)
-      return this.#verified(bytes, await reading.finally(() => this.#reads.delete(reading)), first)
+      return this.#verified(bytes, await this.#reads.track(reading), first)
     } catch (error) {
       throw new UnusableTableError(this, error)
     }
