@@ -3,7 +3,7 @@ import type { CoreOptions, EventStorePorts } from './core/event-store-options.js
 import { FeatureSet, type WiredFeature, wire } from './core/feature-set.js'
 import { aggregateFeature as aggregates } from './features/aggregates/aggregate-feature.js'
 import { dcbFeature as dcb } from './features/dcb/dcb-feature.js'
-import type { DcbOptions } from './features/dcb/dcb-options.js'
+import type { DcbOptions } from './features/dcb/tag-limits.js'
 import { keyedSnapshotFeature as keyedSnapshots } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 import { retentionFeature as retention } from './features/retention/retention-feature.js'
 import { scheduleFeature as schedules } from './features/schedules/schedule-feature.js'

@@ -46,12 +46,12 @@ export {
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
-export type { StreamCalls } from './features/streams/stream-calls.js'
+export type { StreamCalls } from './features/streams/stream-feature.js'
 export { streamFeature } from './features/streams/stream-feature.js'
 export { EventSelector, type StreamOptions } from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
 export type {
   ChangeRequest,
   TransformationProgress
-} from './features/transformations/transformation-calls.js'
+} from './features/transformations/transformation-feature.js'
 export { transformationFeature } from './features/transformations/transformation-feature.js'

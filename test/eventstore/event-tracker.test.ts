@@ -1,7 +1,6 @@
 import t from 'tap'
 import { EventTracker } from '../../src/eventstore/core/read/event-tracker.js'
-import { RoundQueue } from '../../src/eventstore/core/read/round-queue.js'
-import { TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
+import { RoundQueue, TailNotifier } from '../../src/eventstore/core/read/tail-notifier.js'
 import { ManualClock, systemClock } from '../../src/kernel/index.js'
 import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'

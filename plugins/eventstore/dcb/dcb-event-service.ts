@@ -27,7 +27,7 @@ import {
 import { PacedStream, type PacedStreamOptions } from '../paced-stream.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
-import { readSnapshotRequest } from './snapshot-messages.js'
+import { readSnapshotRequest } from './dcb-snapshot-service.js'
 import { checkMessages, TaggedTransaction } from './tagged-transaction.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'

@@ -7,9 +7,11 @@ import {
   CreateStreamResponse,
   DeleteStreamRequest,
   ResetStreamRequest,
+  StreamSignal,
   StreamStatus,
   UpdateStreamRequest
 } from '../../../src/wire/generated/persistent-streams.js'
+import type { FinalResponses } from '../../../src/wire/grpc/index.js'
 import {
   type GrpcMethod,
   type GrpcService,
@@ -19,7 +21,6 @@ import {
 } from '../../../src/wire/grpc/index.js'
 import { type Codec, decodeMessage, encodeMessage, ServerError } from '../../../src/wire/index.js'
 import type { EventServiceOptions } from '../service-options.js'
-import { OpenSegments } from './open-segments.js'
 import { OpenStreamCall } from './open-stream-call.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
@@ -99,4 +100,28 @@ function* encodeStatuses(statuses: readonly Status[]): Iterable<Buffer> {
       filter,
       segments: [...segments]
     })
+}
+
+/** Longer signals hold an event, and need not be decoded. */
+const CONTROL_BYTES_MAX = 8
+
+/**
+ * Closes the segments of a client whose leader cannot do so any more. After an error alone, Axon Framework would go on with the events in
+ * its buffer, beside the next owner of the segment.
+ */
+export class OpenSegments implements FinalResponses {
+  readonly #segments = new Set<number>()
+
+  note(answer: Buffer): void {
+    if (answer.length > CONTROL_BYTES_MAX) return
+    const { segment, type } = decodeMessage(StreamSignal, answer)
+    if (type?.$case === 'open') this.#segments.add(segment)
+    else if (type?.$case === 'closed') this.#segments.delete(segment)
+  }
+
+  due(): Buffer[] {
+    return [...this.#segments].map(segment =>
+      encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } })
+    )
+  }
 }

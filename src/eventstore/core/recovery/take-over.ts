@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import type { Logger } from '../../../kernel/index.js'
+import type { KeyValueBatch } from '../../../storage/index.js'
 import {
   findUncheckpointedTransactions,
   type KeyValueStore,
@@ -18,12 +19,11 @@ import { decodeEntryHeader, encodeEntry } from '../entry.js'
 import type { ContextDefinition, OtherDirectories } from '../event-store-options.js'
 import type { FeatureSet } from '../feature-set.js'
 import type { RecoveredLog, Sequencer } from '../ports.js'
-import { firstKeySpace } from '../state/keys.js'
+import { contextBucket, encodeOrdered, firstKeySpace, KeyKind, prefixEnd } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { ContextCheckpoint, SegmentPlace } from '../state-schema.js'
 import { LaterRecords } from './later-records.js'
 import { RecoveringFeatures } from './recovering-features.js'
-import { forgetPartsFrom } from './stored-indexes.js'
 
 export interface TakeOverOptions {
   readonly definition: ContextDefinition
@@ -268,4 +268,17 @@ class TakeOver {
       'the journal has lost events that the event files still hold: they were restored from there. Snapshots, scheduled events and other changes that were only in the journal are lost'
     )
   }
+}
+
+/** Changes that remove the index markers from this segment on. Opening the context then builds these indexes again from the files. */
+async function forgetPartsFrom(
+  store: KeyValueStore,
+  keySpace: number,
+  segment: number
+): Promise<((batch: KeyValueBatch) => void)[]> {
+  const bucket = contextBucket(KeyKind.partMarker, keySpace)
+  const changes: ((batch: KeyValueBatch) => void)[] = []
+  const range = { gte: Buffer.concat([bucket, encodeOrdered(segment)]), lt: prefixEnd(bucket) }
+  for await (const [key] of store.iterate(range)) changes.push(batch => batch.delete(key))
+  return changes
 }

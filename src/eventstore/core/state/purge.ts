@@ -1,5 +1,6 @@
+import { batched, Mutex } from '../../../kernel/index.js'
 import type { KeyRange, KeyValueStore } from '../../../storage/index.js'
-import { contextBucket, KeyKind, prefixEnd } from './keys.js'
+import { contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from './keys.js'
 
 const PURGE_BATCH = 1000
 
@@ -65,4 +66,29 @@ export async function keysIn(store: KeyValueStore, range: KeyRange): Promise<Buf
   const keys: Buffer[] = []
   for await (const [key] of store.iterate(range)) keys.push(key)
   return keys
+}
+
+/** Deletes whole key spaces from the state store. One purge runs at a time, and the requests that wait for it share the next one. */
+export class KeySpacePurger {
+  readonly #mutex = new Mutex()
+  readonly purge = batched<number>(this.#mutex, keySpaces =>
+    purgeKeySpaces(this.store, this.keyKinds, keySpaces)
+  )
+
+  constructor(
+    private readonly store: KeyValueStore,
+    private readonly keyKinds: readonly number[]
+  ) {}
+
+  /** Context ids are never reused. So keys that a crash leaves behind take disk space, but are never read. */
+  async purgeContext(contextId: number): Promise<void> {
+    const keySpace = firstKeySpace(contextId)
+    await this.purge(keySpace)
+    await this.purge(otherKeySpace(keySpace))
+  }
+
+  /** Resolves when all purges that were requested so far have ended. */
+  idle(): Promise<void> {
+    return this.#mutex.idle()
+  }
 }

@@ -8,7 +8,7 @@ import type { Pace } from '../../core/read/pace.js'
 import type { Checked, Criteria, DeletedEvents, FoundEvent } from '../../core/tags/criteria.js'
 import type { AggregateSource } from './aggregate-reader.js'
 import { appendedCount, appendedFrames } from './append-entry.js'
-import { checkSequences } from './sequence-rule.js'
+import { checkSequences } from './sequence-check.js'
 
 /** What aggregates need from other features in a DCB context, where their events are found by tag. */
 export interface AggregateStateNeeds {

@@ -10,7 +10,7 @@ import type { Checked, Condition } from '../../core/tags/criteria.js'
 import { encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
-import { invalidSequence } from './sequence-rule.js'
+import { invalidSequence } from './sequence-check.js'
 import { distinct, TaggedAggregate } from './tagged-aggregate.js'
 
 /** The conditional append of the DCB feature. */

@@ -1,7 +1,6 @@
-import type { TransactionScan } from '../../core/append/transaction-scan.js'
+import { ServerError } from '../../../wire/index.js'
+import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
-import { type Reservation, SequenceReservations } from './sequence-reservations.js'
-import { invalidSequence } from './sequence-rule.js'
 
 export type Reserved = readonly (readonly [aggregateId: string, reservation: Reservation])[]
 
@@ -68,4 +67,69 @@ export class SequenceCheck {
   #reserveAll(scan: TransactionScan): Reserved {
     return [...scan.ranges].map(([id, { last }]) => [id, this.#reservations.reserve(id, last)] as const)
   }
+}
+export interface Reservation {
+  last: number
+  transactions: number
+}
+
+/**
+ * Sequence numbers of transactions that are proposed and not yet applied. They let conflicting transactions fail early; the check in
+ * `apply` is the decisive one. They exist only in the memory of the proposing node.
+ */
+export class SequenceReservations {
+  readonly #reserved = new Map<string, Reservation>()
+
+  get size(): number {
+    return this.#reserved.size
+  }
+
+  highest(aggregateId: string): number | undefined {
+    return this.#reserved.get(aggregateId)?.last
+  }
+
+  reserve(aggregateId: string, last: number): Reservation {
+    let reservation = this.#reserved.get(aggregateId)
+    if (reservation === undefined) {
+      reservation = { last, transactions: 0 }
+      this.#reserved.set(aggregateId, reservation)
+    }
+    reservation.last = last
+    reservation.transactions++
+    return reservation
+  }
+
+  /**
+   * Called when the outcome of a transaction is known. After a failure, the transactions that follow on it fail in `apply` too. So later
+   * transactions are checked against the applied state again.
+   */
+  release(aggregateId: string, reservation: Reservation, failed: boolean): void {
+    reservation.transactions--
+    if (reservation.transactions > 0 && !failed) return
+    if (this.#reserved.get(aggregateId) === reservation) this.#reserved.delete(aggregateId)
+  }
+}
+
+/**
+ * Checks that each aggregate's events directly follow its last stored event. Returns undefined when the transaction may be stored. All
+ * members of a group decide the same, because only applied state is used.
+ */
+export function checkSequences(scan: TransactionScan, index: AggregateIndex): ServerError | undefined {
+  if (scan.conflict !== undefined) return invalidSequence(scan.conflict)
+  for (const [aggregateId, range] of scan.ranges) {
+    const highest = index.highestSequence(aggregateId)
+    if (highest === undefined)
+      throw new Error(`the highest sequence number of ${aggregateId} was not prepared`)
+    if (range.first !== highest + 1) {
+      return invalidSequence({ aggregateId, expected: highest + 1, actual: range.first })
+    }
+  }
+  return undefined
+}
+
+export function invalidSequence(conflict: SequenceConflict): ServerError {
+  return new ServerError(
+    'AXONIQ-2000',
+    `Invalid sequence number ${conflict.actual} for aggregate ${conflict.aggregateId}, expected ${conflict.expected}`
+  )
 }

@@ -4,7 +4,7 @@ import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import type { Condition } from '../../core/tags/criteria.js'
 import { readSelection } from '../../core/tags/criteria.js'
-import type { DcbOptions } from './dcb-options.js'
+import type { DcbOptions } from './tag-limits.js'
 import { checkTagged } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto: only nodes send it. */

@@ -8,10 +8,10 @@ import { termsOf } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
 import { Conflicts } from './conflicts.js'
 import { DcbEntry, encodeAppendIf } from './dcb-entries.js'
-import type { DcbOptions } from './dcb-options.js'
 import type { Conflict, DcbState } from './dcb-state.js'
 import { findTransaction, identifierOf } from './find-transaction.js'
 import { LongChecks } from './long-checks.js'
+import type { DcbOptions } from './tag-limits.js'
 
 /** A long check looks again at what happened meanwhile, until at most this many events and tag changes are left for `apply`. */
 const LEFT_TO_APPLY_MAX = 256

@@ -3,7 +3,6 @@ import { defineFeature } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
-import type { DcbOptions } from './dcb-options.js'
 import { DcbReads } from './dcb-reads.js'
 import type { DcbStateNeeds } from './dcb-state.js'
 import { DcbState } from './dcb-state.js'
@@ -11,6 +10,7 @@ import { removeTables } from './index/table-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
 import { TagCalls } from './tag-calls.js'
 import { type SavedTagChanges, TagKey } from './tag-changes.js'
+import type { DcbOptions } from './tag-limits.js'
 
 /** The operations of the service DcbEventStore. */
 export class DcbCalls {

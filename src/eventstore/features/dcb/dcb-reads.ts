@@ -5,9 +5,9 @@ import type { Caller } from '../../core/read/pace.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { FoundEvent } from '../../core/tags/criteria.js'
 import { readSelection, type Selection } from '../../core/tags/criteria.js'
-import type { DcbOptions } from './dcb-options.js'
 import type { DcbState } from './dcb-state.js'
 import { eventAt } from './match-reader.js'
+import type { DcbOptions } from './tag-limits.js'
 
 /** A stream has reached the head. Its reader must wait before it asks for the next piece. */
 interface Idle {

@@ -3,10 +3,10 @@ import type { StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
-import type { DcbOptions } from './dcb-options.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { eventAt } from './match-reader.js'
+import type { DcbOptions } from './tag-limits.js'
 import { checkTagged } from './tag-limits.js'
 
 /** dcb.proto: protobuf tag of the field `sequence` in all three requests. */

@@ -1,6 +1,15 @@
 import { checkMessage, DCB_EVENT_SHAPE, FieldReader, ServerError } from '../../../wire/index.js'
 import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
-import type { DcbOptions } from './dcb-options.js'
+export interface DcbOptions {
+  /** myelin.dcb.max-tags-per-event */
+  readonly eventTagsMax: number
+  /** myelin.dcb.max-tags-per-transaction */
+  readonly transactionTagsMax: number
+  /** myelin.dcb.max-tag-size: key and value together. */
+  readonly tagBytesMax: number
+  /** myelin.dcb.max-criteria-terms */
+  readonly criteriaTermsMax: number
+}
 
 /**
  * Returns the number of tags of a `TaggedEvent`, or of a request that changes tags, which has them in the same field. Throws when it is

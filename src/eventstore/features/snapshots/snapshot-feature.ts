@@ -1,9 +1,102 @@
+import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
+import { checkAggregate, checkSize, mayExist } from '../../core/append/append-limits.js'
+import { encodeEntry } from '../../core/entry.js'
+import type { StoreCore } from '../../core/feature.js'
 import { defineFeature } from '../../core/feature.js'
-import type { SnapshotNeeds } from './snapshot-calls.js'
-import { SnapshotCalls } from './snapshot-calls.js'
-import type { SnapshotStateNeeds } from './snapshot-state.js'
-import { CHECK_IN_ENTRY, SnapshotEntry, SnapshotState } from './snapshot-state.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import { throwIfRefused } from '../../core/storage-error.js'
+import type { SnapshotOptions, SnapshotStateNeeds } from './snapshot-state.js'
+import { CHECK_IN_ENTRY, invalidSnapshot, SnapshotEntry, SnapshotState } from './snapshot-state.js'
+import type { SnapshotRange, StoredSnapshot } from './snapshot-store.js'
 import { SnapshotKey } from './snapshot-store.js'
+
+export interface SnapshotNeeds {
+  readonly options: SnapshotOptions
+  readonly dcb: { readonly isActive: boolean }
+  readonly aggregates: {
+    readTagged(
+      aggregateId: string,
+      read: (aggregate: {
+        has(sequence: number): Promise<boolean>
+        highestSequence(): Promise<number>
+      }) => Promise<void>
+    ): Promise<void>
+  }
+}
+
+/** The operations of the service EventStore on snapshots. */
+export class SnapshotCalls {
+  constructor(
+    private readonly store: Pick<StoreCore, 'limits' | 'featureVersion' | 'header' | 'propose' | 'caughtUp'>,
+    private readonly state: LiveState<SnapshotState>,
+    private readonly needs: SnapshotNeeds
+  ) {}
+
+  /** The number of snapshots that were ever stored. */
+  get count(): number {
+    return this.state.current.stored.count
+  }
+
+  /** EventStore.AppendSnapshot */
+  async append(event: Buffer): Promise<void> {
+    const { store } = this
+    const head = scanEvent(event)
+    checkEvents([event])
+    throwIfRefused(checkSize(1, event.length, store.limits))
+    throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
+    const { options } = this.needs
+    const isDcb = this.needs.dcb.isActive
+    if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
+    const isChecked = !isDcb && (options.checkSnapshotSequence || store.featureVersion < CHECK_IN_ENTRY)
+    const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
+    throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
+  }
+
+  /** EventStore.ListAggregateSnapshots: newest first; `limit` ≤ 0 is unlimited. */
+  async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
+    if (!mayExist(aggregateId)) return []
+    await this.store.caughtUp()
+    const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }
+    const snapshots = await this.range(aggregateId, range)
+    return snapshots.map(snapshot => markSnapshot(snapshot.event))
+  }
+
+  /** Returns the snapshots of an aggregate that this node has, newest first and as they were stored. */
+  range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
+    return this.state.read(({ stored }) => stored.range(aggregateId, range))
+  }
+
+  /** Returns the snapshot with the highest sequence number of at most `to` that this node has. */
+  newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
+    return this.state.read(({ stored }) => stored.newest(aggregateId, to))
+  }
+
+  /** Lists the ids of the aggregates that have snapshots, in byte order: from the first one, or from the one after `after`. */
+  aggregateIds(after: string | undefined, limit: number): Promise<string[]> {
+    return this.state.read(({ stored }) => stored.aggregates(after, limit))
+  }
+
+  /**
+   * Reports each new snapshot until `stop` is called, or until a state transfer makes `isCurrent` return false. `watcher` runs while an entry
+   * is applied, and must not throw.
+   */
+  watch(watcher: (aggregateId: string, sequenceNumber: number) => void): {
+    stop(): void
+    isCurrent(): boolean
+  } {
+    const watched = this.state.current
+    return { stop: watched.stored.watch(watcher), isCurrent: () => this.state.current === watched }
+  }
+
+  /** A number that none of the aggregate's events has was counted by the client. Reads would send events again that the snapshot covers. */
+  async #checkPosition(head: EventHead): Promise<void> {
+    await this.store.caughtUp()
+    await this.needs.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
+      if (!(await aggregate.has(head.sequenceNumber)))
+        throw invalidSnapshot(head, await aggregate.highestSequence())
+    })
+  }
+}
 
 /** Snapshots of aggregates. A checkpoint saves how many were ever stored. */
 export const snapshotFeature = defineFeature({

@@ -1,10 +1,187 @@
+import { sleep, type Throttle } from '../../../kernel/index.js'
+import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
+import type { StateCore, StoreCore } from '../../core/feature.js'
 import { defineFeature } from '../../core/feature.js'
+import type { LiveState } from '../../core/state/replaceable-state.js'
+import { throwIfRefused } from '../../core/storage-error.js'
+import { type CheckedChange, changeOf } from './event-change.js'
 import { removeNewFile } from './rewriting.js'
-import { TransformationCalls } from './transformation-calls.js'
-import { TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
+import { checkSpaceToApply } from './space.js'
+import {
+  mergeChangeBounds,
+  NO_CHANGE_BOUNDS,
+  refusal,
+  refuseUnexpected,
+  type Transformation
+} from './transformation.js'
+import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
 import type { TransformationStateNeeds } from './transformation-state.js'
 import { type SavedTransformations, TransformationState } from './transformation-state.js'
 import { TransformationKey } from './transformation-store.js'
+
+/** event.proto, `TransformRequest` */
+export interface ChangeRequest {
+  readonly id: string
+  readonly sequence: number
+  readonly token: number
+  /** An encoded `Event`; undefined: the event is deleted. */
+  readonly replacement: Buffer | undefined
+}
+
+/** How far transformations have come in one state of a context. The values follow the log until a state transfer replaces that state. */
+export type TransformationProgress = Pick<
+  TransformationState,
+  | 'newest'
+  | 'list'
+  | 'appliedCount'
+  | 'effective'
+  | 'eventsLeft'
+  | 'isCompacting'
+  | 'oldContent'
+  | 'obstacle'
+  | 'stall'
+>
+
+const DESCRIPTION_CHARACTERS_MAX = 2000
+/** An entry takes no further change beyond these, so that appends behind it hardly wait. */
+const ENTRY_CHANGES_MAX = 16
+const ENTRY_BYTES_MAX = 256 * 1024
+/** Most compactions take less, and the protocol does not tell a client when one has ended. */
+const COMPACTION_WAIT_MS = 5000
+const LOOK_AGAIN_MS = 20
+
+/** The operations of the service EventTransformationService. All but `list` need the leader. A refused one changes nothing. */
+export class TransformationCalls {
+  readonly #throttle: Throttle
+
+  constructor(
+    private readonly store: Pick<
+      StoreCore,
+      'name' | 'options' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'requireFeatureVersion'
+    >,
+    private readonly state: LiveState<TransformationState>
+  ) {
+    this.#throttle = appendAwareThrottle(store)
+  }
+
+  /** What this node knows now, without a read barrier. */
+  get progress(): TransformationProgress {
+    return this.#state
+  }
+
+  /** All transformations of the context, the newest first. */
+  async list(): Promise<Transformation[]> {
+    await this.store.caughtUp()
+    return this.state.read(state => state.list())
+  }
+
+  /** Returns the id of the new transformation. */
+  async start(description: string): Promise<string> {
+    if (description.length > DESCRIPTION_CHARACTERS_MAX)
+      throw refusal(
+        `The description of a transformation has at most ${DESCRIPTION_CHARACTERS_MAX} characters, this one has ${description.length}`
+      )
+    await this.#awaitReadiness()
+    const id = this.store.options.randomId()
+    const filesVersion = this.#state.context.segments
+      .summaries()
+      .reduce((max, { version = 0 }) => Math.max(max, version), 0)
+    await proposeStep(this.store, { kind: 'start', id, filesVersion, description })
+    return id
+  }
+
+  /** Stores the first of these requests, at least one, and returns how many. Throws when the very first is refused. */
+  async change(requests: readonly ChangeRequest[]): Promise<number> {
+    const { id, sequence } = requests[0]!
+    const expected = { id, lastSequence: sequence - 1 }
+    const { clock } = this.store.options
+    await this.#throttle.wait()
+    const beganMs = clock.monotonicMs()
+    await this.store.caughtUp()
+    throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
+    const changes = await this.state.read(({ context }) =>
+      checkFirst(context, requests.slice(0, ENTRY_CHANGES_MAX))
+    )
+    const tokens = changes.map(({ token }) => token)
+    const extent = changes.map(change => change.extent).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
+    await proposeStep(
+      this.store,
+      { kind: 'change', ...expected, tokens, extent },
+      changes.map(({ event }) => event)
+    )
+    this.#throttle.charge(clock.monotonicMs() - beganMs)
+    return changes.length
+  }
+
+  async cancel(id: string): Promise<void> {
+    await this.store.caughtUp()
+    throwIfRefused(refuseUnexpected(this.#state.saved.newest, { id }))
+    await proposeStep(this.store, { kind: 'cancel', id })
+  }
+
+  /** Resolves when the transformation is APPLYING. Too little space on this node fails with AXONIQ-9100. */
+  async apply(id: string, lastSequence: number, requester: string): Promise<void> {
+    await this.store.caughtUp()
+    const { newest } = this.#state.saved
+    throwIfRefused(refuseUnexpected(newest, { id, lastSequence }))
+    await checkSpaceToApply(this.#state.context, newest!)
+    await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
+  }
+
+  /** Resolves when it is certain that every member will erase the old content. */
+  async compact(): Promise<void> {
+    await this.#awaitReadiness()
+    await proposeStep(this.store, { kind: 'compact' })
+  }
+
+  get #state(): TransformationState {
+    return this.state.current
+  }
+
+  async #awaitReadiness(): Promise<void> {
+    const { store } = this
+    await store.requireFeatureVersion(TRANSFORMATION_FEATURE_VERSION, 'Transformations')
+    for (let waitedMs = 0; this.#state.isCompacting; waitedMs += LOOK_AGAIN_MS) {
+      if (waitedMs >= COMPACTION_WAIT_MS)
+        throw refusal(
+          `Context ${store.name} is being compacted: ${this.#state.obstacle ?? 'try again later'}`
+        )
+      await sleep(store.options.clock, LOOK_AGAIN_MS)
+    }
+  }
+}
+
+/** Ends before a request that is refused. The next call begins with that one, and throws. */
+async function checkFirst(
+  context: Pick<StateCore, 'segments' | 'options'>,
+  requests: readonly ChangeRequest[]
+): Promise<CheckedChange[]> {
+  const first = requests[0]!
+  const changes: CheckedChange[] = []
+  let bytes = 0
+  for (const { id, sequence, token, replacement } of requests) {
+    if (id !== first.id || sequence !== first.sequence + changes.length || bytes >= ENTRY_BYTES_MAX) break
+    try {
+      changes.push(changeOf(token, await storedEvent(context, token), replacement))
+    } catch (error) {
+      if (changes.length === 0) throw error
+      break
+    }
+    bytes += changes.at(-1)!.event.length
+  }
+  return changes
+}
+
+async function storedEvent(
+  { segments, options }: Pick<StateCore, 'segments' | 'options'>,
+  token: number
+): Promise<Buffer> {
+  const { firstToken, events } = await segments.cursor(token).next(1, 0)
+  if (firstToken === token && events[0] !== undefined) return events[0]
+  throw refusal(
+    `Context ${options.name} has no event with token ${token}: its events begin at token ${segments.firstToken}, and end before ${segments.nextToken}`
+  )
+}
 
 /** Replaces and blanks stored events. */
 export const transformationFeature = defineFeature({
