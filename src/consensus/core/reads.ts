@@ -1,5 +1,5 @@
-import { jointCommittedIndex } from './joint.js'
 import { Message, MessageType } from './message.js'
+import { jointCommittedIndex } from './quorum.js'
 import type { Raft, StepError } from './raft.js'
 import type { ReadRequest } from './read-queue.js'
 import { broadcastHeartbeat } from './replication.js'

@@ -1,6 +1,5 @@
-import { describeLease, describeVote } from './describe.js'
+import { describeLease, describeVote, messageName } from './describe.js'
 import { isVoteRequest, Message, MessageType } from './message.js'
-import { messageName } from './names.js'
 import type { Raft } from './raft.js'
 import { appliedSnapshot } from './storage-responses.js'
 import { NONE } from './types.js'

@@ -1,7 +1,6 @@
 import { ascending, GroupConfig } from './group-config.js'
-import { jointCommittedIndex, jointVoteResult } from './joint.js'
-import { VoteResult } from './majority.js'
 import { Progress, type ProgressLimits } from './progress.js'
+import { jointCommittedIndex, jointVoteResult, VoteResult } from './quorum.js'
 import type { Index, MemberId } from './types.js'
 
 /** Tracks the active configuration, each member's progress, and the votes in the current campaign. */

@@ -1,9 +1,10 @@
-import { jointCommittedIndex, jointVoteResult } from '../../../src/consensus/core/joint.js'
 import {
+  jointCommittedIndex,
+  jointVoteResult,
   majorityCommittedIndex,
   majorityVoteResult,
   VoteResult
-} from '../../../src/consensus/core/majority.js'
+} from '../../../src/consensus/core/quorum.js'
 import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'

@@ -1,11 +1,12 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { jointCommittedIndex, jointVoteResult } from '../../../src/consensus/core/joint.js'
 import {
+  jointCommittedIndex,
+  jointVoteResult,
   majorityCommittedIndex,
   majorityVoteResult,
   VoteResult
-} from '../../../src/consensus/core/majority.js'
+} from '../../../src/consensus/core/quorum.js'
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 import { countedCommitted } from '../../conformance/quorum/second-algorithm.js'
 

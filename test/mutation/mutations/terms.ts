@@ -257,7 +257,7 @@ export const TERMS = [
     ],
     ['a candidate does not vote for itself', 'this.vote = this.id;', '', 'elections-roles']
   ]),
-  ...mutationsOf('majority', [
+  ...mutationsOf('quorum', [
     ['half is a majority', 'Math.floor(voters / 2) + 1', 'Math.ceil(voters / 2)', 'elections-roles'],
     [
       'an election is lost while it still can be won',
@@ -270,9 +270,7 @@ export const TERMS = [
       'acknowledged(id) ?? 0',
       'acknowledged(id) ?? Number.MAX_SAFE_INTEGER',
       'quorum-properties'
-    ]
-  ]),
-  ...mutationsOf('joint', [
+    ],
     [
       'a joint commit needs only the new half',
       'majorityCommittedIndex(outgoing, acknowledged)',

@@ -1,5 +1,5 @@
+import { messageName } from '../../../src/consensus/core/describe.js'
 import { isLocal, type Message, MessageType } from '../../../src/consensus/core/message.js'
-import { messageName } from '../../../src/consensus/core/names.js'
 import type { MemberId } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 import type { DurableLog } from './durable-log.js'

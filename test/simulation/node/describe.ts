@@ -1,4 +1,4 @@
-import { roleName } from '../../../src/consensus/core/names.js'
+import { roleName } from '../../../src/consensus/core/describe.js'
 import { confKey } from '../invariants/conf-model.js'
 import type { NodeWorld } from './node-world.js'
 import type { SimulatedProcess } from './simulated-process.js'

@@ -1,6 +1,6 @@
+import { roleName } from '../describe.js'
 import { handleVoteResponse } from '../election.js'
 import { type Message, MessageType } from '../message.js'
-import { roleName } from '../names.js'
 import type { Raft, StepError } from '../raft.js'
 import { Role } from '../types.js'
 import { handleAppend, handleHeartbeat, handleSnapshot } from './follower.js'

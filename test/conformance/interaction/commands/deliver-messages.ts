@@ -1,5 +1,5 @@
+import { messageName } from '../../../../src/consensus/core/describe.js'
 import { type Message, MessageType } from '../../../../src/consensus/core/message.js'
-import { messageName } from '../../../../src/consensus/core/names.js'
 import type { MemberId } from '../../../../src/consensus/core/types.js'
 import { type Arguments, toInteger } from '../../script/arguments.js'
 import { ScriptError } from '../../script/script-error.js'

@@ -1,4 +1,4 @@
-import { roleName } from '../../../../src/consensus/core/names.js'
+import { roleName } from '../../../../src/consensus/core/describe.js'
 import { Role } from '../../../../src/consensus/core/types.js'
 import { describeProgress } from '../../confchange/describe-progress.js'
 import { describeEntries } from '../describe.js'
