@@ -6,17 +6,17 @@ import { replayFile } from './replay-file.js'
 const folder = process.env.MYELIN_RAFT_TESTDATA
 
 if (folder === undefined || folder === '') {
-  const skip = 'not run: MYELIN_RAFT_TESTDATA names no folder with scenario files'
-  t.test('scenario files of another implementation give the same outputs here', { skip }, async () => {})
+  const skip = 'MYELIN_RAFT_TESTDATA does not name a directory with scenario files'
+  t.test("another implementation's scenario files produce the same output", { skip }, async () => {})
 } else {
   const { scripts } = findScripts(folder)
-  t.test('the folder contains scenario files', async t => {
+  t.test('the directory contains scenario files', async t => {
     t.not(scripts.length, 0, folder)
   })
   for (const path of scripts) {
-    t.test(`${relative(folder, path)} gives the same outputs here`, async t => {
+    t.test(`${relative(folder, path)} produces the same output`, async t => {
       const { failure } = replayFile(path)
-      t.equal(failure, undefined, failure ?? 'every output is the expected one')
+      t.equal(failure, undefined, failure ?? 'all output matches')
     })
   }
 }

@@ -4,11 +4,11 @@ import { SEPARATOR } from './script/script.js'
 
 export interface FoundFiles {
   readonly scripts: readonly string[]
-  /** Files without any output, such as explanations and licences. */
+  /** Files without any expected output, such as READMEs and licences. */
   readonly others: readonly string[]
 }
 
-/** Finds all scripts below a folder, in lexical order, except for backup files of editors. */
+/** Finds all scripts under a directory, in lexical order, ignoring editor backup files. */
 export function findScripts(folder: string): FoundFiles {
   const files = filesBelow(folder)
   const isScript = (path: string) => readFileSync(path, 'utf8').split('\n').includes(SEPARATOR)

@@ -7,7 +7,7 @@ import { directivesOf, type Script } from './script/script.js'
 const QUORUM_COMMANDS = new Set(['committed', 'vote'])
 const CONF_CHANGE_COMMANDS = new Set(['simple', 'enter-joint', 'leave-joint'])
 
-/** Chooses the handler of a script by its commands. Each script gets a new handler. */
+/** Creates a new handler for a script, chosen according to the script's commands. */
 export function handlerFor(script: Script): ScriptHandler {
   const commands = directivesOf(script).map(({ command }) => command)
   if (commands.some(command => QUORUM_COMMANDS.has(command))) return new QuorumHandler()

@@ -24,7 +24,7 @@ t.test('the commands of a script determine its handler', async t => {
   t.not(handler('simple\n----\n'), handler('simple\n----\n'), 'each script has its own state')
 })
 
-t.test('quorum commands print a drawing and a result, and refuse invalid arguments', async t => {
+t.test('quorum commands print a chart and a result, and reject invalid arguments', async t => {
   const quorum = new QuorumHandler()
   t.equal(
     run(quorum, 'committed cfg=(1,2,3) idx=(12,5,_)'),
@@ -119,7 +119,7 @@ t.test('commands print errors at every log level, and other output only at its l
   }
 })
 
-t.test('the log level of one stabilize applies only to that command', async t => {
+t.test('the log level passed to stabilize applies only to that command', async t => {
   const environment = new Environment()
   run(environment, 'add-nodes 1 voters=(1) index=2')
   run(environment, 'campaign 1')
@@ -127,7 +127,7 @@ t.test('the log level of one stabilize applies only to that command', async t =>
   t.match(run(environment, 'raft-state'), '1: StateLeader (Voter) Term:1 Lead:1\n')
 })
 
-t.test('compacting twice is an error, and compacting beyond the log breaks an invariant', async t => {
+t.test('compacting twice is an error, and compacting beyond the log violates an invariant', async t => {
   const environment = new Environment()
   run(environment, 'add-nodes 1 voters=(1) index=5')
   t.equal(run(environment, 'compact 1 5'), 'requested index is unavailable due to compaction')
@@ -142,7 +142,7 @@ t.test('bytes are quoted as in Go', async t => {
   t.equal(quoted(), '""')
   t.equal(quoted('a "b" \\ ü ∞ 🎉'), '"a \\"b\\" \\\\ ü ∞ 🎉"')
   t.equal(quoted('\n\t\r\x07\x00\x7f'), '"\\n\\t\\r\\a\\x00\\x7f"')
-  t.equal(quoted('\u00a0\u200b'), '"\\u00a0\\u200b"', 'characters that cannot be printed')
-  t.equal(quoted(0xff, 'a', 0xc3), '"\\xffa\\xc3"', 'bytes that are not UTF-8')
+  t.equal(quoted('\u00a0\u200b'), '"\\u00a0\\u200b"', 'non-printable characters')
+  t.equal(quoted(0xff, 'a', 0xc3), '"\\xffa\\xc3"', 'invalid UTF-8')
   t.equal(quoted('\u{e0001}'), '"\\U000e0001"')
 })

@@ -9,14 +9,14 @@ const parse = (...all: string[]) => directivesOf(parseScript(lines(...all)))
 const echo: ScriptHandler = { handle: ({ input }) => input }
 const answering = (handle: (directive: Directive) => string): ScriptHandler => ({ handle })
 
-t.test('arguments are plain words, values and lists', async t => {
+t.test('arguments are bare words, values or lists', async t => {
   const args = (text: string) => parseDirectiveLine(text).args.map(({ key, values }) => [key, ...values])
   t.same(parseDirectiveLine('stabilize'), { command: 'stabilize', args: [] })
   t.same(args('add-nodes 3  voters=(1,2,3) index=2'), [['3'], ['voters', '1', '2', '3'], ['index', '2']])
   t.same(args('a voters=(1, 2,   3)'), [['voters', '1', '2', '3']], 'spaces after a comma are skipped')
-  t.same(args('a learners=(2 3)'), [['learners', '2 3']], 'other spaces are kept')
-  t.same(args('a list=( 1,2 )'), [['list', ' 1', '2 ']], 'spaces at the ends are kept too')
-  t.same(args('a list=(x,(y,z),w)'), [['list', 'x', '(y,z)', 'w']], 'nested lists stay text')
+  t.same(args('a learners=(2 3)'), [['learners', '2 3']], 'other spaces are preserved')
+  t.same(args('a list=( 1,2 )'), [['list', ' 1', '2 ']], 'leading and trailing spaces are preserved too')
+  t.same(args('a list=(x,(y,z),w)'), [['list', 'x', '(y,z)', 'w']], 'nested lists are not parsed')
   t.same(args('a key= other'), [['key', ''], ['other']], 'a value may be empty')
   t.same(args('a key='), [['key', '']], 'an empty value may be at the end')
   t.same(args('a key=x=y'), [['key', 'x=y']])
@@ -24,13 +24,13 @@ t.test('arguments are plain words, values and lists', async t => {
   t.same(args('propose 1 "foo"'), [['1'], ['"foo"']], 'quotes are part of the word')
 })
 
-t.test('an invalid directive line is refused', async t => {
+t.test('an invalid directive line is rejected', async t => {
   for (const line of ['a =x', 'a b =x', 'a list=(1,2', 'a list=(1,(2)', 'a list=(1)2']) {
     t.throws(() => parseDirectiveLine(line), { name: 'ScriptError' }, line)
   }
 })
 
-t.test('comments are recognized only where a directive may begin', async t => {
+t.test('comments are recognized only where a directive may start', async t => {
   const [first, second, ...rest] = parse(
     '# a comment',
     '  # another',
@@ -118,7 +118,7 @@ t.test('subtests group directives, and must be closed', async t => {
     ['one', 'two']
   )
   t.throws(() => parse('subtest a'), { message: /has no end/ })
-  t.throws(() => parse('subtest end'), { message: /without its beginning/ })
+  t.throws(() => parse('subtest end'), { message: /without a matching start/ })
   t.throws(() => parse('subtest'), { message: /invalid syntax/ })
   t.throws(() => parse('subtest a', 'subtest b', 'subtest end', 'subtest end'), {
     message: /must begin with/
@@ -126,10 +126,10 @@ t.test('subtests group directives, and must be closed', async t => {
   t.throws(() => parse('subtest a', 'subtest end b'), { message: /line 2: subtest end of "b"/ })
 })
 
-t.test('an output must match exactly, and always ends with a line break', async t => {
+t.test('output must match exactly, and always ends with a newline', async t => {
   const one = (expected: string) => parseScript(`run\nfoo\n----\n${expected}`)
   t.equal(replay(one('foo\n'), echo), undefined)
-  t.equal(replay(one('foo'), echo), undefined, 'the file may end without a line break')
+  t.equal(replay(one('foo'), echo), undefined, 'the file may end without a newline')
   for (const wrong of ['', 'fo\n', 'foo \n', ' foo\n', 'foo\nbar\n', 'Foo\n']) {
     const mismatch = replay(one(wrong), echo)
     t.equal(mismatch?.actual, 'foo\n', JSON.stringify(wrong))
@@ -137,7 +137,7 @@ t.test('an output must match exactly, and always ends with a line break', async 
   }
 })
 
-t.test('a replay ends at the first wrong output or error', async t => {
+t.test('a replay stops at the first mismatch or error', async t => {
   const seen: string[] = []
   const handler = answering(({ command }) => {
     seen.push(command)
@@ -203,7 +203,7 @@ t.test('rewriting changes only the outputs', async t => {
     '# last'
   )
   t.equal(rewritten(parseScript(before), handler), after)
-  t.equal(rewritten(parseScript(after), handler), after, 'rewriting twice has the same result as once')
+  t.equal(rewritten(parseScript(after), handler), after, 'rewriting is idempotent')
   t.equal(replay(parseScript(after), handler), undefined)
 })
 

@@ -8,7 +8,7 @@ import { ScriptError } from './script/script-error.js'
 export interface Outcome {
   /** Number of directives in the file, including those that were not replayed. */
   readonly commands: number
-  /** Describes what went wrong. */
+  /** A description of the failure, or undefined if the file passed. */
   readonly failure: string | undefined
 }
 
@@ -20,7 +20,7 @@ export function replayFile(path: string): Outcome {
   return { commands: directivesOf(script).length, failure }
 }
 
-/** Writes the actual outputs into the file. Used for our own scenarios, whose changes are then reviewed. */
+/** Overwrites the expected output in a file with the actual output. Used to update our own scenarios, whose diff is then reviewed. */
 export function rewriteFile(path: string): void {
   const before = readFileSync(path, 'utf8')
   const script = parseScript(before)
@@ -44,7 +44,7 @@ function describeMismatch({ directive, actual }: Mismatch): string {
 
 const CONTEXT_LINES = 3
 
-/** Prints both outputs from the first to the last different line. */
+/** Formats both outputs from the first differing line to the last. */
 function describeDifference(expected: string, actual: string): string {
   const wanted = expected.split('\n').slice(0, -1)
   const got = actual.split('\n').slice(0, -1)

@@ -11,7 +11,7 @@ function run(...args: string[]) {
   return { status, lines: stdout.trimEnd().split('\n'), stderr }
 }
 
-t.test('every scenario file in a folder is replayed, whatever its name and subfolder', async t => {
+t.test('every scenario file under a directory is replayed, regardless of its name or depth', async t => {
   const folder = t.testdir({
     deep: { er: { 'no-ending': RIGHT } },
     'a.txt': RIGHT,
@@ -23,7 +23,7 @@ t.test('every scenario file in a folder is replayed, whatever its name and subfo
   t.equal(status, 0)
 })
 
-t.test('a failing file is shown with its command, line, expected and actual output', async t => {
+t.test('a failing file is reported with its command, line, and expected and actual output', async t => {
   const { status, lines } = run(t.testdir({ sub: { 'wrong.txt': WRONG }, 'right.txt': RIGHT }))
   t.equal(lines[0], 'sub/wrong.txt: line 3: simple (- expected, + actual)')
   t.match(lines.slice(1, 4), [
@@ -42,16 +42,16 @@ t.test('a file that cannot be parsed fails', async t => {
   t.equal(status, 1)
 })
 
-t.test('a folder without scenario files is a failure with an explanation', async t => {
+t.test('a directory without scenario files fails with an explanation', async t => {
   const { status, lines } = run(t.testdir({ 'README.md': 'Words.\n' }))
   t.equal(lines[0], 'README.md: not a scenario file')
-  t.match(lines[1], /^no scenario files below /)
+  t.match(lines[1], /^no scenario files found under /)
   t.equal(lines.at(-1), '0 passed, 0 failed')
   t.equal(status, 1)
 })
 
-t.test('without an existing folder, the program ends with an explanation', async t => {
+t.test('a missing directory makes the program exit with an explanation', async t => {
   t.equal(run().status, 1)
-  t.match(run().stderr, 'npm run conformance -- FOLDER')
-  t.match(run(`${t.testdir()}/none`), { status: 1, stderr: /^there is no folder / })
+  t.match(run().stderr, 'npm run conformance -- DIRECTORY')
+  t.match(run(`${t.testdir()}/none`), { status: 1, stderr: /^directory .* does not exist/ })
 })

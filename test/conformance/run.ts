@@ -5,10 +5,10 @@ import { replayFile } from './replay-file.js'
 
 process.exitCode = main(process.argv[2])
 
-/** `run.js FOLDER`: replays all scenario files below the folder. */
+/** `run.js DIRECTORY`: replays all scenario files under the directory. */
 function main(folder: string | undefined): number {
-  if (folder === undefined) return refuse('usage: npm run conformance -- FOLDER')
-  if (!existsSync(folder)) return refuse(`there is no folder ${folder}`)
+  if (folder === undefined) return refuse('usage: npm run conformance -- DIRECTORY')
+  if (!existsSync(folder)) return refuse(`directory ${folder} does not exist`)
   const { scripts, others } = findScripts(folder)
   for (const path of others) console.log(`${relative(folder, path)}: not a scenario file`)
   let commands = 0
@@ -20,7 +20,7 @@ function main(folder: string | undefined): number {
     failed++
     console.log(`${relative(folder, path)}: ${outcome.failure}\n`)
   }
-  if (scripts.length === 0) console.log(`no scenario files below ${folder}`)
+  if (scripts.length === 0) console.log(`no scenario files found under ${folder}`)
   console.log(`${scripts.length} files with ${commands} commands`)
   console.log(`${scripts.length - failed} passed, ${failed} failed`)
   return scripts.length === 0 || failed > 0 ? 1 : 0

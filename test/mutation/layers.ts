@@ -2,28 +2,29 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 
+/** A test suite that may kill a mutant. */
 export interface Layer {
   readonly name: string
   readonly timeoutMs: number
-  /** What to give to node, from the root of the repository. */
+  /** Arguments for `node`, run from the repository root. */
   readonly args: readonly string[]
-  /** Without it there is nothing to run. */
+  /** The path that must exist for the layer to run. */
   readonly needs: string
 }
 
 export interface Verdict {
   readonly isKilled: boolean
-  /** The first failing test, or how it ended. */
+  /** The name of the first failing test, or how the run ended. */
   readonly by: string
 }
 
 const TESTS_OF = 'dist/test/mutation/tests-of.js'
 
-/** Cheapest first. */
+/** Returns the test layers, cheapest first. */
 export function layers(testdata: string | undefined): Layer[] {
   const all: Layer[] = [
     {
-      name: 'unit tables',
+      name: 'unit tests',
       timeoutMs: 60_000,
       args: [TESTS_OF, 'dist/test/consensus/core'],
       needs: 'dist/test/consensus/core'
@@ -50,7 +51,7 @@ export function layers(testdata: string | undefined): Layer[] {
   return testdata === undefined ? all.filter(({ name }) => name !== 'conformance') : all
 }
 
-/** The test file that is meant to catch it comes first: it nearly always does, in a fraction of the time. */
+/** Returns the runs to try for a layer. The expected test file goes first, because it nearly always kills the mutant much faster. */
 export function attempts(layer: Layer, catcher: string): readonly Layer[] {
   if (layer.args[0] !== TESTS_OF || !existsSync(join(layer.needs, `${catcher}.test.js`))) return [layer]
   return [{ ...layer, args: [...layer.args, catcher] }, layer]
@@ -85,15 +86,15 @@ export function run({ args, timeoutMs }: Layer, root: string): Promise<Verdict> 
     child.on('close', code => {
       running.delete(child)
       if (/\b(SyntaxError|ReferenceError): /.test(output))
-        reject(new Error(`no test of a rule:\n${output.slice(-2000)}`))
-      resolve({ isKilled: code !== 0, by: code === null ? 'it hung' : firstFailure(output) })
+        reject(new Error(`the mutant is not valid code, so it tests nothing:\n${output.slice(-2000)}`))
+      resolve({ isKilled: code !== 0, by: code === null ? 'timed out' : firstFailure(output) })
     })
   })
 }
 
-/** Tests stop at the first failure, so the last one that began is the one that failed. */
+/** Returns the name of the failing test. Tests bail at the first failure, so it is the last one that started. */
 function firstFailure(output: string): string {
   const test = [...output.matchAll(/^# Subtest: (.*)$/gm)].at(-1)?.[1]
   const seed = /^.*seed.*$/im.exec(output)?.[0]
-  return test ?? seed?.trim() ?? 'it failed'
+  return test ?? seed?.trim() ?? 'unknown failure'
 }

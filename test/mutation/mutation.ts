@@ -1,14 +1,14 @@
-/** One rule broken, by one edit of the compiled core. */
+/** A single edit to the compiled core that breaks one Raft rule. */
 export interface Mutation {
-  /** The rule as the mutant has it. */
+  /** Describes the mutant's faulty behaviour. */
   readonly name: string
-  /** Below src/consensus/core, without extension. */
+  /** Path relative to src/consensus/core, without the extension. */
   readonly file: string
-  /** Occurs exactly once in the compiled file. */
+  /** The text to replace. It must occur exactly once in the compiled file. */
   readonly find: string
-  /** Nothing: an empty statement, so that no `if` takes the next one for its own. */
+  /** The replacement. Deleting a statement leaves an empty one behind, so that a preceding `if` does not capture the next statement. */
   readonly replace: string
-  /** What is meant to catch it: a test file in test/consensus/core, without its extension, or a layer. */
+  /** The test expected to kill the mutant: a file in test/consensus/core, without the extension, or a layer. */
   readonly catcher: string
 }
 

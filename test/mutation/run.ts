@@ -7,8 +7,8 @@ import { MUTATIONS } from './mutations/index.js'
 import { readCore, Workshop } from './workshop.js'
 
 /**
- * The test of the tests: breaks one rule of the core at a time and looks whether a layer notices.
- * `run.js [--only WORDS] [--layers N] [--parallel N]`; without the first two it writes `results.md`
+ * Mutation testing: breaks one rule of the core at a time, and checks that some test layer fails.
+ * Usage: `run.js [--only TEXT] [--layers N] [--parallel N]`. Without `--only` and `--layers`, it also writes `results.md`.
  */
 interface Outcome {
   readonly mutation: Mutation
@@ -41,7 +41,7 @@ function chosen(words: string | undefined): readonly Mutation[] {
   return MUTATIONS.filter(({ file, name }) => `${file}: ${name}`.includes(words))
 }
 
-/** All of them first, so that an edit that does not fit any more is known in a second. */
+/** Checks all edits up front, so that a stale one is reported immediately. */
 function checkEdits(mutations: readonly Mutation[]): void {
   const wrong: string[] = []
   for (const mutation of mutations) {
@@ -51,10 +51,10 @@ function checkEdits(mutations: readonly Mutation[]): void {
       wrong.push((error as Error).message)
     }
   }
-  if (wrong.length > 0) throw new Error(`edits that do not fit:\n${wrong.join('\n')}`)
+  if (wrong.length > 0) throw new Error(`edits that no longer apply:\n${wrong.join('\n')}`)
 }
 
-/** What can not even be loaded would count as killed. */
+/** Rejects a mutant with a syntax error, which would otherwise count as killed. */
 function checkSyntax({ file, name }: Mutation, code: string): void {
   const compilerOptions = { allowJs: true, target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.ESNext }
   const { diagnostics = [] } = ts.transpileModule(code, {
@@ -62,12 +62,12 @@ function checkSyntax({ file, name }: Mutation, code: string): void {
     reportDiagnostics: true,
     compilerOptions
   })
-  if (diagnostics.length > 0) throw new Error(`${file}: "${name}" is no program any more`)
+  if (diagnostics.length > 0) throw new Error(`${file}: "${name}" causes a syntax error`)
 }
 
 function announce(layer: Layer): boolean {
   if (isThere(layer, repository)) return true
-  console.log(`no ${layer.name}: ${layer.needs} is not there`)
+  console.log(`skipping ${layer.name}: ${layer.needs} does not exist`)
   return false
 }
 
@@ -93,7 +93,7 @@ async function examineAll(mutations: readonly Mutation[], used: readonly Layer[]
   return outcomes
 }
 
-/** A layer that fails without any mutation would kill them all. */
+/** Checks that every layer passes on unmutated code. A layer that always fails would kill every mutant. */
 async function expectHealthy({ root }: Workshop, used: readonly Layer[]): Promise<void> {
   for (const layer of used) {
     const { isKilled, by } = await run(layer, root)
@@ -119,8 +119,7 @@ function keep(outcomes: readonly Outcome[], summary: string): void {
   const rows = outcomes.map(({ mutation: { file, name, catcher }, layer, by }) =>
     [name, file, catcher, layer ?? '**survived**', by].map(cell => cell.replaceAll('|', '\\|')).join(' | ')
   )
-  const head =
-    'rule as the mutant has it | file | meant to be caught by | layer that caught it | first failure'
+  const head = 'mutation | file | expected test | killed by | first failure'
   const table = `| ${head} |\n|---|---|---|---|---|\n| ${rows.join(' |\n| ')} |`
   const text = `# Mutations of the core\n\nWritten by \`npm run mutate\`. ${summary}: ${byLayer(outcomes)}.\n\n${table}\n`
   writeFileSync(join(repository, 'test/mutation/results.md'), text)
@@ -128,7 +127,7 @@ function keep(outcomes: readonly Outcome[], summary: string): void {
 
 function byLayer(outcomes: readonly Outcome[]): string {
   const counts = new Map<string, number>()
-  for (const { layer = 'nobody' } of outcomes) counts.set(layer, (counts.get(layer) ?? 0) + 1)
+  for (const { layer = 'no layer' } of outcomes) counts.set(layer, (counts.get(layer) ?? 0) + 1)
   return [...counts].map(([layer, count]) => `${count} by ${layer}`).join(', ')
 }
 

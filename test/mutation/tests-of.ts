@@ -3,8 +3,8 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
 /**
- * `tests-of.js FOLDER [NAME]`: runs all tests below a folder in this process, which is much cheaper than a process for each file;
- * with a name only the test file of that name, given without its extension.
+ * `run-tests.js DIRECTORY [NAME]`: runs all tests under a directory in this process, which is much cheaper than one process per file. If
+ * NAME is given, runs only the test file with that name, without the extension.
  */
 const folder = resolve(process.argv[2]!)
 const chosen = process.argv[3]

@@ -5,7 +5,7 @@ import type { Mutation } from './mutation.js'
 
 const CORE = 'dist/src/consensus/core'
 
-/** A copy of the compiled repository, in which one mutation at a time is in effect. */
+/** A temporary copy of the compiled repository, to which one mutation at a time is applied. */
 export class Workshop {
   readonly root: string
 
@@ -23,10 +23,10 @@ export class Workshop {
     for (const part of ['node_modules', 'proto']) symlinkSync(join(repository, part), join(this.root, part))
   }
 
-  /** The code as the mutant has it. Throws when the edit does not fit exactly once. */
+  /** Returns the mutated code. Throws unless `find` occurs exactly once. */
   static mutate(code: string, { file, name, find, replace }: Mutation): string {
     const places = code.split(find).length - 1
-    if (places !== 1) throw new Error(`${file}: "${name}" fits ${places} times`)
+    if (places !== 1) throw new Error(`${file}: "${name}" matches ${places} times, expected 1`)
     return code.replace(find, () => (replace === '' && find.endsWith(';') ? ';' : replace))
   }
 

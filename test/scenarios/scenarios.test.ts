@@ -4,10 +4,10 @@ import { findScripts } from '../conformance/find-scripts.js'
 import { replayFile, rewriteFile } from '../conformance/replay-file.js'
 import { repository } from '../support/repository.js'
 
-// UPDATE=1 writes the actual outputs into the files, where they can be reviewed.
+// UPDATE=1 overwrites the expected output in the files with the actual output, for review.
 const { scripts } = findScripts(join(repository, 'test/scenarios'))
 
-t.test('the folder contains scenario files', async t => {
+t.test('the directory contains scenario files', async t => {
   t.not(scripts.length, 0)
 })
 
@@ -15,6 +15,6 @@ for (const path of scripts.filter(each => each.endsWith('.txt'))) {
   t.test(`${basename(path, '.txt').replaceAll('-', ' ')}`, async t => {
     if (process.env.UPDATE === '1') rewriteFile(path)
     const { failure } = replayFile(path)
-    t.equal(failure, undefined, failure ?? 'every output is the expected one')
+    t.equal(failure, undefined, failure ?? 'all output matches')
   })
 }

@@ -8,7 +8,7 @@ const LETTERS: Record<string, number> = {
   u: ConfChangeType.update
 }
 
-/** Parses changes such as `v1 l2 r3 u4`; an empty text contains none. For an invalid token it returns an error text. */
+/** Parses changes such as `v1 l2 r3 u4`. Returns an empty list for an empty string, and an error message for an invalid token. */
 export function parseChangeTokens(text: string): ConfChangeStep[] | string {
   const changes: ConfChangeStep[] = []
   for (const token of text === '' ? [] : text.split(' ')) {

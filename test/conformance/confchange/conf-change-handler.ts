@@ -9,7 +9,7 @@ import { describeProgress } from './describe-progress.js'
 
 const COMMANDS = ['simple', 'enter-joint', 'leave-joint']
 
-/** Handles `simple`, `enter-joint` and `leave-joint`, which change a configuration step by step, without a cluster. */
+/** Handles `simple`, `enter-joint` and `leave-joint`, which test configuration changes without a cluster. */
 export class ConfChangeHandler implements ScriptHandler {
   #tracker = ProgressTracker.empty({ inflightMessagesMax: 10, inflightBytesMax: UNLIMITED })
   #lastIndex = 0
@@ -18,7 +18,7 @@ export class ConfChangeHandler implements ScriptHandler {
     try {
       return this.#handle(directive)
     } finally {
-      // The index also advances after a failure. A new member shows it as its next index.
+      // The index advances even after a failure. It is visible as the next index of a new member.
       this.#lastIndex++
     }
   }

@@ -1,6 +1,6 @@
 import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
 
-/** One line per member, in ascending order of ids. */
+/** Formats the progress of each member on its own line, in ascending order of id. */
 export function describeProgress({ ids, progress }: ProgressTracker): string {
   return ids.map(id => `${id}: ${progress.get(id)}\n`).join('')
 }

@@ -30,7 +30,7 @@ export function describeEntries(entries: readonly Entry[]): string {
   return entries.map(entry => `${describeEntry(entry)}\n`).join('')
 }
 
-/** Does not print contexts, read numbers and the hint of a granted vote. Commit positions of votes are printed only if there are any. */
+/** Formats a message as etcd does, omitting contexts, read rounds and the hint of a granted vote. A vote's commit index is shown if set. */
 export function describeMessage(message: Message, indent = ''): string {
   const { from, to, type, term, logTerm, index, reject, hint, commit, vote } = message
   let text = `${indent}${nodeName(from)}->${nodeName(to)} ${messageName(type)} Term:${term} Log:${logTerm}/${index}`
@@ -77,7 +77,7 @@ export function describeSnapshot({ index, term, conf }: SnapshotMeta): string {
   return `Index:${index} Term:${term} ConfState:${describeConfState(conf)}`
 }
 
-/** The text for an empty Ready has no line end. */
+/** Formats a Ready as etcd does. The text for an empty Ready has no trailing newline. */
 export function describeReady(ready: Ready): string {
   const { soft, hard, reads, entries, snapshot, committed } = ready
   let text = ''
@@ -94,7 +94,7 @@ export function describeReady(ready: Ready): string {
   return text === '' ? '<empty Ready>' : `Ready MustSync=${ready.mustSync}:\n${text}`
 }
 
-/** Messages to the storage threads come last. */
+/** Returns all messages of a Ready, with those to the storage threads last. */
 export function allMessages({ messages, append, apply }: Ready): readonly Message[] {
   const toStorage = [append, apply].filter(message => message !== undefined)
   return [...messages, ...toStorage]

@@ -7,12 +7,12 @@ import { COMMANDS } from './commands/commands.js'
 import type { InteractionNode } from './interaction-node.js'
 import { Output } from './output.js'
 
-/** A cluster that does nothing by itself. Each step is a directive. */
+/** A cluster that is driven entirely by directives (`rafttest.InteractionEnv` in etcd). */
 export class Environment implements ScriptHandler {
   readonly output = new Output()
-  /** Node n is at position n - 1. */
+  /** The nodes, with node n at index n - 1. */
   readonly nodes: InteractionNode[] = []
-  /** Messages that were sent but not delivered, oldest first. */
+  /** The messages in flight, oldest first. */
   messages: Message[] = []
 
   handle(directive: Directive): string {
@@ -26,7 +26,7 @@ export class Environment implements ScriptHandler {
     return node
   }
 
-  /** Removes the messages to a node from those under way, optionally only one type, and returns them. */
+  /** Removes and returns the matching messages in flight to a node. */
   take(to: MemberId, isWanted: (message: Message) => boolean): readonly Message[] {
     const isTaken = (message: Message) => message.to === to && isWanted(message)
     const taken = this.messages.filter(isTaken)
@@ -35,7 +35,7 @@ export class Environment implements ScriptHandler {
   }
 }
 
-/** A message to or from a storage thread, or from the node to itself. It never leaves the node. */
+/** Returns whether a message never leaves its node: it is self-addressed, or goes to or from a storage thread. */
 export function staysLocal({ from, to }: Message): boolean {
   return from === to || [from, to].some(id => id === APPEND_THREAD || id === APPLY_THREAD)
 }

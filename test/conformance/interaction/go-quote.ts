@@ -12,7 +12,7 @@ const ESCAPES: Record<string, string> = {
 const PRINTABLE = /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Quotes bytes as %q does in Go. */
+/** Quotes bytes like Go's %q verb. */
 export function goQuote(data: Buffer): string {
   let text = ''
   for (let at = 0; at < data.length; ) {

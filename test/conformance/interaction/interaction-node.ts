@@ -15,7 +15,7 @@ import {
 } from '../../../src/consensus/core/types.js'
 import { MemoryStorage } from './memory-storage.js'
 
-/** A state of the state machine, which only collects the applied entries. */
+/** One version of the state machine, which simply concatenates the applied entries. */
 export interface HistoryItem {
   readonly meta: SnapshotMeta
   readonly data: Buffer
@@ -27,14 +27,14 @@ export interface NodeSettings {
   readonly start: HistoryItem
 }
 
-/** A Raft node with its disk, its state machine, and the waiting work of its storage threads. */
+/** A Raft node with its disk, its state machine, and the pending work of its storage threads. */
 export class InteractionNode {
   raw: RaftCore
   readonly storage: MemoryStorage
   appendWork: Message[] = []
   applyWork: Message[] = []
   history: HistoryItem[]
-  /** The state to send instead of the newest one. */
+  /** The snapshot to send instead of the latest one. */
   offered: HistoryItem | undefined
 
   constructor(
@@ -55,7 +55,7 @@ export class InteractionNode {
     return this.history.at(-1)!
   }
 
-  /** Returns an error text if the disk refuses the write. */
+  /** Writes to the node's disk. Returns an error message if the write is rejected. */
   persist(
     hard: HardState,
     entries: readonly Entry[],
@@ -74,7 +74,7 @@ export class InteractionNode {
     for (const entry of entries) this.#applyOne(entry)
   }
 
-  /** Loses everything that is not on disk. The state machine may restart with an older state. */
+  /** Discards everything that is not on disk. The state machine may restart from an older state. */
   restart(applied: Index | undefined): void {
     this.appendWork = []
     this.applyWork = []
@@ -95,7 +95,7 @@ export class InteractionNode {
       applied,
       conf,
       confIndexes: this.storage.confIndexesAbove(applied),
-      // Timeouts are the shortest possible ones unless a script sets them, so that no output is random.
+      // Use the minimum timeout unless a script sets one, so that the output is deterministic.
       random: () => 0,
       trace
     })

@@ -13,7 +13,7 @@ import {
   type Term
 } from '../../../src/consensus/core/types.js'
 
-/** Simulates the disk of a node: the entries above the compacted ones, the hard state, and the installed snapshot. */
+/** Simulates a node's disk: the uncompacted entries, the hard state and the installed snapshot. */
 export class MemoryStorage implements LogView {
   hardState: HardState = EMPTY_HARD_STATE
   installed: SnapshotMeta = { index: 0, term: 0, conf: EMPTY_CONF_STATE }
@@ -61,7 +61,7 @@ export class MemoryStorage implements LogView {
       .map(each => each.index)
   }
 
-  /** Replaces the whole content. Returns an error text if the snapshot is not newer than the last one. */
+  /** Replaces the contents with a snapshot. Returns an error message if it is not newer than the previous one. */
   install(snapshot: SnapshotMeta): string | undefined {
     if (snapshot.index <= this.installed.index) return 'requested index is older than the existing snapshot'
     this.installed = snapshot
@@ -70,7 +70,7 @@ export class MemoryStorage implements LogView {
     return undefined
   }
 
-  /** Replaces the existing entries from the first new index on. */
+  /** Appends entries, overwriting any existing ones from the first new index onward. */
   append(entries: readonly Entry[]): void {
     const fresh = entries.filter(({ index }) => index >= this.firstIndex())
     const first = fresh[0]?.index
@@ -82,7 +82,7 @@ export class MemoryStorage implements LogView {
     this.#entries = [...this.#entries.slice(0, first - this.firstIndex()), ...fresh]
   }
 
-  /** Removes the entries up to `index`. The term of the last one stays known. */
+  /** Discards the entries up to `index`, retaining the term of the last one. */
   compact(index: Index): string | undefined {
     if (index <= this.#compacted.index) return 'requested index is unavailable due to compaction'
     invariant(

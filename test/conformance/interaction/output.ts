@@ -3,13 +3,13 @@ import { TraceLevel, type TraceSink } from '../../../src/consensus/core/trace.js
 const LEVELS = ['DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'NONE']
 const NOTHING = LEVELS.indexOf('NONE')
 
-/** Joins the output of a command and the log of the nodes in one text. */
+/** Collects a command's output and the nodes' log messages in a single buffer. */
 export class Output implements TraceSink {
   readonly level = TraceLevel.debug
   #level = 0
   #text = ''
 
-  /** Returns an error text if the level does not exist. */
+  /** Sets the log level. Returns an error message if the level is unknown. */
   setLevel(name: string): string | undefined {
     const level = LEVELS.indexOf(name.toUpperCase())
     if (level < 0) return `log levels must be either of [${LEVELS.join(' ')}]`
@@ -17,7 +17,7 @@ export class Output implements TraceSink {
     return undefined
   }
 
-  /** Runs something at a different log level. */
+  /** Runs `work` at a different log level. */
   atLevel(name: string | undefined, work: () => string | undefined): string | undefined {
     const before = this.#level
     try {
@@ -31,7 +31,7 @@ export class Output implements TraceSink {
     if (level >= this.#level) this.print(`${LEVELS[level]} ${text}\n`)
   }
 
-  /** Prints nothing at level NONE, to hide the output of the setup. */
+  /** Prints text, except at level NONE, which scripts use to hide their setup. */
   print(text: string): void {
     if (this.#level !== NOTHING) this.#text += text
   }
@@ -40,7 +40,7 @@ export class Output implements TraceSink {
     this.print(`${text}\n`)
   }
 
-  /** Indents all lines that `work` prints by two columns. */
+  /** Indents everything that `work` prints by two spaces. */
   indented<T>(work: () => T): T {
     const outer = this.#text
     this.#text = ''
@@ -52,7 +52,7 @@ export class Output implements TraceSink {
     return result
   }
 
-  /** Returns and clears the output, with an error if there is one. Errors are shown at every level. */
+  /** Returns and clears the output, including the error if there is one. Errors are shown at every level. */
   take(error: string | undefined): string {
     const text = this.#text + (error ?? '')
     this.#text = ''

@@ -1,6 +1,6 @@
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 
-/** Draws the acknowledged index of each voter as a bar. A longer bar means a higher index. */
+/** Draws a bar chart of the voters' acknowledged indexes. A longer bar means a higher index. */
 export function drawQuorum(voters: ReadonlySet<MemberId>, known: ReadonlyMap<MemberId, Index>): string {
   const count = voters.size
   if (count === 0) return '<empty majority quorum>'

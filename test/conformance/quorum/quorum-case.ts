@@ -6,7 +6,7 @@ export interface QuorumCase {
   readonly incoming: ReadonlySet<MemberId>
   /** Undefined if the configuration is not joint. */
   readonly outgoing: ReadonlySet<MemberId> | undefined
-  /** The voters of both halves without duplicates, in the order in which they get their values. */
+  /** The incoming and outgoing voters without duplicates, in the order in which values are assigned to them. */
   readonly ids: readonly MemberId[]
   readonly indexes: readonly string[]
   readonly votes: readonly string[]

@@ -13,7 +13,7 @@ import { drawQuorum } from './drawing.js'
 import { type QuorumCase, readQuorumCase } from './quorum-case.js'
 import { countedCommitted } from './second-algorithm.js'
 
-/** Handles `committed` and `vote`, which calculate majorities without a cluster. Every result is checked by a second calculation. */
+/** Handles `committed` and `vote`, which test the quorum rules without a cluster. Each result is cross-checked by another method. */
 export class QuorumHandler implements ScriptHandler {
   handle({ command, args }: Directive): string {
     const quorum = readQuorumCase(args)
@@ -43,7 +43,7 @@ function committed(quorum: QuorumCase): string {
   return `${drawing}${difference(index, swapped, 'via symmetry')}${describeIndex(index)}\n`
 }
 
-/** Prints a line for each alternative calculation that has another result. */
+/** Returns a line for each alternative computation that gives a different result. */
 function checkMajority(
   voters: ReadonlySet<MemberId>,
   known: ReadonlyMap<MemberId, Index>,
@@ -56,7 +56,7 @@ function checkMajority(
   for (const id of voters) {
     const own = known.get(id) ?? 0
     if (own === 0 || own >= index) continue
-    // The index is already lower, so lowering it further cannot change the result.
+    // This index is already below the result, so lowering it further must not change the result.
     for (const lower of [own - 1, 0]) {
       const lowered = majorityCommittedIndex(voters, other => (other === id ? lower : known.get(other)))
       lines += difference(index, lowered, `overlaying ${id}->${lower}`)
@@ -84,7 +84,7 @@ function vote({ ids, votes, incoming, outgoing }: QuorumCase): string {
   return `${swapped === result ? '' : `${swapped} <-- via symmetry\n`}${result}\n`
 }
 
-/** `_` stands for a voter whose value is unknown. */
+/** Maps voters to their values, where `_` stands for an unknown value. */
 function byVoter<T>(
   ids: readonly MemberId[],
   values: readonly string[],

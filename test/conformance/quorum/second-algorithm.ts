@@ -1,6 +1,6 @@
 import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 
-/** Finds the committed index by counting, for each acknowledged index, the voters that have at least this index. */
+/** Computes the committed index naively, by counting the voters at or above each acknowledged index. */
 export function countedCommitted(
   voters: ReadonlySet<MemberId>,
   acknowledged: (id: MemberId) => Index | undefined

@@ -10,7 +10,7 @@ const BOOLEANS = new Map([
 export class Arguments {
   constructor(readonly all: readonly Argument[]) {}
 
-  /** Arguments without values. */
+  /** The arguments that have no value. */
   get bare(): readonly string[] {
     return this.all.filter(({ values }) => values.length === 0).map(({ key }) => key)
   }
@@ -19,7 +19,7 @@ export class Arguments {
     return this.bare.map(toInteger)
   }
 
-  /** All values of one name, including repeated arguments. */
+  /** Returns all values for a key, across repeated arguments. */
   values(key: string): readonly string[] {
     return this.all.filter(argument => argument.key === key).flatMap(({ values }) => values)
   }
@@ -40,7 +40,7 @@ export class Arguments {
     return value === undefined ? undefined : toBoolean(value)
   }
 
-  /** An empty list is written `()`. */
+  /** Returns the list for a key. An empty list is written as `()`. */
   list(key: string): readonly string[] {
     const values = this.values(key)
     return values.length === 1 && values[0] === '' ? [] : values
@@ -50,11 +50,11 @@ export class Arguments {
     return this.list(key).map(toInteger)
   }
 
-  /** The argument at a position. It must be a plain word. */
+  /** Returns the argument at a position, which must be a bare word. */
   word(position: number): string {
     const argument = this.all[position]
     if (argument === undefined || argument.values.length > 0) {
-      throw new ScriptError(`argument ${position + 1} has to be a bare word`)
+      throw new ScriptError(`argument ${position + 1} must be a bare word`)
     }
     return argument.key
   }
@@ -68,7 +68,7 @@ export class Arguments {
     return value
   }
 
-  /** Refuses argument names that the command does not support. */
+  /** Throws if there is an argument whose key is not one of these. */
   allow(...keys: readonly string[]): void {
     for (const { key, values } of this.all) {
       if (values.length > 0 && !keys.includes(key)) throw new ScriptError(`unknown argument ${key}=`)
@@ -77,7 +77,7 @@ export class Arguments {
 }
 
 export function toInteger(text: string): number {
-  if (!/^\d+$/.test(text)) throw new ScriptError(`"${text}" is no number`)
+  if (!/^\d+$/.test(text)) throw new ScriptError(`"${text}" is not a number`)
   return Number(text)
 }
 

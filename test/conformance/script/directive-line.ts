@@ -2,7 +2,7 @@ import { ScriptError } from './script-error.js'
 
 export interface Argument {
   readonly key: string
-  /** An argument without values is a plain word, such as an id, a name, or the data of a proposal. */
+  /** Empty for a bare word, such as an id, a name or a proposal's data. */
   readonly values: readonly string[]
 }
 
@@ -11,7 +11,7 @@ export interface DirectiveLine {
   readonly args: readonly Argument[]
 }
 
-/** `command arg arg...` with `arg = key | key=[value]` and `value = word | (item, item...)`. */
+/** Parses `command arg arg...`, where `arg = key | key=[value]` and `value = word | (item, item...)`. */
 export function parseDirectiveLine(line: string): DirectiveLine {
   const text = line.trim()
   const end = text.indexOf(' ')
@@ -29,7 +29,7 @@ export function parseDirectiveLine(line: string): DirectiveLine {
 function parseArgument(text: string): { argument: Argument; length: number } {
   const keyEnd = text.search(/[ =]/)
   const key = keyEnd < 0 ? text : text.slice(0, keyEnd)
-  if (key === '') throw new ScriptError(`an argument without a name at "${text}"`)
+  if (key === '') throw new ScriptError(`missing argument name at "${text}"`)
   if (text[key.length] !== '=') return { argument: { key, values: [] }, length: key.length }
   const start = key.length + 1
   if (text[start] === '(') {
@@ -41,7 +41,7 @@ function parseArgument(text: string): { argument: Argument; length: number } {
   return { argument: { key, values: [text.slice(start, end)] }, length: end }
 }
 
-/** Only commas of the list itself separate items. Nested lists stay text. */
+/** Parses a list. Only top-level commas separate items, and nested lists are left as text. */
 function parseList(text: string, open: number): { values: string[]; end: number } {
   const values: string[] = []
   let depth = 0
@@ -52,7 +52,8 @@ function parseList(text: string, open: number): { values: string[]; end: number 
     else if (character === ')') depth--
     if (depth === 0) {
       const next = text[at + 1]
-      if (next !== undefined && next !== ' ') throw new ScriptError(`text after the list at "${text}"`)
+      if (next !== undefined && next !== ' ')
+        throw new ScriptError(`unexpected text after the list at "${text}"`)
       return { values: [...values, text.slice(from, at)], end: at + 1 }
     }
     if (depth > 1 || character !== ',') continue
@@ -60,5 +61,5 @@ function parseList(text: string, open: number): { values: string[]; end: number 
     from = at + 1
     while (text[from] === ' ') from++
   }
-  throw new ScriptError(`a list without its end at "${text}"`)
+  throw new ScriptError(`unterminated list at "${text}"`)
 }

@@ -80,7 +80,7 @@ class ScriptParser {
     return this.#lines.slice(from, this.#at)
   }
 
-  /** Reads an output between double separators, which may contain blank lines. */
+  /** Reads an output enclosed in double separators, which may contain blank lines. */
   #untilDoubleSeparator(): readonly string[] {
     const from = ++this.#at
     while (this.#lines[this.#at] !== SEPARATOR || this.#lines[this.#at + 1] !== SEPARATOR) {

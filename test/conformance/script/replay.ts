@@ -1,7 +1,7 @@
 import { type Directive, directivesOf, isDirective, type Script, SEPARATOR } from './script.js'
 
 export interface ScriptHandler {
-  /** Returns the output of a directive. Throws if the script is invalid or a rule of the algorithm is broken. */
+  /** Runs a directive and returns its output. Throws if the script is invalid or a Raft invariant is violated. */
   handle(directive: Directive): string
 }
 
@@ -10,7 +10,7 @@ export interface Mismatch {
   readonly actual: string
 }
 
-/** Finds the first output that differs from the expected one. Later directives are not run, because the state is already different. */
+/** Runs a script and returns the first mismatch, if any. Later directives are skipped, because the state has already diverged. */
 export function replay(script: Script, handler: ScriptHandler): Mismatch | undefined {
   for (const directive of directivesOf(script)) {
     const actual = outputOrWords(handler, directive)
@@ -19,7 +19,7 @@ export function replay(script: Script, handler: ScriptHandler): Mismatch | undef
   return undefined
 }
 
-/** Returns the script with the actual outputs. Comments and spacing stay unchanged. Errors in the script are thrown. */
+/** Returns the script's text with the actual outputs filled in, preserving comments and spacing. Throws if the script has an error. */
 export function rewritten({ parts }: Script, handler: ScriptHandler): string {
   const lines: string[] = []
   parts.forEach((part, i) => {
@@ -28,7 +28,7 @@ export function rewritten({ parts }: Script, handler: ScriptHandler): string {
       return
     }
     lines.push(...part.source, SEPARATOR, ...framed(outputOrThrow(handler, part)))
-    // Without a blank line, the next directive would be part of the output.
+    // Without a blank line, the next directive would be parsed as output.
     const next = parts[i + 1]
     if (next !== undefined && (isDirective(next) || next.text.trim() !== '')) lines.push('')
   })
@@ -55,7 +55,7 @@ function complete(output: string): string {
   return output === '' || output.endsWith('\n') ? output : `${output}\n`
 }
 
-/** An output with blank lines needs double separators. */
+/** Adds the separators to an output. An output that contains blank lines needs double separators. */
 function framed(output: string): readonly string[] {
   const lines = output.split('\n').slice(0, -1)
   if (lines.every(line => line.trim() !== '')) return lines

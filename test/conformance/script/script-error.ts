@@ -1,4 +1,4 @@
-/** The script is invalid or requests something impossible. The error is in the script, not in the product. */
+/** Thrown when a script is invalid or requests something impossible. It indicates a bug in the script, not in the product. */
 export class ScriptError extends Error {
   override readonly name = 'ScriptError'
 }

@@ -4,15 +4,15 @@ export interface Directive {
   readonly command: string
   readonly args: Arguments
   readonly input: string
-  /** Each line ends with a line break. Empty if there is no separator. */
+  /** The expected output, with a newline after each line. Empty if the directive has no separator. */
   readonly expected: string
-  /** The line number of the directive, counted from 1. */
+  /** The directive's line number, starting at 1. */
   readonly line: number
-  /** The unchanged lines of the directive and its input. */
+  /** The original lines of the directive and its input. */
   readonly source: readonly string[]
 }
 
-/** A line between directives: a comment, a blank line, or the beginning or end of a subtest. */
+/** A line between directives: a comment, a blank line, or the start or end of a subtest. */
 export interface Passage {
   readonly text: string
 }

@@ -1,7 +1,7 @@
 import type { Argument } from './directive-line.js'
 import { ScriptError } from './script-error.js'
 
-/** Checks `subtest NAME` ... `subtest end [NAME]`, which only group directives. */
+/** Validates the nesting of `subtest NAME` and `subtest end [NAME]`, which only group directives. */
 export class SubtestNesting {
   readonly #open: string[] = []
 
@@ -26,7 +26,7 @@ export class SubtestNesting {
 
   #close(args: readonly Argument[]): void {
     const open = this.#open.pop()
-    if (open === undefined) throw new ScriptError('subtest end without its beginning')
+    if (open === undefined) throw new ScriptError('subtest end without a matching start')
     if (args.length > 2) throw new ScriptError('invalid syntax for subtest end')
     const named = args[1]?.key
     if (named !== undefined && named !== open) {

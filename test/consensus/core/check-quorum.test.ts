@@ -10,7 +10,7 @@ function ids(size: number): number[] {
   return Array.from({ length: size }, (_, i) => i + 1)
 }
 
-/** Answers from these peers after each of `ticks` ticks. */
+/** Ticks the leader `ticks` times, with a response from each of these peers after every tick. */
 function answered(leader: TestNode, peers: number[], ticks: number): void {
   for (let i = 0; i < ticks; i++) {
     for (const from of peers)
@@ -35,13 +35,13 @@ const ACTIVE: [size: number, peers: number[], leads: boolean][] = [
 
 for (const leads of [true, false]) {
   const claim = leads
-    ? 'a leader that a majority answers stays leader'
-    : 'a leader that no majority answers steps down, keeps its term, and knows no leader'
+    ? 'a leader stays leader while a quorum responds'
+    : 'a leader without a responding quorum steps down, keeps its term and has no leader'
   t.test(claim, async t => {
     for (const [size, peers] of ACTIVE.filter(row => row[2] === leads)) {
       const leader = node({ voters: ids(size), checkQuorum: true }).becomeLeader()
       answered(leader, peers, leads ? 3 * E : E + 1)
-      const row = `${peers.length} of ${size} answer`
+      const row = `${peers.length} of ${size} respond`
       t.equal(leader.raft.role, leads ? Role.leader : Role.follower, row)
       t.equal(leader.raft.leader, leads ? 1 : 0, row)
       t.equal(leader.raft.term, 1, row)
@@ -49,7 +49,7 @@ for (const leads of [true, false]) {
   })
 }
 
-t.test('any answer shows that a peer is alive, also a refusal', async t => {
+t.test('any response marks a peer as active, even a rejection', async t => {
   const answers: Partial<Message>[] = [{ index: 1 }, { index: 0, reject: true }]
   for (const fields of answers) {
     const leader = node({ checkQuorum: true }).becomeLeader()
@@ -62,7 +62,7 @@ t.test('any answer shows that a peer is alive, also a refusal', async t => {
   }
 })
 
-t.test('answers from before the last quorum check do not count at the next', async t => {
+t.test('responses from before a quorum check do not count for the next one', async t => {
   const leader = node({ checkQuorum: true }).becomeLeader()
   answered(leader, [2], 1)
   answered(leader, [], E - 1)
@@ -73,7 +73,7 @@ t.test('answers from before the last quorum check do not count at the next', asy
   t.equal(leader.raft.role, Role.follower)
 })
 
-t.test('the period of the quorum check has its own option', async t => {
+t.test('the quorum check interval is configurable separately', async t => {
   const leader = node({ checkQuorum: true, checkQuorumTicks: 25 }).becomeLeader()
   answered(leader, [], 24)
   t.equal(leader.raft.role, Role.leader)
@@ -81,61 +81,55 @@ t.test('the period of the quorum check has its own option', async t => {
   t.equal(leader.raft.role, Role.follower)
 })
 
-t.test('without check-quorum a leader stays even when no peer answers', async t => {
+t.test('without CheckQuorum, a leader stays leader even if no peer responds', async t => {
   const leader = node().becomeLeader()
   answered(leader, [], 5 * E)
   t.equal(leader.raft.role, Role.leader)
 })
 
 for (const type of ['heartbeat', 'append'] as const) {
-  t.test(
-    `a candidate stuck at a higher term is freed by its answer to the ${type} of the leader`,
-    async t => {
-      const net = network([{}, {}, {}], { checkQuorum: true })
-      const [a, b, c] = [net.at(1), net.at(2), net.at(3)]
-      net.campaign(1)
-      net.isolate(1)
-      b.raft.randomizedElectionTimeout = E + 1
-      net.campaign(3)
-      t.same([b.raft.role, b.raft.term], [Role.follower, 1])
-      t.same([c.raft.role, c.raft.term], [Role.candidate, 2])
-      net.campaign(3)
-      t.equal(c.raft.term, 3)
-      net.recover()
-      net.forget()
-      net.send(message(type, { from: 1, to: 3, term: a.raft.term }))
-      t.same(
-        net.delivered.map(({ type, from, term }) => [nameOf(type), from, term]),
-        [
-          [type, 1, 1],
-          ['appendResponse', 3, 3]
-        ]
-      )
-      t.equal(a.raft.role, Role.follower)
-      t.equal(a.raft.term, c.raft.term)
-      b.tick(E)
-      net.campaign(3)
-      t.equal(c.raft.role, Role.leader)
-    }
-  )
+  t.test(`a candidate stuck at a higher term is freed by responding to the leader's ${type}`, async t => {
+    const net = network([{}, {}, {}], { checkQuorum: true })
+    const [a, b, c] = [net.at(1), net.at(2), net.at(3)]
+    net.campaign(1)
+    net.isolate(1)
+    b.raft.randomizedElectionTimeout = E + 1
+    net.campaign(3)
+    t.same([b.raft.role, b.raft.term], [Role.follower, 1])
+    t.same([c.raft.role, c.raft.term], [Role.candidate, 2])
+    net.campaign(3)
+    t.equal(c.raft.term, 3)
+    net.recover()
+    net.forget()
+    net.send(message(type, { from: 1, to: 3, term: a.raft.term }))
+    t.same(
+      net.delivered.map(({ type, from, term }) => [nameOf(type), from, term]),
+      [
+        [type, 1, 1],
+        ['appendResponse', 3, 3]
+      ]
+    )
+    t.equal(a.raft.role, Role.follower)
+    t.equal(a.raft.term, c.raft.term)
+    b.tick(E)
+    net.campaign(3)
+    t.equal(c.raft.role, Role.leader)
+  })
 }
 
-t.test(
-  'a leader of a lower term is answered when pre-vote or check-quorum is on, and not without both',
-  async t => {
-    const rows: [preVote: boolean, checkQuorum: boolean, answers: number][] = [
-      [true, false, 1],
-      [false, true, 1],
-      [false, false, 0]
-    ]
-    for (const [preVote, checkQuorum, answers] of rows) {
-      const member = node({ preVote, checkQuorum, term: 3 })
-      const sent = member.answer(message('heartbeat', { from: 2, to: 1, term: 2 }))
-      t.equal(sent.length, answers)
-      t.ok(sent.every(({ term, index, reject }) => term === 3 && index === 0 && !reject))
-    }
+t.test('a stale leader gets a response only if pre-vote or CheckQuorum is enabled', async t => {
+  const rows: [preVote: boolean, checkQuorum: boolean, answers: number][] = [
+    [true, false, 1],
+    [false, true, 1],
+    [false, false, 0]
+  ]
+  for (const [preVote, checkQuorum, answers] of rows) {
+    const member = node({ preVote, checkQuorum, term: 3 })
+    const sent = member.answer(message('heartbeat', { from: 2, to: 1, term: 2 }))
+    t.equal(sent.length, answers)
+    t.ok(sent.every(({ term, index, reject }) => term === 3 && index === 0 && !reject))
   }
-)
+})
 
 t.test('a follower that is not in its own configuration still follows and votes', async t => {
   const net = network([{ voters: [1, 2] }, { voters: [1] }], { checkQuorum: true })
@@ -149,7 +143,7 @@ t.test('a follower that is not in its own configuration still follows and votes'
   t.equal(b.raft.leader, 1)
 })
 
-t.test('without pre-vote a late heartbeat to a candidate deposes the leader', async t => {
+t.test('without pre-vote, a late heartbeat to a candidate deposes the leader', async t => {
   const net = network([{}, {}, {}], { checkQuorum: true })
   for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
   net.campaign(1)
@@ -173,7 +167,7 @@ t.test('without pre-vote a late heartbeat to a candidate deposes the leader', as
   )
 })
 
-t.test('with pre-vote a late heartbeat does not depose the leader', async t => {
+t.test('with pre-vote, a late heartbeat does not depose the leader', async t => {
   const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
   for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
   net.campaign(1)
@@ -197,7 +191,7 @@ t.test('with pre-vote a late heartbeat does not depose the leader', async t => {
 })
 
 t.test(
-  'when the leader is gone, a pre-vote inside the lease is ignored, and the next one elects a leader',
+  'after the leader fails, a pre-vote during the lease is ignored and the next one elects a leader',
   async t => {
     const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
     for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
@@ -211,33 +205,30 @@ t.test(
     t.same(
       net.delivered.map(({ type }) => nameOf(type)),
       ['preVote'],
-      'node 2 does not even answer'
+      'node 2 does not even respond'
     )
     net.campaign(2)
     t.ok(net.at(2).raft.role === Role.leader && net.at(3).raft.role === Role.follower)
   }
 )
 
-t.test(
-  'a voter that is added just before a quorum check cannot depose the leader before the next check',
-  async t => {
-    const leader = node({ voters: [1], checkQuorum: true }).becomeLeader()
-    leader.tick(E - 1)
-    leader.raw.applyConfChange(2, {
-      transition: Transition.auto,
-      changes: [{ type: ConfChangeType.addVoter, memberId: 2 }],
-      context: Buffer.alloc(0)
-    })
-    leader.tick()
-    t.equal(leader.raft.role, Role.leader)
-    leader.tick(E - 1)
-    t.equal(leader.raft.role, Role.leader)
-    leader.tick()
-    t.equal(leader.raft.role, Role.follower)
-  }
-)
+t.test('a voter added just before a quorum check cannot depose the leader until the next check', async t => {
+  const leader = node({ voters: [1], checkQuorum: true }).becomeLeader()
+  leader.tick(E - 1)
+  leader.raw.applyConfChange(2, {
+    transition: Transition.auto,
+    changes: [{ type: ConfChangeType.addVoter, memberId: 2 }],
+    context: Buffer.alloc(0)
+  })
+  leader.tick()
+  t.equal(leader.raft.role, Role.leader)
+  leader.tick(E - 1)
+  t.equal(leader.raft.role, Role.leader)
+  leader.tick()
+  t.equal(leader.raft.role, Role.follower)
+})
 
-t.test('answers of learners do not keep a leader in office', async t => {
+t.test('responses from learners do not count for the quorum check', async t => {
   const options = { voters: [1, 2, 3], learners: [4, 5], checkQuorum: true }
   const lonely = node(options).becomeLeader()
   lonely.raw.setGate({ members: [4, 5], required: 1 })
@@ -248,7 +239,7 @@ t.test('answers of learners do not keep a leader in office', async t => {
   t.equal(heard.raft.role, Role.leader)
 })
 
-t.test('in a joint configuration a leader needs the answers of a majority of each half', async t => {
+t.test('in a joint configuration, the quorum check needs both majorities', async t => {
   const rows: [peers: number[], leads: boolean][] = [
     [[2, 3], false],
     [[4, 5], false],
@@ -257,7 +248,7 @@ t.test('in a joint configuration a leader needs the answers of a majority of eac
   for (const [peers, leads] of rows) {
     const leader = node({ voters: [1, 2, 3], outgoing: [1, 4, 5], checkQuorum: true }).becomeLeader()
     answered(leader, peers, 2 * E)
-    t.equal(leader.raft.role === Role.leader, leads, `${peers} answer`)
+    t.equal(leader.raft.role === Role.leader, leads, `${peers} respond`)
   }
 })
 

@@ -10,7 +10,7 @@ const add = (id: number) => ({ type: ConfChangeType.addVoter, memberId: id })
 const remove = (id: number) => ({ type: ConfChangeType.removeNode, memberId: id })
 
 t.test(
-  'two voters at once can change only in a joint configuration, and a refused change has no effect',
+  'changing two voters at once requires joint consensus, and a rejected change has no effect',
   async t => {
     for (const changes of [
       [add(4), add(5)],
@@ -32,7 +32,7 @@ t.test('a configuration without voters cannot become joint', async t => {
   t.throws(() => changer.enterJoint({ transition: Transition.auto, changes: [add(1)] }), ConfChangeError)
 })
 
-t.test('a leader that stays in office after its removal accepts no proposals', async t => {
+t.test('a leader that does not step down after its removal drops proposals', async t => {
   const leader = leaderOf(3, { stepDownOnRemoval: false })
   leader.raw.applyConfChange(2, { transition: Transition.auto, changes: [remove(1)], context: NO_CONTEXT })
   t.equal(leader.raft.role, Role.leader)

@@ -16,7 +16,7 @@ import { describeProgress } from '../../conformance/confchange/describe-progress
 const RUNS = 1000
 const LAST_INDEX = 10
 const LIMITS = { inflightMessagesMax: 10, inflightBytesMax: 1000 }
-/** No change affects this voter, so that there is always one. */
+/** A voter that no change touches, so that the configuration always has one. */
 const ANCHOR: MemberId = 100
 
 const type = fc.constantFrom(...Object.values(ConfChangeType))
@@ -41,7 +41,7 @@ const add = (memberId: MemberId) => ({ type: ConfChangeType.addVoter, memberId }
 const learn = (memberId: MemberId) => ({ type: ConfChangeType.addLearner, memberId })
 const remove = (memberId: MemberId) => ({ type: ConfChangeType.removeNode, memberId })
 
-t.test('changes one by one and in one joint step lead to the same configuration', async t => {
+t.test('a sequence of simple changes and a single joint change produce the same configuration', async t => {
   const property = fc.property(steps, steps, (before, changes) => {
     const start = oneByOne(ProgressTracker.empty(LIMITS), [add(ANCHOR), ...before])
     const expected = describe(oneByOne(start, changes))
@@ -53,7 +53,7 @@ t.test('changes one by one and in one joint step lead to the same configuration'
   t.doesNotThrow(() => fc.assert(property, { numRuns: RUNS }))
 })
 
-t.test('a change does not modify the configuration that it started from', async t => {
+t.test('a change does not modify the original configuration', async t => {
   const property = fc.property(steps, steps, (before, changes) => {
     const start = oneByOne(ProgressTracker.empty(LIMITS), [add(ANCHOR), ...before])
     const text = describe(start)
@@ -64,7 +64,7 @@ t.test('a change does not modify the configuration that it started from', async 
   t.doesNotThrow(() => fc.assert(property, { numRuns: RUNS }))
 })
 
-/** The possible roles of a member. `next`: a voter of the outgoing half that becomes a learner. */
+/** The possible roles of a member. `next` is an outgoing voter that becomes a learner. */
 const PARTS = ['none', 'voter', 'learner', 'outgoing', 'both', 'next'] as const
 
 const confState: fc.Arbitrary<ConfState> = fc
@@ -84,7 +84,7 @@ const confState: fc.Arbitrary<ConfState> = fc
     }
   })
 
-/** Creates a stored configuration by configuration changes alone. */
+/** Builds a configuration using only configuration changes. */
 function byChanges({ voters, outgoing, learners, learnersNext, autoLeave }: ConfState): ProgressTracker {
   const empty = ProgressTracker.empty(LIMITS)
   if (outgoing.length === 0) return oneByOne(empty, [...voters.map(add), ...learners.map(learn)])
@@ -94,7 +94,7 @@ function byChanges({ voters, outgoing, learners, learnersNext, autoLeave }: Conf
   })
 }
 
-t.test('a stored configuration is restored as it was, and as changes would have made it', async t => {
+t.test('restoring a stored configuration gives the same result as building it from changes', async t => {
   const property = fc.property(confState, conf => {
     const restored = restoreConfig(conf, LAST_INDEX, LIMITS)
     return (
@@ -105,7 +105,7 @@ t.test('a stored configuration is restored as it was, and as changes would have 
   t.doesNotThrow(() => fc.assert(property, { numRuns: RUNS }))
 })
 
-t.test('a change survives its encoding', async t => {
+t.test('a change round-trips through its encoding', async t => {
   const change = fc.record({
     transition: fc.constantFrom(...Object.values(Transition)),
     changes: fc.array(fc.record({ type, memberId: fc.integer({ min: 0, max: 2 ** 32 - 1 }) })),

@@ -13,7 +13,7 @@ export function changeBy(transition: number, ...steps: Step[]): ConfChange {
   return { transition, changes, context: Buffer.alloc(0) }
 }
 
-/** Applies a change as if its entry came next. */
+/** Applies a change as if it were the next entry. */
 export function apply(member: TestNode, next: ConfChange): ConfState {
   return member.raw.applyConfChange(member.raft.confIndex + 1, next)
 }

@@ -17,7 +17,7 @@ import {
 
 const NO_CONTEXT = Buffer.alloc(0)
 
-t.test('a leader that is told to campaign stays as it is', async t => {
+t.test('a leader ignores a request to campaign', async t => {
   for (const preVote of [false, true]) {
     const leader = node({ preVote }).becomeLeader()
     leader.raw.campaign()
@@ -33,7 +33,7 @@ const UNFIT: [name: string, options: NodeOptions][] = [
   ['a learner', { voters: [2, 3, 4], learners: [1] }]
 ]
 
-/** Does everything that could make a node campaign, and answers as if it had campaigned. Returns what it sends. */
+/** Tries every trigger for a campaign, and delivers votes as if the node had campaigned. Returns the message types that it sends. */
 function provoke(member: TestNode): string[] {
   const sent = [...member.settle().take()]
   member.raw.campaign()
@@ -47,7 +47,7 @@ function provoke(member: TestNode): string[] {
   return typesOf(sent)
 }
 
-t.test('a node that is no voter in its own configuration never campaigns', async t => {
+t.test('a node that is not a voter in its own configuration never campaigns', async t => {
   for (const preVote of [false, true]) {
     for (const [name, options] of UNFIT) {
       const member = node({ ...options, term: 1, preVote })
@@ -59,7 +59,7 @@ t.test('a node that is no voter in its own configuration never campaigns', async
   }
 })
 
-t.test('voters of either half of a joint configuration may campaign', async t => {
+t.test('both incoming and outgoing voters of a joint configuration may campaign', async t => {
   const rows: NodeOptions[] = [
     { voters: [1] },
     { voters: [1, 2, 3] },
@@ -75,7 +75,7 @@ t.test('voters of either half of a joint configuration may campaign', async t =>
   }
 })
 
-t.test('a node that is removed or demoted stops campaigning, and one that is promoted begins', async t => {
+t.test('a removed or demoted node stops campaigning, and a promoted one starts', async t => {
   for (const type of [ConfChangeType.removeNode, ConfChangeType.addLearner]) {
     const member = node({ voters: [1, 2, 3] })
     member.raw.applyConfChange(1, {
@@ -104,7 +104,7 @@ t.test('learners are not asked for votes, and their votes do not count', async t
   t.equal(member.raft.role, Role.candidate)
 })
 
-/** A leader whose followers have committed, but not applied, a change that removes node 3. */
+/** Creates a network whose followers have committed, but not applied, the removal of node 3. */
 function withUnappliedChange(kind: number): Network {
   const net = network([{}, {}, {}])
   net.campaign(1)
@@ -119,7 +119,7 @@ function withUnappliedChange(kind: number): Network {
 
 for (const kind of [EntryKind.confChangeV1, EntryKind.confChange]) {
   t.test(
-    `a committed configuration change that is not applied keeps a node from campaigning (kind ${kind})`,
+    `a node with a committed but unapplied configuration change does not campaign (kind ${kind})`,
     async t => {
       const net = withUnappliedChange(kind)
       const follower = net.at(2)
@@ -151,7 +151,7 @@ for (const kind of [EntryKind.confChangeV1, EntryKind.confChange]) {
   )
 }
 
-t.test('a configuration change that is not committed does not keep a node from campaigning', async t => {
+t.test('an uncommitted configuration change does not prevent a campaign', async t => {
   const stored = [{ index: 1, term: 1, kind: EntryKind.confChange, data: NO_CONTEXT }]
   const uncommitted = node({ stored, commit: 0 })
   uncommitted.raw.campaign()
@@ -159,24 +159,21 @@ t.test('a configuration change that is not committed does not keep a node from c
   const committed = node({ stored, commit: 1, voters: [1, 2, 3], outgoing: [1, 2, 4] })
   committed.holdApplies = true
   committed.raw.campaign()
-  t.equal(committed.raft.role, Role.follower, 'found again at a restart')
+  t.equal(committed.raft.role, Role.follower, 'the change is detected again after a restart')
 })
 
-t.test(
-  'a configuration change that was truncated from the log does not keep a node from campaigning',
-  async t => {
-    const stored = [entry(1, 1), entry(2, 1, NO_CONTEXT, EntryKind.confChange)]
-    const member = node({ stored, commit: 1, applied: 1 }).becomeFollower(2, 2)
-    member.holdApplies = true
-    const append = { from: 2, to: 1, term: 2, index: 1, logTerm: 1, entries: entries(2, 2), commit: 2 }
-    member.answer(message('append', append))
-    t.equal(member.raft.log.committed, 2)
-    member.raw.campaign()
-    t.equal(member.raft.role, Role.candidate)
-  }
-)
+t.test('a configuration change that was truncated from the log does not prevent a campaign', async t => {
+  const stored = [entry(1, 1), entry(2, 1, NO_CONTEXT, EntryKind.confChange)]
+  const member = node({ stored, commit: 1, applied: 1 }).becomeFollower(2, 2)
+  member.holdApplies = true
+  const append = { from: 2, to: 1, term: 2, index: 1, logTerm: 1, entries: entries(2, 2), commit: 2 }
+  member.answer(message('append', append))
+  t.equal(member.raft.log.committed, 2)
+  member.raw.campaign()
+  t.equal(member.raft.role, Role.candidate)
+})
 
-t.test('a snapshot that is not installed yet keeps a node from campaigning', async t => {
+t.test('a node with a pending snapshot does not campaign', async t => {
   const member = node({ voters: [1, 2, 3] }).becomeFollower(1, 2)
   member.holdWrites = true
   const snapshot = snapshotMeta(10, 1, confState([1, 2, 3]))

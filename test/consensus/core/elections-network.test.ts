@@ -14,7 +14,7 @@ function rolesAndTerms(net: Network): [string, Term][] {
 
 const up: Member = {}
 const down: Member = 'silent'
-/** The terms are equal, so that a node with a longer log answers with a rejection and does not ignore the request. */
+/** The terms are equal, so that a node with a longer log rejects the request instead of ignoring it. */
 const withLog = (...terms: Term[]): Member => ({ terms })
 
 const REACHABLE: [name: string, members: Member[], plain: [RoleName, Term], preVote: [RoleName, Term]][] = [
@@ -29,13 +29,16 @@ const REACHABLE: [name: string, members: Member[], plain: [RoleName, Term], preV
 for (const preVote of [false, true]) {
   const suffix = preVote ? ', with pre-vote' : ''
 
-  t.test(`a candidate wins when it reaches a majority and its log is as good as theirs${suffix}`, async t => {
-    for (const [name, members, plain, asked] of REACHABLE) {
-      const net = network(members, { preVote })
-      net.campaign(1)
-      t.same([roleOf(net, 1), net.at(1).raft.term], preVote ? asked : plain, name)
+  t.test(
+    `a candidate wins if it reaches a majority and its log is at least as up-to-date as theirs${suffix}`,
+    async t => {
+      for (const [name, members, plain, asked] of REACHABLE) {
+        const net = network(members, { preVote })
+        net.campaign(1)
+        t.same([roleOf(net, 1), net.at(1).raft.term], preVote ? asked : plain, name)
+      }
     }
-  })
+  )
 
   t.test(`each node becomes leader when it campaigns, and the others follow${suffix}`, async t => {
     const net = network([up, up, up], { preVote })
@@ -65,7 +68,7 @@ for (const preVote of [false, true]) {
 
 for (const type of ['heartbeat', 'append'] as const) {
   t.test(
-    `an isolated candidate that gets the leader's ${type} becomes a follower in the leader's term`,
+    `an isolated candidate that receives the leader's ${type} becomes a follower in the leader's term`,
     async t => {
       const net = network([up, up, up])
       net.isolate(3)
@@ -84,7 +87,7 @@ for (const type of ['heartbeat', 'append'] as const) {
   )
 }
 
-t.test('without pre-vote a candidate with a shorter log disrupts the leader but cannot win', async t => {
+t.test('without pre-vote, a candidate with a shorter log disrupts the leader but cannot win', async t => {
   const net = network([up, up, up])
   net.cut(1, 3)
   net.campaign(1)
@@ -104,7 +107,7 @@ t.test('without pre-vote a candidate with a shorter log disrupts the leader but 
   )
 })
 
-t.test('with pre-vote a candidate with a shorter log does not disrupt the leader', async t => {
+t.test('with pre-vote, a candidate with a shorter log does not disrupt the leader', async t => {
   const net = network([up, up, up], { preVote: true })
   net.cut(1, 3)
   net.campaign(1)
@@ -123,7 +126,7 @@ t.test('with pre-vote a candidate with a shorter log does not disrupt the leader
   )
 })
 
-t.test('a candidate that was isolated and lost follows the winner when it comes back', async t => {
+t.test('an isolated candidate follows the winner after it reconnects', async t => {
   const net = network([up, up, up])
   net.isolate(1)
   net.campaign(1)
@@ -146,7 +149,7 @@ for (const preVote of [false, true]) {
   })
 }
 
-/** Node 3 is at term 4, has a shorter log than the others, and uses pre-vote only from now on. */
+/** Creates a network in which node 3 is at term 4, has a shorter log than the others, and has only just enabled pre-vote. */
 function migration(): Network {
   const net = network([{ preVote: true }, { preVote: true }, up])
   for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
@@ -161,7 +164,7 @@ function migration(): Network {
 }
 
 t.test(
-  'a cluster that changes to pre-vote can elect a leader although one node is stuck at a higher term',
+  'a cluster migrating to pre-vote can elect a leader even if one node is stuck at a higher term',
   async t => {
     const net = migration()
     t.same(rolesAndTerms(net), [
@@ -180,21 +183,21 @@ t.test(
   }
 )
 
-t.test('a pre-candidate that is stuck at a higher term is freed by its answer to the leader', async t => {
+t.test('a pre-candidate stuck at a higher term is freed by responding to the leader', async t => {
   const net = migration()
   for (let round = 0; round < 2; round++) {
     net.campaign(3)
     t.same([roleOf(net, 1), roleOf(net, 2), roleOf(net, 3)], ['leader', 'follower', 'preCandidate'])
   }
   net.send(message('heartbeat', { from: 1, to: 3, term: net.at(1).raft.term }))
-  t.equal(roleOf(net, 1), 'follower', 'the leader steps down to the higher term')
+  t.equal(roleOf(net, 1), 'follower', 'the leader steps down and adopts the higher term')
   t.equal(net.at(1).raft.term, net.at(3).raft.term)
   net.campaign(1)
   t.equal(roleOf(net, 1), 'leader')
   for (const id of [2, 3]) t.equal(net.at(id).raft.leader, 1)
 })
 
-t.test('a node that stayed behind at a lower term can still help to elect a leader', async t => {
+t.test('a node that is behind at a lower term can still help elect a leader', async t => {
   const net = network([up, up, up], { preVote: true })
   for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
   net.isolate(3)
@@ -213,22 +216,25 @@ t.test('a node that stayed behind at a lower term can still help to elect a lead
   t.ok(roleOf(net, 1) === 'leader' || roleOf(net, 3) === 'leader', `${rolesAndTerms(net)}`)
 })
 
-t.test('a split vote between two candidates that passed the pre-vote ends with the next timeout', async t => {
-  const net = network([up, up, up], { preVote: true })
-  for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
-  net.campaign(1)
-  net.isolate(1)
-  for (const id of [2, 3]) net.at(id).raw.campaign()
-  net.pump()
-  t.same(rolesAndTerms(net), [
-    ['leader', 2],
-    ['candidate', 3],
-    ['candidate', 3]
-  ])
-  net.campaign(2)
-  t.same(rolesAndTerms(net), [
-    ['leader', 2],
-    ['leader', 4],
-    ['follower', 4]
-  ])
-})
+t.test(
+  'a split vote between two candidates that passed the pre-vote is resolved by the next timeout',
+  async t => {
+    const net = network([up, up, up], { preVote: true })
+    for (const id of [1, 2, 3]) net.at(id).becomeFollower(1)
+    net.campaign(1)
+    net.isolate(1)
+    for (const id of [2, 3]) net.at(id).raw.campaign()
+    net.pump()
+    t.same(rolesAndTerms(net), [
+      ['leader', 2],
+      ['candidate', 3],
+      ['candidate', 3]
+    ])
+    net.campaign(2)
+    t.same(rolesAndTerms(net), [
+      ['leader', 2],
+      ['leader', 4],
+      ['follower', 4]
+    ])
+  }
+)

@@ -4,7 +4,7 @@ import { entries, message, node, type TestNode } from './support/harness.js'
 
 type RoleName = keyof typeof Role
 
-/** A node at term 1 in the given role. Only the follower knows a leader. */
+/** Creates a node at term 1 in the given role. Only the follower has a leader. */
 function inRole(role: RoleName): TestNode {
   const member = node({ voters: [1, 2, 3] })
   if (role === 'follower') return member.becomeFollower(1, 3)
@@ -14,7 +14,7 @@ function inRole(role: RoleName): TestNode {
 
 const ROLES: RoleName[] = ['follower', 'preCandidate', 'candidate', 'leader']
 
-t.test('an append of a higher term makes any role a follower of that term', async t => {
+t.test('an append with a higher term turns a node in any role into a follower in that term', async t => {
   for (const role of ROLES) {
     const member = inRole(role)
     member.answer(message('append', { from: 2, to: 1, term: 2 }))
@@ -24,7 +24,7 @@ t.test('an append of a higher term makes any role a follower of that term', asyn
   }
 })
 
-t.test('an append of a lower term is not passed to the role', async t => {
+t.test('an append with a stale term is ignored in every role', async t => {
   for (const role of ROLES) {
     const member = inRole(role)
     member.raft.term = 2
@@ -32,12 +32,12 @@ t.test('an append of a lower term is not passed to the role', async t => {
     member.raft.electionElapsed = 5
     const before = stateOf(member)
     const stale = message('append', { from: 2, to: 1, term: 1, entries: entries(1, 1), commit: 1 })
-    t.same(member.answer(stale), [], `${role} does not answer`)
+    t.same(member.answer(stale), [], `${role} does not respond`)
     t.same(stateOf(member), before, `${role} keeps its state`)
   }
 })
 
-t.test('a node starts as a follower with the term, vote and commit index of its disk', async t => {
+t.test('a node starts as a follower with its stored term, vote and commit index', async t => {
   const fresh = node()
   t.equal(fresh.raft.role, Role.follower)
   t.equal(fresh.raft.term, 0)
@@ -48,7 +48,7 @@ t.test('a node starts as a follower with the term, vote and commit index of its 
 })
 
 for (const start of ['follower', 'candidate'] as const) {
-  t.test(`a ${start} without a leader campaigns within the longest timeout`, async t => {
+  t.test(`a ${start} without a leader campaigns within the maximum election timeout`, async t => {
     const member = node()
     if (start === 'follower') member.becomeFollower(1)
     else member.becomeCandidate()
@@ -79,7 +79,7 @@ const ROUNDS: [voters: number, votes: Record<number, boolean>, expected: RoleNam
   [5, { 2: true }, 'candidate'],
   [5, { 2: false, 3: false }, 'candidate'],
   [5, {}, 'candidate'],
-  // Even sizes: half of the votes is no majority, and half of the voters can prevent one.
+  // Even sizes: half of the votes is not a majority, but half of the voters can block one.
   [2, {}, 'candidate'],
   [2, { 2: false }, 'follower'],
   [4, { 2: true }, 'candidate'],
@@ -87,7 +87,7 @@ const ROUNDS: [voters: number, votes: Record<number, boolean>, expected: RoleNam
   [4, { 2: false, 3: false }, 'follower']
 ]
 
-t.test('a majority of grants wins an election, and a majority of denials ends it', async t => {
+t.test('an election is won by a majority of votes and lost by a majority of rejections', async t => {
   for (const [size, votes, expected] of ROUNDS) {
     const member = node({ voters: Array.from({ length: size }, (_, i) => i + 1) })
     member.raw.campaign()
@@ -101,7 +101,7 @@ t.test('a majority of grants wins an election, and a majority of denials ends it
   }
 })
 
-t.test('each voter counts once in an election, by its first answer', async t => {
+t.test('only the first response of each voter counts in an election', async t => {
   const member = node({ voters: [1, 2, 3, 4, 5] })
   member.raw.campaign()
   member.settle()
@@ -113,7 +113,7 @@ t.test('each voter counts once in an election, by its first answer', async t => 
   t.equal(member.raft.role, Role.leader)
 })
 
-t.test('in a joint configuration an election needs a majority of each half', async t => {
+t.test('in a joint configuration, an election needs both majorities', async t => {
   const rows: [grants: number[], denials: number[], expected: RoleName][] = [
     [[2], [], 'candidate'],
     [[2, 3], [], 'candidate'],
@@ -127,11 +127,11 @@ t.test('in a joint configuration an election needs a majority of each half', asy
     member.settle()
     for (const from of grants) member.answer(message('voteResponse', { from, to: 1, term: 1 }))
     for (const from of denials) member.answer(message('voteResponse', { from, to: 1, term: 1, reject: true }))
-    t.equal(member.raft.role, Role[expected], `${grants} grant, ${denials} deny`)
+    t.equal(member.raft.role, Role[expected], `${grants} grant, ${denials} reject`)
   }
 })
 
-t.test('a node votes for one candidate in a term, and repeats its vote for that one', async t => {
+t.test('a node votes for only one candidate per term, and repeats that vote on request', async t => {
   const rows: [vote: number, from: number, reject: boolean][] = [
     [0, 2, false],
     [0, 3, false],
@@ -143,28 +143,25 @@ t.test('a node votes for one candidate in a term, and repeats its vote for that 
   for (const [vote, from, reject] of rows) {
     const member = node({ term: 1, vote })
     const [answer] = member.answer(message('vote', { from, to: 1, term: 1 }))
-    t.equal(answer?.reject, reject, `voted for ${vote}, asked by ${from}`)
+    t.equal(answer?.reject, reject, `voted for ${vote}, requested by ${from}`)
     t.equal(answer?.to, from)
     t.equal(member.disk.hardState.vote, reject ? vote : from, 'the vote is stored')
   }
 })
 
-t.test(
-  'a candidate that receives a message from a leader of its term or a higher one follows it',
-  async t => {
-    for (const role of ['candidate', 'preCandidate'] as const) {
-      for (const type of ['append', 'heartbeat'] as const) {
-        for (const term of [1, 2]) {
-          const member = inRole(role)
-          member.answer(message(type, { from: 2, to: 1, term }))
-          t.equal(member.raft.role, Role.follower, `${role}, ${type} of term ${term}`)
-          t.equal(member.raft.term, term)
-          t.equal(member.raft.leader, 2)
-        }
+t.test('a candidate follows a leader from the same or a higher term', async t => {
+  for (const role of ['candidate', 'preCandidate'] as const) {
+    for (const type of ['append', 'heartbeat'] as const) {
+      for (const term of [1, 2]) {
+        const member = inRole(role)
+        member.answer(message(type, { from: 2, to: 1, term }))
+        t.equal(member.raft.role, Role.follower, `${role}, ${type} of term ${term}`)
+        t.equal(member.raft.term, term)
+        t.equal(member.raft.leader, 2)
       }
     }
   }
-)
+})
 
 const INVALID = 'invalid'
 const TRANSITIONS: [from: RoleName, to: RoleName, termMoves: number | typeof INVALID][] = [
@@ -186,7 +183,7 @@ const TRANSITIONS: [from: RoleName, to: RoleName, termMoves: number | typeof INV
   ['leader', 'leader', 0]
 ]
 
-t.test('roles change only as Raft allows', async t => {
+t.test('only the role transitions that Raft allows are possible', async t => {
   for (const [from, to, moves] of TRANSITIONS) {
     const { raft } = inRole(from)
     const change = () => {
@@ -206,14 +203,14 @@ t.test('roles change only as Raft allows', async t => {
   }
 })
 
-t.test('a node that is no voter cannot be made leader', async t => {
+t.test('a node that is not a voter cannot become leader', async t => {
   const learner = node({ voters: [2, 3], learners: [1] })
   learner.raft.becomeCandidate()
   t.throws(() => learner.raft.becomeLeader(), { name: 'InvariantError' })
 })
 
 t.test(
-  'a vote request or an append of a higher term makes every role step down, and only the append names a leader',
+  'a vote request or append with a higher term makes every role step down, and only the append sets the leader',
   async t => {
     for (const role of ROLES) {
       for (const type of ['vote', 'append', 'heartbeat', 'voteResponse', 'appendResponse'] as const) {

@@ -2,13 +2,13 @@ import t from 'tap'
 import { Role } from '../../../src/consensus/core/types.js'
 import { confState, message, node, seeded, snapshotMeta, type TestNode } from './support/harness.js'
 
-/** Ticks until the next campaign begins. */
+/** Returns the number of ticks until the node campaigns. */
 function ticksToCampaign(member: TestNode): number {
   for (let ticks = 1; ticks <= 1000; ticks++) {
     member.tick()
     if (member.take().length > 0) return ticks
   }
-  throw new Error('never campaigns')
+  throw new Error('the node never campaigned')
 }
 
 const SPANS: [electionTicks: number, electionTicksMax: number][] = [
@@ -18,7 +18,7 @@ const SPANS: [electionTicks: number, electionTicksMax: number][] = [
 ]
 
 for (const start of ['follower', 'candidate'] as const) {
-  t.test(`the election timeout of a ${start} takes every value of its range, and no other`, async t => {
+  t.test(`the election timeout of a ${start} covers exactly its configured range`, async t => {
     for (const [electionTicks, electionTicksMax] of SPANS) {
       const member = node({ electionTicks, electionTicksMax, heartbeatTicks: 1 })
       const seen = new Set<number>()
@@ -38,7 +38,7 @@ for (const start of ['follower', 'candidate'] as const) {
     }
   })
 
-  t.test(`among five ${start}s at most 30 % of the elections begin at two nodes at once`, async t => {
+  t.test(`among five ${start}s, at most 30% of elections start on two nodes at once`, async t => {
     const rounds = 1000
     const members = [1, 2, 3, 4, 5].map(id => node({ id, voters: [1, 2, 3, 4, 5] }))
     let conflicts = 0
@@ -52,41 +52,38 @@ for (const start of ['follower', 'candidate'] as const) {
       if (timeouts.filter(ticks => ticks === first).length > 1) conflicts++
     }
     t.ok(conflicts / rounds <= 0.3, `${conflicts} of ${rounds}`)
-    t.ok(conflicts > 0, 'the draw is random')
+    t.ok(conflicts > 0, 'the timeouts are random')
   })
 }
 
-t.test(
-  'the longer a node gets no message from its leader, the more likely its election timeout is over',
-  async t => {
-    const rows: [elapsed: number, probability: number][] = [
-      [5, 0],
-      [10, 0.1],
-      [13, 0.4],
-      [15, 0.6],
-      [18, 0.9],
-      [20, 1]
-    ]
-    for (const [elapsed, probability] of rows) {
-      const member = node({ random: seeded(elapsed) })
-      const rounds = 3000
-      let timedOut = 0
-      for (let round = 0; round < rounds; round++) {
-        member.raft.becomeFollower(1, 0)
-        member.raft.term = 1
-        member.raft.electionElapsed = elapsed - 1
-        member.raft.tick()
-        if (member.raft.role === Role.candidate) timedOut++
-        member.raft.term = 1
-        member.raft.messages = []
-        member.raft.afterAppend = []
-      }
-      t.equal(Math.round((timedOut / rounds) * 10) / 10, probability, `${elapsed} ticks`)
+t.test('the longer a node has no contact with its leader, the more likely it is to time out', async t => {
+  const rows: [elapsed: number, probability: number][] = [
+    [5, 0],
+    [10, 0.1],
+    [13, 0.4],
+    [15, 0.6],
+    [18, 0.9],
+    [20, 1]
+  ]
+  for (const [elapsed, probability] of rows) {
+    const member = node({ random: seeded(elapsed) })
+    const rounds = 3000
+    let timedOut = 0
+    for (let round = 0; round < rounds; round++) {
+      member.raft.becomeFollower(1, 0)
+      member.raft.term = 1
+      member.raft.electionElapsed = elapsed - 1
+      member.raft.tick()
+      if (member.raft.role === Role.candidate) timedOut++
+      member.raft.term = 1
+      member.raft.messages = []
+      member.raft.afterAppend = []
     }
+    t.equal(Math.round((timedOut / rounds) * 10) / 10, probability, `${elapsed} ticks`)
   }
-)
+})
 
-t.test('a new election timeout is drawn at every change of role', async t => {
+t.test('the election timeout is randomized again on every role change', async t => {
   let drawn = 0
   const member = node({ random: () => (drawn++ % 10) / 10 })
   const { raft } = member
@@ -106,26 +103,30 @@ t.test('a new election timeout is drawn at every change of role', async t => {
 })
 
 const HEARD: [name: string, make: () => ReturnType<typeof message>, resets: boolean][] = [
-  ['heartbeat of the leader', () => message('heartbeat', { from: 2, term: 2 }), true],
-  ['append of the leader', () => message('append', { from: 2, term: 2 }), true],
-  ['refused append of the leader', () => message('append', { from: 2, term: 2, index: 9, logTerm: 2 }), true],
+  ['heartbeat from the leader', () => message('heartbeat', { from: 2, term: 2 }), true],
+  ['append from the leader', () => message('append', { from: 2, term: 2 }), true],
   [
-    'snapshot of the leader',
+    'rejected append from the leader',
+    () => message('append', { from: 2, term: 2, index: 9, logTerm: 2 }),
+    true
+  ],
+  [
+    'snapshot from the leader',
     () => message('snapshot', { from: 2, term: 2, snapshot: snapshotMeta(5, 2, confState([1, 2, 3])) }),
     true
   ],
-  ['vote request that is denied', () => message('vote', { from: 3, term: 2, index: 9, logTerm: 2 }), false],
-  ['pre-vote that is granted', () => message('preVote', { from: 3, term: 3, index: 9, logTerm: 2 }), false],
-  ['pre-vote that is denied', () => message('preVote', { from: 3, term: 3 }), false],
-  ['heartbeat of an earlier leader', () => message('heartbeat', { from: 3, term: 1 }), false],
-  ['append of an earlier leader', () => message('append', { from: 3, term: 1 }), false],
+  ['rejected vote request', () => message('vote', { from: 3, term: 2, index: 9, logTerm: 2 }), false],
+  ['granted pre-vote', () => message('preVote', { from: 3, term: 3, index: 9, logTerm: 2 }), false],
+  ['rejected pre-vote', () => message('preVote', { from: 3, term: 3 }), false],
+  ['heartbeat from a stale leader', () => message('heartbeat', { from: 3, term: 1 }), false],
+  ['append from a stale leader', () => message('append', { from: 3, term: 1 }), false],
   ['heartbeat response', () => message('heartbeatResponse', { from: 3, term: 2 }), false],
   ['append response', () => message('appendResponse', { from: 3, term: 2 }), false],
-  ['read answer', () => message('readIndexResponse', { from: 2, term: 2 }), false],
+  ['read response', () => message('readIndexResponse', { from: 2, term: 2 }), false],
   ['transfer request', () => message('transferLeader', { from: 3, term: 2 }), false]
 ]
 
-t.test('only messages of the leader start the election timeout again', async t => {
+t.test('only messages from the leader reset the election timer', async t => {
   for (const [name, make, resets] of HEARD) {
     const member = node({ terms: [1, 2], term: 2 }).becomeFollower(2, 2)
     member.raft.electionElapsed = 5
@@ -136,7 +137,7 @@ t.test('only messages of the leader start the election timeout again', async t =
   }
 })
 
-t.test('a node that grants a vote starts its election timeout again', async t => {
+t.test('granting a vote resets the election timer', async t => {
   const member = node({ terms: [1, 2], term: 2 })
   member.raft.electionElapsed = 5
   member.answer(message('vote', { from: 3, to: 1, term: 2, index: 2, logTerm: 2 }))
@@ -144,7 +145,7 @@ t.test('a node that grants a vote starts its election timeout again', async t =>
   t.equal(member.raft.electionElapsed, 0)
 })
 
-t.test('a follower that gets a message from its leader every few ticks never campaigns', async t => {
+t.test('a follower in regular contact with its leader never campaigns', async t => {
   const member = node().becomeFollower(1, 2)
   for (let round = 0; round < 50; round++) {
     member.tick(9)
@@ -154,7 +155,7 @@ t.test('a follower that gets a message from its leader every few ticks never cam
   t.equal(member.raft.term, 1)
 })
 
-/** While a snapshot is pending, the node does not campaign, so the counter is read. */
+/** Reads the election timer directly, because a node with a pending snapshot does not campaign. */
 function ticksUntilElapsed(member: TestNode): number {
   let ticks = 0
   do {

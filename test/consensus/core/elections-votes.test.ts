@@ -4,7 +4,7 @@ import { message, nameOf, node, type TestNode } from './support/harness.js'
 
 type RoleName = keyof typeof Role
 
-/** The voter is at the term of the request, and its log ends at index 2 of term 2. */
+/** The voter is at the request's term, and its log ends at index 2, term 2. */
 const VOTES: [role: RoleName, index: number, logTerm: Term, vote: number, reject: boolean][] = [
   ['follower', 0, 0, 0, true],
   ['follower', 0, 1, 0, true],
@@ -31,7 +31,7 @@ const VOTES: [role: RoleName, index: number, logTerm: Term, vote: number, reject
 
 for (const type of ['vote', 'preVote'] as const) {
   t.test(
-    `a ${type} is given only to a candidate with an up-to-date log, and only while the vote is free`,
+    `a ${type} is granted only if the candidate's log is up-to-date and the node has not voted for another`,
     async t => {
       for (const [role, index, logTerm, vote, reject] of VOTES) {
         const term = Math.max(2, logTerm)
@@ -46,7 +46,7 @@ for (const type of ['vote', 'preVote'] as const) {
     }
   )
 
-  t.test(`a follower that knows the leader of a term denies a ${type} in it`, async t => {
+  t.test(`a follower that has a leader rejects a ${type} in the same term`, async t => {
     for (const leader of [0, 3]) {
       const member = node({ terms: [2, 2], term: 2 }).becomeFollower(2, leader)
       const [answer] = member.answer(message(type, { from: 2, to: 1, term: 2, index: 5, logTerm: 2 }))
@@ -56,31 +56,34 @@ for (const type of ['vote', 'preVote'] as const) {
   })
 }
 
-t.test('a node that has voted may still consent to a pre-vote of a later term', async t => {
+t.test('a node that has voted may still grant a pre-vote for a later term', async t => {
   for (const leader of [0, 3]) {
     const member = node({ terms: [2, 2], term: 2, vote: 3 }).becomeFollower(2, leader)
     const [answer] = member.answer(message('preVote', { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
     t.equal(answer!.reject, false)
-    t.equal(answer!.term, 3, 'a granted pre-vote has the term that the candidate would have')
+    t.equal(answer!.term, 3, "a granted pre-vote carries the candidate's future term")
     t.equal(member.raft.term, 2)
     t.equal(member.raft.vote, 3)
     const [denial] = member.answer(message('preVote', { from: 2, to: 1, term: 3, index: 1, logTerm: 2 }))
     t.equal(denial!.reject, true)
-    t.equal(denial!.term, 2, 'a rejection has the term of the voter')
+    t.equal(denial!.term, 2, "a rejection carries the voter's term")
   }
 })
 
-t.test('leaders and candidates deny votes in their own term, whatever vote was stored', async t => {
-  const leader = node().becomeLeader()
-  const candidate = node().becomeCandidate()
-  for (const member of [leader, candidate]) {
-    const [answer] = member.answer(message('vote', { from: 2, to: 1, term: 1, index: 9, logTerm: 9 }))
-    t.equal(answer!.reject, true)
-    t.equal(member.raft.vote, 1)
+t.test(
+  'leaders and candidates reject vote requests in their own term, regardless of the stored vote',
+  async t => {
+    const leader = node().becomeLeader()
+    const candidate = node().becomeCandidate()
+    for (const member of [leader, candidate]) {
+      const [answer] = member.answer(message('vote', { from: 2, to: 1, term: 1, index: 9, logTerm: 9 }))
+      t.equal(answer!.reject, true)
+      t.equal(member.raft.vote, 1)
+    }
   }
-})
+)
 
-t.test('a vote is sent only after it is on disk', async t => {
+t.test('a vote is sent only after it is durable', async t => {
   const member = node()
   member.holdWrites = true
   t.same(member.answer(message('vote', { from: 2, to: 1, term: 1 })), [])
@@ -91,21 +94,24 @@ t.test('a vote is sent only after it is on disk', async t => {
   t.equal(answer!.reject, false)
 })
 
-t.test('in production a candidate asks for votes only after its own term and vote are on disk', async t => {
-  for (const votesAfterAppend of [true, false]) {
-    const member = node({ votesAfterAppend })
-    member.holdWrites = true
-    member.raw.campaign()
-    t.equal(member.take().length, votesAfterAppend ? 0 : 2)
-    member.finishWrites()
-    t.same(member.disk.hardState, { term: 1, vote: 1, commit: 0 })
-    t.equal(member.take().length, votesAfterAppend ? 2 : 0)
+t.test(
+  'with production settings, a candidate requests votes only after its term and vote are durable',
+  async t => {
+    for (const votesAfterAppend of [true, false]) {
+      const member = node({ votesAfterAppend })
+      member.holdWrites = true
+      member.raw.campaign()
+      t.equal(member.take().length, votesAfterAppend ? 0 : 2)
+      member.finishWrites()
+      t.same(member.disk.hardState, { term: 1, vote: 1, commit: 0 })
+      t.equal(member.take().length, votesAfterAppend ? 2 : 0)
+    }
+    const asking = node({ votesAfterAppend: true, preVote: true })
+    asking.holdWrites = true
+    asking.raw.campaign()
+    t.equal(asking.take().length, 2, 'a pre-vote does not depend on durable state')
   }
-  const asking = node({ votesAfterAppend: true, preVote: true })
-  asking.holdWrites = true
-  asking.raw.campaign()
-  t.equal(asking.take().length, 2, 'a pre-vote promises nothing')
-})
+)
 
 const COMPARED: [own: Term[], logTerm: Term, index: number, reject: boolean][] = [
   [[1], 1, 1, false],
@@ -121,7 +127,7 @@ const COMPARED: [own: Term[], logTerm: Term, index: number, reject: boolean][] =
 ]
 
 t.test(
-  'a vote is denied exactly when the log of the candidate is behind: last term first, then last index',
+  "a vote is rejected exactly when the candidate's log is behind, comparing last term and then last index",
   async t => {
     for (const [own, logTerm, index, reject] of COMPARED) {
       const member = node({ terms: own })
@@ -144,7 +150,7 @@ function atTermOne(role: RoleName): TestNode {
 
 for (const role of Object.keys(Role) as RoleName[]) {
   t.test(
-    `a ${role} votes for a candidate with a higher term and a better log, and takes the term`,
+    `a ${role} adopts the term of, and votes for, a candidate with a higher term and a more up-to-date log`,
     async t => {
       const member = atTermOne(role)
       const sent = member.answer(message('vote', { from: 2, to: 1, term: 2, logTerm: 2, index: 42 }))
@@ -157,7 +163,7 @@ for (const role of Object.keys(Role) as RoleName[]) {
     }
   )
 
-  t.test(`a ${role} consents to a pre-vote of a higher term without any change`, async t => {
+  t.test(`a ${role} grants a pre-vote for a higher term without changing its state`, async t => {
     const member = atTermOne(role)
     member.raft.electionElapsed = 4
     const { term, vote, leader } = member.raft
@@ -174,7 +180,7 @@ for (const role of Object.keys(Role) as RoleName[]) {
 
 for (const preVote of [false, true]) {
   t.test(
-    `a candidate’s own vote does not count when it is stored after the election was lost (preVote ${preVote})`,
+    `a candidate's own vote does not count if it is stored after the election was lost (preVote ${preVote})`,
     async t => {
       const member = node({ preVote, terms: [1] })
       member.holdWrites = true
@@ -192,35 +198,32 @@ for (const preVote of [false, true]) {
   )
 }
 
-t.test('a candidate’s own pre-vote does not count in the real election when it is stored late', async t => {
+t.test("a candidate's own pre-vote does not count in the real election if it is stored late", async t => {
   const member = node({ preVote: true })
   member.holdWrites = true
   member.raw.campaign()
   member.take()
   for (const from of [2, 3]) member.answer(message('preVoteResponse', { from, to: 1, term: 1 }))
-  t.equal(member.raft.role, Role.candidate, 'two others make the majority')
+  t.equal(member.raft.role, Role.candidate, 'the two other votes form a majority')
   t.equal(member.raft.tracker.tallyVotes().granted, 0)
   member.finishWrites(1)
   t.equal(member.raft.tracker.tallyVotes().granted, 0, 'the pre-vote arrives')
   member.answer(message('voteResponse', { from: 2, to: 1, term: 1 }))
   t.equal(member.raft.role, Role.candidate)
   member.finishWrites()
-  t.equal(member.raft.role, Role.leader, 'the real own vote completes the majority')
+  t.equal(member.raft.role, Role.leader, "the node's real vote completes the majority")
 })
 
-t.test(
-  'answers to a pre-vote do not count for the vote, and answers to a vote do not count for the pre-vote',
-  async t => {
-    const candidate = node({ voters: [1, 2, 3] }).becomeCandidate()
-    for (const from of [2, 3]) candidate.answer(message('preVoteResponse', { from, to: 1, term: 1 }))
-    t.equal(candidate.raft.role, Role.candidate)
-    const asking = node({ voters: [1, 2, 3], preVote: true, terms: [1] }).becomePreCandidate()
-    for (const from of [2, 3]) asking.answer(message('voteResponse', { from, to: 1, term: 1 }))
-    t.equal(asking.raft.role, Role.preCandidate)
-  }
-)
+t.test('pre-vote responses do not count as votes, and vice versa', async t => {
+  const candidate = node({ voters: [1, 2, 3] }).becomeCandidate()
+  for (const from of [2, 3]) candidate.answer(message('preVoteResponse', { from, to: 1, term: 1 }))
+  t.equal(candidate.raft.role, Role.candidate)
+  const asking = node({ voters: [1, 2, 3], preVote: true, terms: [1] }).becomePreCandidate()
+  for (const from of [2, 3]) asking.answer(message('voteResponse', { from, to: 1, term: 1 }))
+  t.equal(asking.raft.role, Role.preCandidate)
+})
 
-t.test('a pre-vote of a lower term gets an explicit denial with the higher term', async t => {
+t.test('a pre-vote with a stale term is explicitly rejected with the current term', async t => {
   const member = node({ terms: [1], term: 4, preVote: true, checkQuorum: true })
   const sent = member.answer(message('preVote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 }))
   t.same(
@@ -234,24 +237,21 @@ t.test('a pre-vote of a lower term gets an explicit denial with the higher term'
   t.equal(asking.raft.term, 4)
 })
 
-t.test('a vote request of a lower term is dropped', async t => {
+t.test('a vote request with a stale term is dropped', async t => {
   const member = node({ terms: [1], term: 4, preVote: true, checkQuorum: true })
   t.same(member.answer(message('vote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 })), [])
   t.equal(member.raft.term, 4)
 })
 
-t.test(
-  'a learner votes like a voter when it is asked: it may have been promoted without knowing',
-  async t => {
-    const rows: [index: number, logTerm: Term, reject: boolean][] = [
-      [2, 2, false],
-      [1, 2, true]
-    ]
-    for (const [index, logTerm, reject] of rows) {
-      const member = node({ id: 2, voters: [1], learners: [2], terms: [1, 2] })
-      const [answer] = member.answer(message('vote', { from: 1, to: 2, term: 3, index, logTerm }))
-      t.equal(nameOf(answer!.type), 'voteResponse')
-      t.equal(answer!.reject, reject)
-    }
+t.test('a learner votes on request, because it may have been promoted without knowing it', async t => {
+  const rows: [index: number, logTerm: Term, reject: boolean][] = [
+    [2, 2, false],
+    [1, 2, true]
+  ]
+  for (const [index, logTerm, reject] of rows) {
+    const member = node({ id: 2, voters: [1], learners: [2], terms: [1, 2] })
+    const [answer] = member.answer(message('vote', { from: 1, to: 2, term: 3, index, logTerm }))
+    t.equal(nameOf(answer!.type), 'voteResponse')
+    t.equal(answer!.reject, reject)
   }
-)
+})

@@ -11,7 +11,7 @@ function bytesOf(list: readonly Entry[]): number {
 }
 
 t.test(
-  'appends are cut to the size of a message, and stop when the window is full in number or in bytes',
+  'appends respect the message size limit, and stop when the window is full by count or by bytes',
   async t => {
     const leader = node({
       voters: [1, 2],
@@ -52,7 +52,7 @@ function windowOfFour(): { leader: TestNode; firstSent: number } {
 }
 
 t.test(
-  'a peer with a full window gets only one empty append per heartbeat answer, until an acknowledgement frees the window',
+  'a peer with a full window gets one empty append per heartbeat response until an acknowledgement frees the window',
   async t => {
     const { leader } = windowOfFour()
     for (let i = 0; i < 10; i++) {
@@ -63,7 +63,7 @@ t.test(
       const { leader: moving, firstSent } = windowOfFour()
       moving.propose('a', 'b')
       moving.settle()
-      // The acknowledgement frees all appends up to it. The waiting entries are sent in one append.
+      // The acknowledgement frees all appends up to its index, and the waiting entries are sent in a single append.
       const count = acknowledged - firstSent + 1
       t.equal(
         only(ack(moving, 2, acknowledged), 'append', 2).filter(({ entries }) => entries.length > 0).length,
@@ -72,7 +72,7 @@ t.test(
       t.equal(progressOf(moving, 2).inflights.count, 4 - count + 1, `acknowledged ${acknowledged}`)
       for (let stale = firstSent; stale <= acknowledged; stale++) {
         ack(moving, 2, stale)
-        t.equal(progressOf(moving, 2).inflights.count, 4 - count + 1, `${stale} once more`)
+        t.equal(progressOf(moving, 2).inflights.count, 4 - count + 1, `${stale} acknowledged again`)
       }
     }
     for (let round = 0; round < 3; round++) {
@@ -88,42 +88,45 @@ t.test(
   }
 )
 
-t.test('a window of appends adds up to its bounds, frees from the front, and forgets on reset', async t => {
-  const window = new Inflights(10, 1_000)
-  for (let i = 0; i < 10; i++) window.add(i, 10 + i)
-  t.match(window, { count: 10, bytes: 145, isFull: true })
-  t.throws(() => window.add(10, 1), InvariantError)
-  const frees: [to: number, count: number, bytes: number][] = [
-    [-1, 10, 145],
-    [0, 9, 135],
-    [0, 9, 135],
-    [4, 5, 85],
-    [8, 1, 19],
-    [50, 0, 0]
-  ]
-  for (const [to, count, bytes] of frees) {
-    window.freeTo(to)
-    t.match(window, { count, bytes, isFull: count === 10 }, `freed up to ${to}`)
+t.test(
+  'the inflight window fills up to its limits, frees from the front, and is cleared by a reset',
+  async t => {
+    const window = new Inflights(10, 1_000)
+    for (let i = 0; i < 10; i++) window.add(i, 10 + i)
+    t.match(window, { count: 10, bytes: 145, isFull: true })
+    t.throws(() => window.add(10, 1), InvariantError)
+    const frees: [to: number, count: number, bytes: number][] = [
+      [-1, 10, 145],
+      [0, 9, 135],
+      [0, 9, 135],
+      [4, 5, 85],
+      [8, 1, 19],
+      [50, 0, 0]
+    ]
+    for (const [to, count, bytes] of frees) {
+      window.freeTo(to)
+      t.match(window, { count, bytes, isFull: count === 10 }, `freed up to ${to}`)
+    }
+    // Add and free repeatedly, so that the arrays are compacted.
+    for (let i = 100; i < 2000; i++) {
+      window.add(i, 1)
+      window.freeTo(i - 3)
+    }
+    t.match(window, { count: 3, bytes: 3 })
+    t.throws(() => window.add(1999, 1), InvariantError, 'indexes must increase')
+    window.reset()
+    t.match(window, { count: 0, bytes: 0, isFull: false })
+    window.add(1, 999)
+    t.notOk(window.isFull)
+    window.add(2, 5_000)
+    t.ok(window.isFull, 'the byte limit is exceeded by at most one append')
   }
-  // Adds and frees many times, so that the arrays are compacted.
-  for (let i = 100; i < 2000; i++) {
-    window.add(i, 1)
-    window.freeTo(i - 3)
-  }
-  t.match(window, { count: 3, bytes: 3 })
-  t.throws(() => window.add(1999, 1), InvariantError, 'indexes must rise')
-  window.reset()
-  t.match(window, { count: 0, bytes: 0, isFull: false })
-  window.add(1, 999)
-  t.notOk(window.isFull)
-  window.add(2, 5_000)
-  t.ok(window.isFull, 'the limit in bytes is exceeded by one append at most')
-})
+)
 
 const PAYLOAD = 'testdata'
 
 t.test(
-  'proposals beyond the limit of uncommitted bytes are refused, and the count is back at 0 when all are applied',
+  'proposals beyond the uncommitted size limit are dropped, and the size returns to 0 once all are applied',
   async t => {
     const count = 1024
     const uncommittedBytesMax = count * PAYLOAD.length
@@ -137,7 +140,7 @@ t.test(
     ack(leader, 2, leader.raft.log.lastIndex)
     t.equal(leader.raft.uncommittedBytes, 0)
     const large = PAYLOAD.repeat(count * 2)
-    t.equal(leader.propose(large), undefined, 'one proposal is always accepted when none waits')
+    t.equal(leader.propose(large), undefined, 'one proposal is always accepted if none are pending')
     t.equal(leader.propose(PAYLOAD), 'dropped')
     t.equal(leader.propose(large), 'dropped')
     t.equal(leader.propose(''), undefined)
@@ -154,7 +157,7 @@ t.test(
       return answer
     })
     t.equal(answers.filter(answer => answer === undefined).length, 5)
-    t.equal(net.at(1).raft.log.lastIndex, 6, 'the log does not grow while no peer answers')
+    t.equal(net.at(1).raft.log.lastIndex, 6, 'the log does not grow while no peer responds')
     net.recover()
     net.tick(1, 3)
     t.equal(net.at(1).raft.uncommittedBytes, 0)
@@ -163,7 +166,7 @@ t.test(
   }
 )
 
-t.test('entries are sent and applied in pages, and a restart in between loses none of them', async t => {
+t.test('entries are sent and applied in pages, and a restart between pages loses none', async t => {
   const net = network([{}, {}, {}], { messageBytesMax: 2048 })
   net.campaign(1)
   net.isolate(3)
@@ -197,12 +200,12 @@ t.test('entries are sent and applied in pages, and a restart in between loses no
     [1, 2]
   )
   before.take()
-  t.equal(before.applies.length, 1, 'nothing more is handed out before the first page is applied')
+  t.equal(before.applies.length, 1, 'no more entries are released until the first page is applied')
   before.finishApplies()
   before.take()
   t.equal(before.applies[0]!.entries[0]!.index, 3)
   const after = before.restart()
-  t.equal(after.raft.log.committed, 10, 'the commit does not go back')
+  t.equal(after.raft.log.committed, 10, 'the commit index does not regress')
   after.settle()
   t.same(
     after.applied.map(({ index }) => index),
@@ -210,7 +213,7 @@ t.test('entries are sent and applied in pages, and a restart in between loses no
   )
 })
 
-t.test('a limit of bytes always lets one entry through', async t => {
+t.test('a byte limit always lets at least one entry through', async t => {
   const list = entries(4, 4, 5, 6)
   const sizes = list.map(entrySize)
   const [first, second, third] = sizes as [number, number, number]
@@ -228,12 +231,16 @@ t.test('a limit of bytes always lets one entry through', async t => {
   for (const [bytesMax, count] of rows)
     t.same(limitSize(list, bytesMax), list.slice(0, count), `${bytesMax} bytes`)
   t.same(limitSize([], 0), [])
-  // Also if some of the entries are stored and the others are not.
+  // The same holds for a mix of stable and unstable entries.
   const { log } = node({ terms: [4, 5] }).raft
   log.append(entries(3, 6))
   const all = log.slice(1, 4, UNLIMITED)!
   for (let bytesMax = 0; bytesMax <= bytesOf(all) + 1; bytesMax++) {
-    t.same(log.slice(1, 4, bytesMax), limitSize(all, bytesMax), `${bytesMax} bytes of both parts`)
+    t.same(
+      log.slice(1, 4, bytesMax),
+      limitSize(all, bytesMax),
+      `${bytesMax} bytes of stable and unstable entries`
+    )
   }
   const byCount = replicating(node({ messageEntriesMax: 2 }).becomeLeader(), 2)
   byCount.propose('a', 'b', 'c', 'd', 'e')
@@ -247,7 +254,7 @@ t.test('a limit of bytes always lets one entry through', async t => {
   )
 })
 
-t.test('a limit of 0 is refused at the start', async t => {
+t.test('a limit of 0 is rejected at startup', async t => {
   const limits: (keyof RaftDefaults)[] = [
     'electionTicks',
     'heartbeatTicks',

@@ -8,14 +8,14 @@ function leading(): TestNode {
   return replicating(leader, 2, 3)
 }
 
-t.test('a commit that is held back is sent with the next append', async t => {
+t.test('a deferred commit is piggybacked on the next append', async t => {
   const leader = leading()
   leader.propose('a')
   const last = leader.raft.log.lastIndex
   leader.take()
-  t.same(only(ack(leader, 2, last), 'append'), [], 'no peer is told at once')
+  t.same(only(ack(leader, 2, last), 'append'), [], 'no peer is notified immediately')
   t.equal(leader.raft.log.committed, last)
-  t.same(only(ack(leader, 3, last), 'append'), [], 'a peer that answers later is not told either')
+  t.same(only(ack(leader, 3, last), 'append'), [], 'a peer that responds later is not notified either')
   leader.propose('b')
   t.same(
     only(leader.take(), 'append').map(({ to, commit }) => [to, commit]),
@@ -24,11 +24,11 @@ t.test('a commit that is held back is sent with the next append', async t => {
       [3, last]
     ]
   )
-  t.equal(leader.raw.sendCommitIndex(last), 0, 'all peers know it now')
+  t.equal(leader.raw.sendCommitIndex(last), 0, 'all peers have the commit index now')
   t.same(leader.take(), [])
 })
 
-t.test('while more entries are on their way, commits are sent at once', async t => {
+t.test('commits are sent immediately while more entries are in flight', async t => {
   const leader = leading()
   leader.propose('a')
   const first = leader.raft.log.lastIndex
@@ -44,7 +44,7 @@ t.test('while more entries are on their way, commits are sent at once', async t 
   t.same(only(ack(leader, 2, first + 1), 'append'), [])
 })
 
-t.test('the commit of several entries is sent at once', async t => {
+t.test('the commit of several entries is sent immediately', async t => {
   const leader = leading()
   leader.propose('a')
   leader.propose('b')
@@ -59,13 +59,13 @@ t.test('the commit of several entries is sent at once', async t => {
   )
 })
 
-t.test('when no append follows, `tellCommit` sends the commit to the peers that do not know it', async t => {
+t.test('if no append follows, sendCommitIndex notifies the peers that lack the commit index', async t => {
   const leader = leading()
   leader.propose('a')
   const last = leader.raft.log.lastIndex
   leader.take()
   ack(leader, 2, last)
-  t.equal(leader.raw.sendCommitIndex(last - 1), 0, 'the older commit is known')
+  t.equal(leader.raw.sendCommitIndex(last - 1), 0, 'the earlier commit index was already sent')
   t.equal(leader.raw.sendCommitIndex(last), 2)
   t.same(
     only(leader.take(), 'append').map(({ to, commit, entries }) => [to, commit, entries.length]),
@@ -77,7 +77,7 @@ t.test('when no append follows, `tellCommit` sends the commit to the peers that 
   t.equal(leader.raw.sendCommitIndex(last), 0)
 })
 
-t.test('the commit of a configuration change is not held back', async t => {
+t.test('the commit of a configuration change is not deferred', async t => {
   const leader = leading()
   leader.holdApplies = true
   leader.raw.proposeConfChange(
@@ -92,7 +92,7 @@ t.test('the commit of a configuration change is not held back', async t => {
   )
 })
 
-t.test('only a leader sends commits', async t => {
+t.test('only a leader sends the commit index', async t => {
   const follower = node({ voters: [1, 2, 3], deferCommitNotices: true })
   t.equal(follower.raw.sendCommitIndex(1), 0)
 })

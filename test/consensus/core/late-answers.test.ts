@@ -4,7 +4,7 @@ import { ProgressState } from '../../../src/consensus/core/progress.js'
 import { EntryKind } from '../../../src/consensus/core/types.js'
 import { confState, message, node, typesOf } from './support/harness.js'
 
-t.test('an acknowledgement below the known match does not end probing', async t => {
+t.test('an acknowledgement below the match index does not end probing', async t => {
   const leader = node({ terms: [1, 1, 1] }).becomeLeader()
   const acknowledge = (index: number) =>
     leader.answer(message('appendResponse', { from: 2, to: 1, term: 2, index }))
@@ -15,21 +15,21 @@ t.test('an acknowledgement below the known match does not end probing', async t 
   t.equal(progress.state, ProgressState.probe)
   t.equal(progress.match, 4)
   acknowledge(4)
-  t.equal(progress.state, ProgressState.replicate, 'an acknowledgement of the match does')
+  t.equal(progress.state, ProgressState.replicate, 'an acknowledgement at the match index ends probing')
 })
 
-t.test('an acknowledgement below the first index does not end the wait for a snapshot', async t => {
+t.test('an acknowledgement below the first index does not end the snapshot state', async t => {
   const leader = node({ terms: [1, 1, 1, 1, 1], commit: 5, applied: 5 }).becomeLeader()
   leader.disk.compact(5, confState([1, 2, 3]))
   const refusal = { from: 2, to: 1, term: 2, index: 5, reject: true, hint: 0, logTerm: 0 }
   t.same(typesOf(leader.answer(message('appendResponse', refusal))), ['snapshot'])
   const late = message('appendResponse', { from: 2, to: 1, term: 2, index: 3 })
-  t.notOk(typesOf(leader.answer(late)).includes('snapshot'), 'it is not sent again')
+  t.notOk(typesOf(leader.answer(late)).includes('snapshot'), 'the snapshot is not resent')
   t.equal(leader.raft.tracker.progress.get(2)!.pendingSnapshot, 5)
 })
 
 t.test(
-  'a configuration change that was dropped at the limit of uncommitted bytes does not block the next one',
+  'a configuration change dropped at the uncommitted size limit does not block the next one',
   async t => {
     const leader = node({ uncommittedBytesMax: 10 }).becomeLeader()
     const acknowledge = () =>

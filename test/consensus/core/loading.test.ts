@@ -2,7 +2,7 @@ import t from 'tap'
 import { entry, message, nameOf, node, typesOf } from './support/harness.js'
 
 t.test(
-  'entries that are not in memory are asked for once, and sent to the peer when they are there',
+  'entries that are not in memory are requested once, and sent to the peer after they are loaded',
   async t => {
     const leader = node({ terms: [1, 1, 1, 1] }).becomeLeader()
     leader.disk.cachedFrom = 5
@@ -23,11 +23,11 @@ t.test(
     )
     t.notOk(leader.raft.tracker.progress.get(2)!.loading)
     leader.raw.entriesLoaded()
-    t.same(leader.take(), [], 'no peer waits any more')
+    t.same(leader.take(), [], 'no peer is waiting anymore')
   }
 )
 
-t.test('a node that no longer leads ignores loaded entries', async t => {
+t.test('a node that is no longer the leader ignores loaded entries', async t => {
   const leader = node({ terms: [1, 1] }).becomeLeader()
   leader.disk.cachedFrom = 5
   const refusal = { from: 2, to: 1, term: 2, index: 2, reject: true, hint: 0, logTerm: 0 }
@@ -38,13 +38,13 @@ t.test('a node that no longer leads ignores loaded entries', async t => {
   t.same(typesOf(leader.take()), [])
 })
 
-t.test('applying waits for entries that are not in memory, and then continues', async t => {
+t.test('applying waits for entries that are not in memory, then resumes', async t => {
   const follower = node({ terms: [1, 1, 1], commit: 3 })
   follower.disk.cachedFrom = 4
   follower.take()
   t.same(follower.applied, [])
   t.equal(follower.disk.loadsAsked, 1)
-  t.notOk(follower.raw.hasReady(), 'it does not ask again and again')
+  t.notOk(follower.raw.hasReady(), 'the entries are not requested repeatedly')
   follower.answer(message('heartbeat', { from: 2, to: 1, term: 1, commit: 3 }))
   t.equal(follower.disk.loadsAsked, 1)
   follower.disk.load()
@@ -56,7 +56,7 @@ t.test('applying waits for entries that are not in memory, and then continues', 
   )
 })
 
-t.test('a read that reaches its limit in the stored entries adds none from memory', async t => {
+t.test('a slice that reaches its limit within the stable entries adds no unstable ones', async t => {
   const large = 'x'.repeat(1000)
   const member = node({ stored: [entry(1, 1, 'a'), entry(2, 1, large)] }).becomeFollower(1, 2)
   member.holdWrites = true

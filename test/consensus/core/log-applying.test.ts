@@ -6,7 +6,7 @@ import { confState, entries, node, snapshotMeta } from './support/harness.js'
 
 const SNAPSHOT_AT = (index: Index, term: Term) => snapshotMeta(index, term, confState([1, 2, 3]))
 
-/** The log has a snapshot at 3 and entries 4 to 6 of term 1, committed up to 5. Only entry 4 is stored, unless the test says otherwise. */
+/** Creates a log with a snapshot at 3 and entries 4 to 6 of term 1, committed up to 5. By default, only entry 4 is stable. */
 function applying({
   stored = 4,
   applyBytesMax = 100
@@ -17,7 +17,7 @@ function applying({
   const member = node({ snapshot: SNAPSHOT_AT(3, 1), applyBytesMax })
   const { log } = member.raft
   log.append(entries(4, 1, 1, 1))
-  // The disk has the entries in any case. Whether they count as stored depends on `stableTo`.
+  // The entries are always on disk. Whether they count as stable depends on `stableTo`.
   member.disk.append(entries(4, 1, 1, 1, 1))
   log.stableTo(stored, 1)
   log.commitTo(5)
@@ -25,7 +25,7 @@ function applying({
 }
 
 t.test(
-  'entries are handed out for applying once, when they are committed and stored (unless told otherwise), and not while paused',
+  'entries are released for applying once, when committed and stable (unless unstable ones are allowed), and not while paused',
   async t => {
     interface Row {
       applied: number
@@ -55,7 +55,7 @@ t.test(
       const log = applying()
       log.appliedTo(applied, 0)
       log.acceptApplying(handedOut, isPaused ? 100 : 0, isAllowed)
-      // Applying also pauses when not all entries were handed out. This ends that pause, so that only the bytes matter.
+      // Applying also pauses if only some entries were released. End that pause, so that only the byte limit matters.
       if (!isPaused) log.appliedTo(applied, 0)
       if (hasSnapshot) log.restore(SNAPSHOT_AT(10, 2))
       const words = JSON.stringify({ applied, handedOut, isAllowed, isPaused, hasSnapshot })
@@ -70,7 +70,7 @@ t.test(
 )
 
 t.test(
-  'applying pauses at the limit of bytes, also where a slice was cut, and resumes without an underflow',
+  'applying pauses at the byte limit or after a truncated batch, and resumes without underflow',
   async t => {
     const bound = 100
     const rows: [index: Index, isAllowed: boolean, bytes: number, isPaused: boolean][] = [
@@ -96,7 +96,7 @@ t.test(
     for (const [index, isAllowed, bytes, isPaused] of rows) {
       const log = applying()
       log.acceptApplying(index, bytes, isAllowed)
-      // Makes sure that there are more entries to apply.
+      // Make sure that there are more entries to apply.
       log.stableTo(6, 1)
       log.commitTo(6)
       t.equal(log.hasNextCommitted(isAllowed), !isPaused, `up to ${index}, ${bytes} bytes, ${isAllowed}`)
@@ -119,15 +119,15 @@ t.test(
       log.commitTo(6)
       t.equal(log.hasNextCommitted(false), !isPaused, `reported up to ${index}, ${bytes} bytes`)
       t.equal(log.applied, index)
-      // Bytes that were reported twice must not raise the limit.
+      // Bytes that are reported twice must not raise the limit.
       log.appliedTo(5, over)
       log.acceptApplying(6, bound, false)
       log.append(entries(7, 1))
       log.stableTo(7, 1)
       log.commitTo(7)
-      t.notOk(log.hasNextCommitted(false), 'the limit is the same as before')
+      t.notOk(log.hasNextCommitted(false), 'the limit is unchanged')
     }
-    t.throws(() => applying().appliedTo(6, 0), InvariantError, 'above the commit')
+    t.throws(() => applying().appliedTo(6, 0), InvariantError, 'above the commit index')
     t.throws(() => applying().acceptApplying(6, 0, true), InvariantError)
     const log = applying()
     log.appliedTo(5, 0)

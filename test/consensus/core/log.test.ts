@@ -10,7 +10,7 @@ function logOf(...terms: Term[]): RaftLog {
   return node({ terms }).raft.log
 }
 
-t.test('a conflict is found at the first index that the log does not have with the same term', async t => {
+t.test('findConflict returns the first index that is missing or has a different term', async t => {
   const rows: [from: Index, terms: Term[], conflict: Index][] = [
     [1, [], 0],
     [1, [1, 2, 3], 0],
@@ -27,7 +27,7 @@ t.test('a conflict is found at the first index that the log does not have with t
   for (const [from, terms, conflict] of rows) {
     t.equal(logOf(1, 2, 3).findConflict(entries(from, ...terms)), conflict, `${terms} from ${from}`)
   }
-  await t.test('by term: down to the first index whose term is not above', async t => {
+  await t.test('findConflictByTerm returns the last index whose term is not higher', async t => {
     const byTerm: [index: Index, term: Term, found: Index, foundTerm: Term][] = [
       [5, 6, 5, 5],
       [5, 5, 5, 5],
@@ -47,7 +47,7 @@ t.test('a conflict is found at the first index that the log does not have with t
     t.same(compacted.findConflictByTerm(5, 5), { index: 5, term: 5 })
     t.same(compacted.findConflictByTerm(5, 4), { index: 2, term: 0 }, 'a compacted entry has no term')
   })
-  await t.test('up to date: the log with the later last term, then the longer log', async t => {
+  await t.test('isUpToDate compares the last term first, then the length', async t => {
     const upToDate: [lastIndex: Index, term: Term, isUpToDate: boolean][] = [
       [2, 4, true],
       [3, 4, true],
@@ -64,7 +64,7 @@ t.test('a conflict is found at the first index that the log does not have with t
     }
   })
   await t.test(
-    'append: replaces entries from the first index on, and knows which ones are not stored',
+    'append overwrites entries from the first new index, and tracks which are unstable',
     async t => {
       const rows: [from: Index, terms: Term[], last: Index, all: Term[], unstable: Index][] = [
         [3, [], 2, [1, 2], 3],
@@ -83,7 +83,7 @@ t.test('a conflict is found at the first index that the log does not have with t
       t.throws(() => committed.append(entries(2, 3)), InvariantError, 'a committed entry')
     }
   )
-  await t.test('slices: bounds, and slices of both stored and unstored entries', async t => {
+  await t.test('slice checks its bounds, and spans stable and unstable entries', async t => {
     const log = node({ snapshot: SNAPSHOT_AT(100, 1), terms: Array(50).fill(1) }).raft.log
     log.append(entries(151, ...Array(50).fill(2)))
     const bounds: [from: Index, to: Index, isRefused: boolean][] = [
@@ -114,7 +114,7 @@ t.test('a conflict is found at the first index that the log does not have with t
       log.slice(149, 153, UNLIMITED)!.map(({ term }) => term),
       [1, 1, 2, 2]
     )
-    // Reads a long log page by page, as the leader does for a peer.
+    // Read a long log page by page, as the leader does for a peer.
     let seen = 0
     for (let at = 101; at <= log.lastIndex; ) {
       const page = log.entries(at, 200)!
@@ -127,7 +127,7 @@ t.test('a conflict is found at the first index that the log does not have with t
     t.same(log.entries(log.lastIndex + 1, 200), [])
   })
   await t.test(
-    'terms are known for the last compacted entry, stored and unstored entries and a waiting snapshot only',
+    'a term is known only for the last compacted entry, stable and unstable entries, and a pending snapshot',
     async t => {
       const log = node({ snapshot: SNAPSHOT_AT(100, 1), terms: [2, 3] }).raft.log
       log.append(entries(103, 4))
@@ -151,10 +151,10 @@ t.test('a conflict is found at the first index that the log does not have with t
         [106, undefined]
       ]
       for (const [index, term] of over)
-        t.equal(waiting.term(index), term, `${index} below a waiting snapshot`)
+        t.equal(waiting.term(index), term, `${index} below a pending snapshot`)
     }
   )
-  await t.test('compaction and restore move the first index, and keep the rest', async t => {
+  await t.test('compaction and restore advance the first index and keep the remaining entries', async t => {
     const member = node({ terms: Array(1000).fill(1), commit: 1000, applied: 1000 })
     for (const [index, left] of [
       [300, 700],
@@ -171,7 +171,7 @@ t.test('a conflict is found at the first index that the log does not have with t
   })
 })
 
-t.test('after a compaction every accessor describes the rest of the log', async t => {
+t.test('after compaction, every accessor reflects the remaining entries', async t => {
   const member = node({ terms: Array.from({ length: 750 }, (_, i) => i + 1), commit: 750, applied: 750 })
   const { log } = member.raft
   log.append(entries(751, ...Array.from({ length: 250 }, (_, i) => i + 751)))
@@ -181,7 +181,7 @@ t.test('after a compaction every accessor describes the rest of the log', async 
   for (let index = 501; index <= 1000; index++) {
     if (log.term(index) !== index || !log.matches(index, index)) t.fail(`term of ${index}`)
   }
-  t.equal(log.term(500), 500, 'the last compacted entry is still known')
+  t.equal(log.term(500), 500, 'the term of the last compacted entry is retained')
   t.equal(log.term(499), undefined)
   t.equal(log.unstable.entries.length, 250)
   t.equal(log.unstable.entries[0]!.index, 751)

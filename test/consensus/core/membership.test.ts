@@ -25,10 +25,15 @@ t.test('nodes are added, removed, promoted and demoted, but the last voter canno
     ['remove a learner', { voters: [1], learners: [2] }, [['removeNode', 2]], confState([1])],
     ['promote', { voters: [1], learners: [2] }, [['addVoter', 2]], confState([1, 2])],
     ['demote', { voters: [1, 2] }, [['addLearner', 2]], confState([1], { learners: [2] })],
-    ['add what is there', { voters: [1, 2] }, [['addVoter', 2]], confState([1, 2])],
-    ['remove a stranger', { voters: [1, 2] }, [['removeNode', 7]], confState([1, 2])],
+    ['add an existing member', { voters: [1, 2] }, [['addVoter', 2]], confState([1, 2])],
+    ['remove an unknown node', { voters: [1, 2] }, [['removeNode', 7]], confState([1, 2])],
     ['update', { voters: [1, 2] }, [['update', 2]], confState([1, 2])],
-    ['members come in ascending order', { voters: [5, 1, 3] }, [['addVoter', 2]], confState([1, 2, 3, 5])]
+    [
+      'members are sorted in ascending order',
+      { voters: [5, 1, 3] },
+      [['addVoter', 2]],
+      confState([1, 2, 3, 5])
+    ]
   ]
   for (const [name, start, steps, conf] of rows) {
     const leader = node(start).becomeLeader()
@@ -37,7 +42,7 @@ t.test('nodes are added, removed, promoted and demoted, but the last voter canno
     t.same(
       leader.raft.tracker.ids,
       [...conf.voters, ...conf.learners].sort((a, b) => a - b),
-      `${name}: whoever is a member has a progress, and nobody else`
+      `${name}: progress is tracked for exactly the members`
     )
   }
   for (const step of [
@@ -50,24 +55,21 @@ t.test('nodes are added, removed, promoted and demoted, but the last voter canno
   }
 })
 
-t.test(
-  'a leader remembers the index of a proposed change, and the change takes effect once it is applied',
-  async t => {
-    const leader = replicating(node().becomeLeader(), 2, 3)
-    t.equal(leader.raft.pendingConfIndex, 0)
-    leader.raw.proposeConfChange(change(['addVoter', 4]))
-    leader.settle()
-    t.equal(leader.raft.log.lastIndex, 2)
-    t.equal(leader.raft.pendingConfIndex, 2)
-    t.equal(lastEntry(leader).kind, EntryKind.confChange)
-    t.same(leader.raw.confState, confState([1, 2, 3]))
-    ack(leader, 2, 2)
-    t.same(leader.raw.confState, confState([1, 2, 3, 4]))
-    t.equal(leader.raft.confIndex, 2)
-  }
-)
+t.test('a leader records the index of a proposed change, which takes effect once it is applied', async t => {
+  const leader = replicating(node().becomeLeader(), 2, 3)
+  t.equal(leader.raft.pendingConfIndex, 0)
+  leader.raw.proposeConfChange(change(['addVoter', 4]))
+  leader.settle()
+  t.equal(leader.raft.log.lastIndex, 2)
+  t.equal(leader.raft.pendingConfIndex, 2)
+  t.equal(lastEntry(leader).kind, EntryKind.confChange)
+  t.same(leader.raw.confState, confState([1, 2, 3]))
+  ack(leader, 2, 2)
+  t.same(leader.raw.confState, confState([1, 2, 3, 4]))
+  t.equal(leader.raft.confIndex, 2)
+})
 
-t.test('a second configuration change while one is pending becomes an empty entry', async t => {
+t.test('a configuration change proposed while another is pending becomes an empty entry', async t => {
   const leader = replicating(node().becomeLeader(), 2, 3)
   leader.raw.proposeConfChange(change(['addVoter', 4]))
   leader.raw.proposeConfChange(change(['addVoter', 5]))
@@ -98,15 +100,15 @@ t.test('a second configuration change while one is pending becomes an empty entr
   )
   leader.settle()
   for (const id of [2, 3]) ack(leader, id, 4)
-  t.same(leader.raw.confState, confState([1, 2, 3, 4]), 'to add it again changes nothing')
+  t.same(leader.raw.confState, confState([1, 2, 3, 4]), 'adding the node again changes nothing')
 })
 
 t.test(
-  'a new leader proposes no configuration change before it has applied everything that it had at its election',
+  'a new leader accepts no configuration change until it has applied the log that it was elected with',
   async t => {
     const rows = [
-      { kind: EntryKind.confChange, name: 'a change of its predecessor' },
-      { kind: EntryKind.normal, name: 'anything, for it cannot know' }
+      { kind: EntryKind.confChange, name: 'a change by the previous leader' },
+      { kind: EntryKind.normal, name: 'any entry, which might be a change' }
     ]
     for (const { kind, name } of rows) {
       const data = kind === EntryKind.normal ? Buffer.from('a') : encodeConfChange(change(['addLearner', 4]))
@@ -128,7 +130,7 @@ t.test(
 )
 
 t.test(
-  'simple and joint changes give the right members, and a joint configuration ends by itself or when told to',
+  'simple and joint changes produce the right members, and a joint configuration is left automatically or on request',
   async t => {
     const { auto, jointImplicit, jointExplicit } = Transition
     const swap: Step[] = [
@@ -161,7 +163,12 @@ t.test(
         confState([1, 2], { outgoing: [1], autoLeave: true }),
         confState([1, 2])
       ],
-      ['several steps are joint by themselves', changeBy(auto, ...swap), swapping(true), swapped],
+      [
+        'several steps enter a joint configuration automatically',
+        changeBy(auto, ...swap),
+        swapping(true),
+        swapped
+      ],
       ['several steps, implicit', changeBy(jointImplicit, ...swap), swapping(true), swapped],
       ['several steps, explicit', changeBy(jointExplicit, ...swap), swapping(false), swapped]
     ]
@@ -183,11 +190,11 @@ t.test(
         t.equal(
           lastEntry(leader).kind,
           EntryKind.normal,
-          `${name}: first the joint configuration has to be left`
+          `${name}: the joint configuration must be left first`
         )
         leader.settle()
         ack(leader, 2, leader.raft.log.lastIndex)
-        t.equal(states.length, 1, `${name}: joint until told to leave`)
+        t.equal(states.length, 1, `${name}: joint until explicitly left`)
         leader.raw.proposeConfChange(LEAVE_JOINT)
       }
       t.strictSame(decodeConfChange(lastEntry(leader).data).changes, [], name)
@@ -205,38 +212,41 @@ t.test(
   }
 )
 
-t.test('when the leader changes during a joint configuration, the next leader ends it', async t => {
-  const leader = node({ voters: [1] }).becomeLeader()
-  leader.holdApplies = true
-  leader.raw.proposeConfChange(changeBy(Transition.jointImplicit, ['addLearner', 2]))
-  leader.take()
-  leader.raft.becomeFollower(leader.raft.term + 1, 0)
-  const last = leader.raft.log.lastIndex
-  leader.holdApplies = false
-  leader.finishApplies()
-  leader.take()
-  t.match(leader.raw.confState, { outgoing: [1], autoLeave: true })
-  t.equal(leader.raft.log.lastIndex, last, 'a follower proposes nothing')
-  leader.raw.campaign()
-  leader.settle()
-  t.same(leader.raw.confState, confState([1], { learners: [2] }))
+t.test(
+  'if the leader changes during joint consensus, the next leader leaves the joint configuration',
+  async t => {
+    const leader = node({ voters: [1] }).becomeLeader()
+    leader.holdApplies = true
+    leader.raw.proposeConfChange(changeBy(Transition.jointImplicit, ['addLearner', 2]))
+    leader.take()
+    leader.raft.becomeFollower(leader.raft.term + 1, 0)
+    const last = leader.raft.log.lastIndex
+    leader.holdApplies = false
+    leader.finishApplies()
+    leader.take()
+    t.match(leader.raw.confState, { outgoing: [1], autoLeave: true })
+    t.equal(leader.raft.log.lastIndex, last, 'a follower proposes nothing')
+    leader.raw.campaign()
+    leader.settle()
+    t.same(leader.raw.confState, confState([1], { learners: [2] }))
 
-  const net = network([{}, {}, {}])
-  net.campaign(1)
-  // The leader enters the joint configuration, and is cut off before it can leave it.
-  net.filter = ({ entries }) =>
-    !entries.some(({ data, kind }) => kind === EntryKind.confChange && data.length === 0)
-  net.at(1).raw.proposeConfChange(changeBy(Transition.jointImplicit, ['addLearner', 4], ['addLearner', 5]))
-  net.pump()
-  for (let i = 0; i < 2; i++) net.beat(1)
-  for (const id of [2, 3]) t.match(net.at(id).raw.confState, { autoLeave: true })
-  net.recover()
-  net.isolate(1)
-  net.campaign(2)
-  for (const id of [2, 3]) t.same(net.at(id).raw.confState, confState([1, 2, 3], { learners: [4, 5] }))
-})
+    const net = network([{}, {}, {}])
+    net.campaign(1)
+    // The leader enters the joint configuration, and is isolated before it can leave it.
+    net.filter = ({ entries }) =>
+      !entries.some(({ data, kind }) => kind === EntryKind.confChange && data.length === 0)
+    net.at(1).raw.proposeConfChange(changeBy(Transition.jointImplicit, ['addLearner', 4], ['addLearner', 5]))
+    net.pump()
+    for (let i = 0; i < 2; i++) net.beat(1)
+    for (const id of [2, 3]) t.match(net.at(id).raw.confState, { autoLeave: true })
+    net.recover()
+    net.isolate(1)
+    net.campaign(2)
+    for (const id of [2, 3]) t.same(net.at(id).raw.confState, confState([1, 2, 3], { learners: [4, 5] }))
+  }
+)
 
-t.test('entries that wait for a removed voter are committed as soon as the removal is applied', async t => {
+t.test('entries waiting for a removed voter are committed as soon as the removal is applied', async t => {
   const leader = replicating(node({ voters: [1, 2] }).becomeLeader(), 2)
   leader.raw.proposeConfChange(change(['removeNode', 2]))
   leader.propose('hello')
@@ -244,7 +254,7 @@ t.test('entries that wait for a removed voter are committed as soon as the remov
   ack(leader, 2, 2)
   t.equal(leader.raft.log.committed, 3)
   t.same(leader.appliedData(), ['hello'])
-  // The other members are told at once.
+  // The other members are notified immediately.
   const larger = replicating(node({ voters: [1, 2, 3, 4] }).becomeLeader(), 2, 3, 4)
   larger.raw.proposeConfChange(change(['removeNode', 4]))
   larger.propose('hello')

@@ -3,12 +3,12 @@ import type { Progress } from '../../../src/consensus/core/progress.js'
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 import { message, nameOf, type TestNode } from './support/harness.js'
 
-/** A peer acknowledges everything up to `index`. Returns what the leader then sends. */
+/** Delivers a peer's acknowledgement of everything up to `index`, and returns the messages that the leader sends. */
 export function ack(leader: TestNode, from: MemberId, index: Index): Message[] {
   return leader.answer(message('appendResponse', { from, term: leader.raft.term, index }))
 }
 
-/** A peer rejects an append because it has no matching entry at `index`. The logs may agree at `hint`. */
+/** Delivers a peer's rejection of the append following `index`. The logs may match at `hint`. */
 export function refuse(
   leader: TestNode,
   from: MemberId,
@@ -31,18 +31,18 @@ export function progressOf(leader: TestNode, id: MemberId): Progress {
   return progress
 }
 
-/** Brings peers into state `replicate`, in which appends follow each other without waiting. */
+/** Moves peers into the `replicate` state, in which appends are pipelined. */
 export function replicating(leader: TestNode, ...peers: MemberId[]): TestNode {
   for (const id of peers) ack(leader, id, leader.raft.log.lastIndex)
   return leader.settle()
 }
 
-/** Messages of one type, and to one peer if `to` is given. */
+/** Filters messages by type and, optionally, by recipient. */
 export function only(messages: readonly Message[], type: string, to?: MemberId): Message[] {
   return messages.filter(each => nameOf(each.type) === type && (to === undefined || each.to === to))
 }
 
-/** `prev@term [entries]` */
+/** Formats an append as `prev@term [entries]`. */
 export function describeAppend({ index, logTerm, entries }: Message): string {
   return `${index}@${logTerm} [${entries.map(entry => `${entry.index}@${entry.term}`).join(' ')}]`
 }

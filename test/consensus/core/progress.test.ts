@@ -11,7 +11,7 @@ function progress(fields: Partial<Progress> = {}, limits = LIMITS): Progress {
   return Object.assign(new Progress(1, false, limits), fields)
 }
 
-t.test('the match of the leader itself moves only when its own disk has the entries', async t => {
+t.test("the leader's own match index advances only once the entries are durable", async t => {
   const leader = node()
   leader.holdWrites = true
   leader.raft.becomeCandidate()
@@ -25,7 +25,7 @@ t.test('the match of the leader itself moves only when its own disk has the entr
 })
 
 t.test(
-  'a peer that is probed gets one append per heartbeat answer, however many proposals there are',
+  'a probed peer gets one append per heartbeat response, regardless of the number of proposals',
   async t => {
     const leader = node().becomeLeader()
     const sentBy = (act: () => void) => {
@@ -56,7 +56,7 @@ t.test(
 )
 
 t.test(
-  'the pause of a peer ends with its heartbeat answer, not with a heartbeat or the answer of another peer',
+  "a paused peer is resumed by its own heartbeat response, not by a heartbeat or another peer's response",
   async t => {
     const leader = node()
     leader.raw.campaign()
@@ -64,7 +64,7 @@ t.test(
     leader.answer(message('voteResponse', { from: 2, term: 1 }))
     t.ok(
       progressOf(leader, 2).paused && progressOf(leader, 3).paused,
-      'the empty entry is on its way to both'
+      'the empty entry is in flight to both peers'
     )
     leader.stepLocal(message('beat', { from: 1 }))
     leader.settle()
@@ -88,7 +88,7 @@ t.test(
   }
 )
 
-t.test('while a peer is probed, only the answer to the last probe counts', async t => {
+t.test('while a peer is probed, only the response to the latest probe counts', async t => {
   const rows: [match: number, next: number, rejected: number, hint: number, isNews: boolean, next: number][] =
     [
       [0, 1, 5, 5, false, 1],
@@ -115,11 +115,11 @@ t.test('while a peer is probed, only the answer to the last probe counts', async
   const valid = make()
   t.same(refuse(valid, 2, 2, { index: 1, term: 1 }).map(describeAppend), ['1@1 [2@1 3@2]'])
   t.match(progressOf(valid, 2), { match: 0, next: 2, state: probe, paused: true })
-  t.same(refuse(valid, 2, 2, { index: 1, term: 1 }), [], 'the same refusal again')
+  t.same(refuse(valid, 2, 2, { index: 1, term: 1 }), [], 'a duplicate rejection')
   const accepted = make()
   t.same(only(ack(accepted, 2, 2), 'append', 2).map(describeAppend), ['2@1 [3@2]'])
   t.match(progressOf(accepted, 2), { match: 2, next: 4, state: replicate })
-  t.equal(accepted.raft.log.committed, 0, 'an entry of an older term')
+  t.equal(accepted.raft.log.committed, 0, 'the entry is from an earlier term')
   const known = make()
   t.same(
     only(ack(known, 2, 0), 'append', 2).map(describeAppend),
@@ -130,7 +130,7 @@ t.test('while a peer is probed, only the answer to the last probe counts', async
 })
 
 t.test(
-  'while replicating, a refusal at or below the match is ignored as old; another one leads back to the match',
+  'while replicating, a rejection at or below the match index is stale, and any other resumes from the match index',
   async t => {
     const rows: [match: number, next: number, rejected: number, isNews: boolean, next: number][] = [
       [5, 10, 5, false, 10],
@@ -151,16 +151,16 @@ t.test(
     leader.settle()
     t.match(progressOf(leader, 2), { match: 4, next: 7, state: replicate })
     for (const index of [4, 3, 0]) {
-      t.same(refuse(leader, 2, index, { index, term: 1 }), [], `refusal of ${index}`)
+      t.same(refuse(leader, 2, index, { index, term: 1 }), [], `rejection of ${index}`)
       t.match(progressOf(leader, 2), { match: 4, next: 7, state: replicate })
     }
     const [resent] = refuse(leader, 2, 6, { index: 2, term: 1 })
-    t.equal(describeAppend(resent!), '4@2 [5@2 6@2]', 'from the match, not from the hint')
+    t.equal(describeAppend(resent!), '4@2 [5@2 6@2]', 'from the match index, not from the hint')
     t.match(progressOf(leader, 2), { match: 4, next: 5, state: probe, paused: true })
   }
 )
 
-t.test('the next index moves with each append while replicating, and stays while probing', async t => {
+t.test('the next index advances with each append while replicating, but not while probing', async t => {
   const rows = [
     [replicate, 6],
     [probe, 2]
@@ -175,7 +175,7 @@ t.test('the next index moves with each append while replicating, and stays while
   }
 })
 
-t.test('each state of a peer decides where sending begins and when it pauses', async t => {
+t.test("a peer's progress state determines where sending starts and when it pauses", async t => {
   const probing: [from: Partial<Progress>, next: number][] = [
     [{ state: replicate, match: 1, next: 5 }, 2],
     [{ state: snapshot, match: 1, next: 11, pendingSnapshot: 10 }, 11],
@@ -207,7 +207,7 @@ t.test('each state of a peer decides where sending begins and when it pauses', a
     isPaused: true,
     inflights: { count: 0 }
   })
-  t.throws(() => each.sentEntries(1, 1), InvariantError, 'nothing is sent but the snapshot')
+  t.throws(() => each.sentEntries(1, 1), InvariantError, 'only the snapshot may be sent')
 
   const pauses: [Partial<Progress>, boolean][] = [
     [{ state: probe, paused: false }, false],
@@ -233,7 +233,7 @@ t.test('each state of a peer decides where sending begins and when it pauses', a
     t.match(updated, { match, next, paused: !isNews }, `acknowledged ${index}`)
   }
   const ignoring = progress({ state: snapshot, match: 1, next: 11, pendingSnapshot: 10 })
-  t.notOk(ignoring.maybeDecreaseTo(10, 3), 'refusals are ignored while the snapshot is on its way')
+  t.notOk(ignoring.maybeDecreaseTo(10, 3), 'rejections are ignored while the snapshot is in flight')
   t.match(ignoring, { next: 11, pendingSnapshot: 10 })
 
   const full = progress(
@@ -247,7 +247,7 @@ t.test('each state of a peer decides where sending begins and when it pauses', a
   t.equal(`${full}`, 'StateSnapshot match=1 next=8 learner paused pendingSnap=7')
 })
 
-t.test('appends on their way to an unreachable peer count as lost', async t => {
+t.test('appends in flight to an unreachable peer are treated as lost', async t => {
   const leader = replicating(node({ terms: [1, 1, 1] }).becomeLeader(), 2, 3)
   for (const data of ['a', 'b', 'c']) leader.propose(data)
   leader.settle()

@@ -25,7 +25,7 @@ function check<A, B, C>(
   fc.assert(fc.property(a, b, c, holds), { numRuns: RUNS })
 }
 
-t.test('the committed index of a quorum is the same that simple counting finds', async t => {
+t.test('the committed index of a quorum matches a naive count', async t => {
   t.doesNotThrow(() =>
     check([half, half, acknowledgements], (incoming, outgoing, known) => {
       const acknowledged = (id: MemberId) => known.get(id)
@@ -50,7 +50,7 @@ t.test('more acknowledgements never lower the committed index', async t => {
   )
 })
 
-t.test('an election is decided exactly when the missing answers cannot change it', async t => {
+t.test('an election is decided exactly when the missing votes cannot change the result', async t => {
   t.doesNotThrow(() =>
     check([half, half, answers], (incoming, outgoing, known) => {
       const of = (id: MemberId) => known.get(id)
@@ -62,7 +62,7 @@ t.test('an election is decided exactly when the missing answers cannot change it
   )
 })
 
-/** The expected result: tries the missing answers as all rejected, and as all granted. */
+/** Computes the expected result by treating the missing votes as all rejected, and then as all granted. */
 function outcome(
   halves: readonly ReadonlySet<MemberId>[],
   known: ReadonlyMap<MemberId, boolean>

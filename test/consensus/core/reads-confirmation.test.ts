@@ -8,14 +8,14 @@ const CONFIRMED: [size: number, minority: number[], majority: number][] = [
   [7, [2, 3], 4]
 ]
 
-t.test('answers of a majority release the waiting reads, answers of a minority do not', async t => {
+t.test('pending reads are released by responses from a majority, but not from a minority', async t => {
   for (const [size, minority, last] of CONFIRMED) {
     const leader = leaderOf(size)
     for (const context of [1, 2]) leader.raw.readIndex(context)
     leader.settle()
     t.equal(leader.raft.reads.length, 2)
     for (let round = 0; round < 3; round++) for (const from of minority) confirmRound(leader, from, 1)
-    t.equal(leader.raft.reads.length, 2, `${size} voters, ${minority} answer`)
+    t.equal(leader.raft.reads.length, 2, `${size} voters, ${minority} respond`)
     t.same(leader.reads, [])
     confirmRound(leader, last, 1)
     t.equal(leader.raft.reads.length, 0)
@@ -26,25 +26,22 @@ t.test('answers of a majority release the waiting reads, answers of a minority d
   }
 })
 
-t.test(
-  'an answer confirms the reads that arrived before its heartbeat was sent, and no later ones',
-  async t => {
-    const leader = leaderOf(3)
-    for (const context of [1, 2, 3]) {
-      leader.raw.readIndex(context)
-      leader.stepLocal(message('beat'))
-      t.equal(leader.take().at(-1)!.readSequence, context)
-    }
-    confirmRound(leader, 2, 2)
-    t.same(
-      leader.reads.map(({ context }) => context),
-      [1, 2]
-    )
-    t.equal(leader.raft.reads.length, 1)
+t.test('a response confirms only the reads that arrived before its heartbeat was sent', async t => {
+  const leader = leaderOf(3)
+  for (const context of [1, 2, 3]) {
+    leader.raw.readIndex(context)
+    leader.stepLocal(message('beat'))
+    t.equal(leader.take().at(-1)!.readSequence, context)
   }
-)
+  confirmRound(leader, 2, 2)
+  t.same(
+    leader.reads.map(({ context }) => context),
+    [1, 2]
+  )
+  t.equal(leader.raft.reads.length, 1)
+})
 
-t.test('in a joint configuration a majority of each half has to confirm a read', async t => {
+t.test('in a joint configuration, both majorities must confirm a read', async t => {
   const leader = node({ voters: [1, 2, 3], outgoing: [1, 4, 5] }).becomeLeader()
   for (const from of [2, 3, 4, 5])
     leader.answer(message('appendResponse', { from, to: 1, term: 1, index: 1 }))
@@ -56,7 +53,7 @@ t.test('in a joint configuration a majority of each half has to confirm a read',
   t.equal(leader.reads.length, 1)
 })
 
-t.test('answers to an earlier read do not confirm a later one with the same context', async t => {
+t.test('responses to an earlier read do not confirm a later one with the same context', async t => {
   const leader = leaderOf(3)
   leader.raw.readIndex(7)
   leader.settle()
@@ -70,12 +67,12 @@ t.test('answers to an earlier read do not confirm a later one with the same cont
   confirmRound(leader, 3, 1)
   confirmRound(leader, 3, 0)
   confirmRound(leader, 2, 1)
-  t.equal(leader.reads.length, 1, 'delayed answers')
+  t.equal(leader.reads.length, 1, 'delayed responses')
   confirmRound(leader, 3, 2)
   t.same(leader.reads.at(-1), { index: 2, context: 7 })
 })
 
-t.test('a delayed answer does not undo a newer one of the same peer', async t => {
+t.test('a delayed response does not override a newer one from the same peer', async t => {
   const leader = leaderOf(5)
   for (const context of [1, 2]) {
     leader.raw.readIndex(context)
@@ -88,7 +85,7 @@ t.test('a delayed answer does not undo a newer one of the same peer', async t =>
   t.equal(leader.reads.length, 2)
 })
 
-t.test('an answer to a heartbeat from before the read does not confirm it', async t => {
+t.test('a response to a heartbeat sent before the read does not confirm it', async t => {
   const leader = leaderOf(3)
   leader.stepLocal(message('beat'))
   const [before] = leader.take()
@@ -98,7 +95,7 @@ t.test('an answer to a heartbeat from before the read does not confirm it', asyn
   t.same(leader.reads, [])
 })
 
-t.test('a follower returns the number of the heartbeat that it answers', async t => {
+t.test('a follower echoes the round number in its heartbeat response', async t => {
   const follower = node().becomeFollower(1, 2)
   for (const readSequence of [0, 3, 2]) {
     const [sent] = follower.answer(message('heartbeat', { from: 2, to: 1, term: 1, readSequence }))

@@ -4,7 +4,7 @@ import { confirmRound, leaderOf, message, type TestNode } from './support/harnes
 
 const contextsOf = (leader: TestNode) => leader.reads.map(({ context }) => context)
 
-t.test('reads that arrive while a round is under way share the next one', async t => {
+t.test('reads that arrive while a round is in flight share the next round', async t => {
   const leader = leaderOf(3)
   leader.raw.readIndex(1)
   t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
@@ -14,13 +14,13 @@ t.test('reads that arrive while a round is under way share the next one', async 
   }
   const next = only(confirmRound(leader, 2, 1), 'heartbeat', 2)
   t.same(contextsOf(leader), [1], 'a round that was sent before a read arrived does not confirm it')
-  t.equal(next.length, 1, 'the next round begins when the previous one is confirmed')
+  t.equal(next.length, 1, 'the next round starts when the previous one is confirmed')
   const answered = confirmRound(leader, 3, next[0]!.readSequence)
   t.equal(contextsOf(leader).length + only(answered, 'readIndexResponse').length, 50)
-  t.same(only(answered, 'heartbeat'), [], 'no read waits any more')
+  t.same(only(answered, 'heartbeat'), [], 'no reads are pending anymore')
 })
 
-t.test('reads that arrive before the heartbeats of a round are sent share it', async t => {
+t.test('reads that arrive before a round is sent share that round', async t => {
   const leader = leaderOf(3)
   for (let context = 1; context <= 20; context++) leader.raw.readIndex(context)
   t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
@@ -32,15 +32,11 @@ t.test('reads that arrive before the heartbeats of a round are sent share it', a
   leader.raw.readIndex(22)
   leader.settle()
   confirmRound(leader, 3, 2)
-  t.equal(
-    leader.reads.length,
-    21,
-    'the answer may be for heartbeats that were sent before the last read arrived'
-  )
+  t.equal(leader.reads.length, 21, 'the response may be to a heartbeat sent before the last read arrived')
 })
 
 t.test(
-  'a regular heartbeat starts a round for all waiting reads, even while another round is under way',
+  'a regular heartbeat starts a round for all waiting reads, even while another round is in flight',
   async t => {
     const leader = leaderOf(3)
     for (const context of [1, 2]) {

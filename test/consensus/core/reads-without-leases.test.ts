@@ -4,7 +4,7 @@ import { confirmRound, leaderOf, message, network, node, typesOf } from './suppo
 
 const E = 10
 
-t.test('a leader asks the others before every read, however recently they answered', async t => {
+t.test('a leader confirms every read with a quorum, no matter how recently it responded', async t => {
   const leader = leaderOf(3, { checkQuorum: true })
   leader.stepLocal(message('beat'))
   const [beat] = leader.take()
@@ -15,7 +15,7 @@ t.test('a leader asks the others before every read, however recently they answer
 })
 
 t.test(
-  'a follower forgets its leader when told to, unless it relies on the lease; a leader does not forget itself',
+  'a follower forgets its leader on request unless it relies on the lease, and a leader ignores the request',
   async t => {
     for (const allowForgetLeader of [true, false]) {
       const member = node({ allowForgetLeader, checkQuorum: true }).becomeFollower(1, 2)
@@ -23,7 +23,7 @@ t.test(
       t.equal(member.raft.leader, allowForgetLeader ? 0 : 2)
       t.equal(member.raft.term, 1)
       const sent = member.answer(message('preVote', { from: 3, to: 1, term: 2 }))
-      t.equal(sent.length, allowForgetLeader ? 1 : 0, 'a node without a leader grants a pre-vote at once')
+      t.equal(sent.length, allowForgetLeader ? 1 : 0, 'a node without a leader grants a pre-vote immediately')
     }
     const leader = node({ checkQuorum: true }).becomeLeader()
     leader.raw.forgetLeader()
@@ -33,7 +33,7 @@ t.test(
 )
 
 for (const pace of ['keeps ticking', 'is frozen'] as const) {
-  t.test(`a leader that is cut off and ${pace} gives no stale answer`, async t => {
+  t.test(`an isolated leader that ${pace} serves no stale reads`, async t => {
     const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
     net.campaign(1)
     net.beat(1)
@@ -48,12 +48,12 @@ for (const pace of ['keeps ticking', 'is frozen'] as const) {
     t.same(former.reads, [])
     net.recover()
     net.beat(1)
-    t.same(former.reads, [], 'also after it is connected again')
+    t.same(former.reads, [], 'not even after it reconnects')
     t.not(former.raft.role, Role.leader)
   })
 }
 
-t.test('during a transfer of leadership a read is confirmed by a majority or not at all', async t => {
+t.test('during a leadership transfer, a read is confirmed by a quorum or not at all', async t => {
   const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
   net.campaign(1)
   net.beat(1)
@@ -63,7 +63,7 @@ t.test('during a transfer of leadership a read is confirmed by a majority or not
   t.equal(net.at(1).raft.leadTransferee, 3)
   net.at(1).raw.readIndex(1)
   net.pump()
-  t.same(net.at(1).reads, [], 'node 3 may lead by now')
+  t.same(net.at(1).reads, [], 'node 3 may be the leader by now')
   net.recover()
   net.beat(1)
   t.same(net.at(1).reads, [{ index: 1, context: 1 }])

@@ -21,7 +21,7 @@ function elected(size = 3, shared: NodeOptions = {}): Network {
   return net
 }
 
-t.test('a read at any node returns the commit index of the moment it was asked', async t => {
+t.test('a read on any node returns the commit index as of the request', async t => {
   const net = elected()
   let context = 0
   let committed = 1
@@ -36,11 +36,11 @@ t.test('a read at any node returns the commit index of the moment it was asked',
   t.equal(
     [1, 2, 3].reduce((sum, id) => sum + net.at(id).reads.length, 0),
     6,
-    'each is answered once'
+    'each read completes once'
   )
 })
 
-t.test('entries that are committed after a read began do not change its answer', async t => {
+t.test('entries committed after a read has started do not change its result', async t => {
   const leader = leaderOf(3)
   leader.raw.readIndex(7)
   leader.settle()
@@ -52,7 +52,7 @@ t.test('entries that are committed after a read began do not change its answer',
   t.same(leader.reads, [{ index: 1, context: 7 }])
 })
 
-t.test('a leader that reaches no other node does not answer reads', async t => {
+t.test('an isolated leader serves no reads', async t => {
   const net = elected()
   net.isolate(1)
   net.at(1).raw.readIndex(1)
@@ -60,10 +60,10 @@ t.test('a leader that reaches no other node does not answer reads', async t => {
   t.same(net.at(1).reads, [])
   net.recover()
   net.beat(1)
-  t.same(net.at(1).reads, [{ index: 1, context: 1 }], 'it answers once it is confirmed')
+  t.same(net.at(1).reads, [{ index: 1, context: 1 }], 'the read completes once it is confirmed')
 })
 
-t.test('without a known leader a read is refused at once', async t => {
+t.test('without a known leader, a read is dropped immediately', async t => {
   const member = node()
   t.equal(member.raw.readIndex(1), 'dropped')
   member.becomeCandidate()
@@ -84,14 +84,14 @@ t.test('a learner reads through the leader, and its own confirmation does not co
   t.same(leader.reads, [])
 })
 
-t.test('a single voter answers reads at once', async t => {
+t.test('a sole voter serves reads immediately', async t => {
   const leader = node({ voters: [1] }).becomeLeader()
   leader.raw.readIndex(5)
   t.same(leader.take(), [])
   t.same(leader.reads, [{ index: 1, context: 5 }])
 })
 
-t.test('a single voter in a joint configuration asks the old half before it answers a read', async t => {
+t.test('a sole incoming voter confirms a read with the outgoing voters of a joint configuration', async t => {
   const leader = node({ voters: [1], outgoing: [1, 2, 3] }).becomeLeader()
   leader.answer(message('appendResponse', { from: 2, to: 1, term: 1, index: 1 }))
   leader.raw.readIndex(1)
@@ -101,24 +101,27 @@ t.test('a single voter in a joint configuration asks the old half before it answ
   t.equal(leader.reads.length, 1)
 })
 
-t.test('a new leader keeps reads waiting until its term has a commit, then answers all of them', async t => {
-  const old = { terms: [1, 1], commit: 1, applied: 1 }
-  const net = network([old, old, old])
-  net.ignore('append')
-  net.campaign(1)
-  t.equal(net.at(1).raft.log.committed, 1)
-  net.beat(1)
-  net.at(1).raw.readIndex(10)
-  net.at(2).raw.readIndex(20)
-  net.pump()
-  net.beat(1)
-  for (const id of [1, 2]) t.same(net.at(id).reads, [], 'the leader does not know what is committed')
-  net.recover()
-  net.beat(1)
-  t.equal(net.at(1).raft.log.committed, 3)
-  t.same(net.at(1).reads, [{ index: 3, context: 10 }])
-  t.same(net.at(2).reads, [{ index: 3, context: 20 }])
-})
+t.test(
+  'a new leader postpones reads until it has committed an entry in its term, then serves them all',
+  async t => {
+    const old = { terms: [1, 1], commit: 1, applied: 1 }
+    const net = network([old, old, old])
+    net.ignore('append')
+    net.campaign(1)
+    t.equal(net.at(1).raft.log.committed, 1)
+    net.beat(1)
+    net.at(1).raw.readIndex(10)
+    net.at(2).raw.readIndex(20)
+    net.pump()
+    net.beat(1)
+    for (const id of [1, 2]) t.same(net.at(id).reads, [], 'the leader does not know what is committed')
+    net.recover()
+    net.beat(1)
+    t.equal(net.at(1).raft.log.committed, 3)
+    t.same(net.at(1).reads, [{ index: 3, context: 10 }])
+    t.same(net.at(2).reads, [{ index: 3, context: 20 }])
+  }
+)
 
 t.test('a read that reaches a former leader is forwarded to the current one', async t => {
   const net = elected()
@@ -138,7 +141,7 @@ t.test('a read that reaches a former leader is forwarded to the current one', as
   t.same(net.at(3).reads, [{ index: 2, context: 8 }])
 })
 
-t.test('a leader that steps down never answers the reads that waited', async t => {
+t.test('a leader that steps down never serves its pending reads', async t => {
   const waiting = leaderOf(3)
   waiting.raw.readIndex(1)
   waiting.settle()
@@ -162,7 +165,7 @@ t.test('a leader that steps down never answers the reads that waited', async t =
   }
 })
 
-t.test('the number of waiting reads is limited, and more are refused at once', async t => {
+t.test('reads beyond the limit of pending reads are dropped immediately', async t => {
   const waitingReadsMax = 3
   const established = leaderOf(3, { waitingReadsMax })
   const fresh = node({ waitingReadsMax, terms: [1], commit: 1 }).becomeLeader()
@@ -178,7 +181,7 @@ t.test('the number of waiting reads is limited, and more are refused at once', a
   t.equal(established.raw.readIndex(10), undefined, 'new reads are accepted again')
 })
 
-t.test('a change to fewer voters confirms the waiting reads that have enough answers now', async t => {
+t.test('removing a voter releases the pending reads that now have a quorum', async t => {
   const leader = leaderOf(5)
   leader.raw.readIndex(1)
   leader.settle()
@@ -198,7 +201,7 @@ t.test('a change to fewer voters confirms the waiting reads that have enough ans
   t.same(leader.reads, [{ index: 1, context: 1 }], 'two of three')
 })
 
-t.test('an answer of a removed node does not confirm a read', async t => {
+t.test('a response from a removed node does not confirm a read', async t => {
   const leader = leaderOf(5)
   leader.raw.readIndex(1)
   leader.settle()
@@ -218,7 +221,7 @@ t.test('an answer of a removed node does not confirm a read', async t => {
 })
 
 t.test(
-  'a single voter that lost its last commit update keeps reads waiting until it commits an entry of its own term',
+  'a sole voter that lost its last commit update postpones reads until it commits an entry in its own term',
   async t => {
     const leader = node({ voters: [1], terms: [1, 1, 1], commit: 1, applied: 1 })
     leader.holdWrites = true
@@ -236,7 +239,7 @@ t.test(
   }
 )
 
-t.test('a lost round of heartbeats is repeated with the next heartbeat', async t => {
+t.test('a lost heartbeat round is repeated with the next heartbeat', async t => {
   const net = elected()
   net.ignore('heartbeat')
   net.at(2).raw.readIndex(1)

@@ -18,7 +18,7 @@ const PRODUCTION = { preVote: true, checkQuorum: true, stepDownOnRemoval: true, 
 const NO_CONTEXT = Buffer.alloc(0)
 
 t.test(
-  'an old entry on a majority is not committed by counting (LogCabin 44; figure 8 of the Raft paper)',
+  'an entry from an earlier term is not committed by counting replicas (LogCabin 44; Raft figure 8)',
   async t => {
     const leader = node({ voters: [1, 2, 3, 4, 5], terms: [1, 2], term: 3 }).becomeLeader()
     t.equal(leader.raft.term, 4)
@@ -29,25 +29,22 @@ t.test(
   }
 )
 
-t.test(
-  'a vote that was given survives a pre-candidacy of the voter in between (canonical/raft 196)',
-  async t => {
-    const voter = node({ preVote: true })
-    const [granted] = voter.answer(message('vote', { from: 2, to: 1, term: 1 }))
-    t.equal(granted!.reject, false)
-    voter.tick(voter.options.electionTicksMax)
-    voter.settle()
-    t.equal(voter.raft.role, Role.preCandidate)
-    for (const voting of [voter, voter.restart()]) {
-      const [second] = voting.answer(message('vote', { from: 3, to: 1, term: 1, index: 9, logTerm: 1 }))
-      t.equal(second!.reject, true)
-      t.equal(voting.raft.vote, 2)
-    }
+t.test('a voter keeps its vote through an intervening pre-vote campaign (canonical/raft 196)', async t => {
+  const voter = node({ preVote: true })
+  const [granted] = voter.answer(message('vote', { from: 2, to: 1, term: 1 }))
+  t.equal(granted!.reject, false)
+  voter.tick(voter.options.electionTicksMax)
+  voter.settle()
+  t.equal(voter.raft.role, Role.preCandidate)
+  for (const voting of [voter, voter.restart()]) {
+    const [second] = voting.answer(message('vote', { from: 3, to: 1, term: 1, index: 9, logTerm: 1 }))
+    t.equal(second!.reject, true)
+    t.equal(voting.raft.vote, 2)
   }
-)
+})
 
 t.test(
-  'a transfer does not wait for a pre-vote, which no voter would grant during the lease (canonical/raft 203)',
+  'a transfer skips the pre-vote, which no voter would grant during the lease (canonical/raft 203)',
   async t => {
     const net = network([{}, {}, {}], PRODUCTION)
     net.campaign(1)
@@ -58,20 +55,17 @@ t.test(
   }
 )
 
-t.test(
-  'leadership is not transferred to a member that may not vote (hashicorp/raft 398, consul 7031)',
-  async t => {
-    const net = network([{}, {}, {}, {}], { ...PRODUCTION, voters: [1, 2, 3], learners: [4] })
-    net.campaign(1)
-    net.forget()
-    net.transfer(4, { at: 1 })
-    net.transfer(4, { at: 4 })
-    t.notOk(typesOf(net.delivered).includes('timeoutNow'))
-    t.equal(net.at(1).raft.role, Role.leader)
-  }
-)
+t.test('leadership is not transferred to a non-voter (hashicorp/raft 398, consul 7031)', async t => {
+  const net = network([{}, {}, {}, {}], { ...PRODUCTION, voters: [1, 2, 3], learners: [4] })
+  net.campaign(1)
+  net.forget()
+  net.transfer(4, { at: 1 })
+  net.transfer(4, { at: 4 })
+  t.notOk(typesOf(net.delivered).includes('timeoutNow'))
+  t.equal(net.at(1).raft.role, Role.leader)
+})
 
-t.test('a node that does not know of its demotion cannot disturb the group (hashicorp/raft 524)', async t => {
+t.test('a node that is unaware of its demotion cannot disrupt the group (hashicorp/raft 524)', async t => {
   const net = network([{}, {}, {}, {}], PRODUCTION)
   net.campaign(1)
   net.isolate(4)
@@ -93,44 +87,44 @@ t.test('a node that does not know of its demotion cannot disturb the group (hash
   t.equal(demoted.raft.role, Role.follower)
 })
 
-t.test('a rejected pre-vote changes neither term nor vote on both sides (hashicorp/raft 605)', async t => {
-  const net = network([{ terms: [1, 1] }, { terms: [1, 1] }, { terms: [1] }], PRODUCTION)
-  for (let round = 0; round < 5; round++) net.campaign(3)
-  for (const id of [1, 2, 3]) {
-    t.equal(net.at(id).raft.term, 1)
-    t.equal(net.at(id).raft.vote, 0)
-    t.equal(net.at(id).disk.hardState.term, 1)
-  }
-  net.campaign(1)
-  t.equal(net.at(1).raft.role, Role.leader)
-  t.equal(net.at(1).raft.term, 2)
-})
-
 t.test(
-  'every read of a group that changes its leader is answered once or not at all (RATIS-2044)',
+  'a rejected pre-vote changes neither the term nor the vote on either side (hashicorp/raft 605)',
   async t => {
-    const net = network([{}, {}, {}], PRODUCTION)
-    net.campaign(1)
-    let context = 0
-    for (let round = 0; round < 30; round++) {
-      const leader = [1, 2, 3].find(id => net.at(id).raft.role === Role.leader)!
-      net.propose(leader, 'x')
-      for (const id of [1, 2, 3]) {
-        const { committed } = net.at(leader).raft.log
-        const asked = ++context
-        net.at(id).raw.readIndex(asked)
-        if (round % 3 === 1) net.at(leader).raw.transferLeadership((leader % 3) + 1)
-        net.pump()
-        const answers = net.at(id).reads.filter(({ context }) => context === asked)
-        t.ok(answers.length <= 1 && answers.every(({ index }) => index >= committed))
-        if (round % 3 === 0) t.equal(answers.length, 1)
-      }
+    const net = network([{ terms: [1, 1] }, { terms: [1, 1] }, { terms: [1] }], PRODUCTION)
+    for (let round = 0; round < 5; round++) net.campaign(3)
+    for (const id of [1, 2, 3]) {
+      t.equal(net.at(id).raft.term, 1)
+      t.equal(net.at(id).raft.vote, 0)
+      t.equal(net.at(id).disk.hardState.term, 1)
     }
+    net.campaign(1)
+    t.equal(net.at(1).raft.role, Role.leader)
+    t.equal(net.at(1).raft.term, 2)
   }
 )
 
+t.test('across a leader change, every read completes at most once (RATIS-2044)', async t => {
+  const net = network([{}, {}, {}], PRODUCTION)
+  net.campaign(1)
+  let context = 0
+  for (let round = 0; round < 30; round++) {
+    const leader = [1, 2, 3].find(id => net.at(id).raft.role === Role.leader)!
+    net.propose(leader, 'x')
+    for (const id of [1, 2, 3]) {
+      const { committed } = net.at(leader).raft.log
+      const asked = ++context
+      net.at(id).raw.readIndex(asked)
+      if (round % 3 === 1) net.at(leader).raw.transferLeadership((leader % 3) + 1)
+      net.pump()
+      const answers = net.at(id).reads.filter(({ context }) => context === asked)
+      t.ok(answers.length <= 1 && answers.every(({ index }) => index >= committed))
+      if (round % 3 === 0) t.equal(answers.length, 1)
+    }
+  }
+})
+
 t.test(
-  'the configuration of an installed snapshot is not undone by older changes that are applied late (openraft 1808)',
+  'older changes that are applied late do not undo the configuration of an installed snapshot (openraft 1808)',
   async t => {
     const add = (id: number) => ({
       transition: Transition.auto,
@@ -150,36 +144,33 @@ t.test(
 )
 
 t.test(
-  'a state machine behind the first index of the log is refused at the start (dragonboat 369)',
+  'a state machine behind the first index of the log is rejected at startup (dragonboat 369)',
   async t => {
     const snapshot = snapshotMeta(5, 1, confState([1, 2, 3]))
     t.throws(() => node({ snapshot, terms: [1, 1], applied: 4 }), { name: 'InvariantError' })
     t.throws(
       () => node({ terms: [1, 1], applied: 3 }),
       { name: 'InvariantError' },
-      'and one ahead of the last index'
+      'so is one beyond the last index'
     )
     t.equal(node({ snapshot, terms: [1, 1], applied: 5 }).raft.log.applied, 5)
   }
 )
 
-t.test('entries that the state contains are committed, whatever commit index was stored', async t => {
+t.test('applied entries count as committed, regardless of the stored commit index', async t => {
   const { log } = node({ terms: [1, 1, 1], commit: 1, applied: 2 }).raft
   t.same([log.committed, log.applied], [2, 2])
 })
 
-t.test(
-  'a stored commit index above the end of the log means that entries were lost: the node stops',
-  async t => {
-    const member = node({ terms: [1, 1] })
-    t.throws(() => member.step(message('heartbeat', { from: 2, to: 1, term: 1, commit: 3 })), {
-      name: 'InvariantError'
-    })
-  }
-)
+t.test('a node stops if its stored commit index is beyond its log, because entries were lost', async t => {
+  const member = node({ terms: [1, 1] })
+  t.throws(() => member.step(message('heartbeat', { from: 2, to: 1, term: 1, commit: 3 })), {
+    name: 'InvariantError'
+  })
+})
 
 t.test(
-  'entries that are compacted while they are read for a peer are replaced by a snapshot (cockroach 131063)',
+  'entries compacted while being loaded for a peer are replaced by a snapshot (cockroach 131063)',
   async t => {
     const leader = node({ terms: [1, 1, 1, 1] }).becomeLeader()
     for (const from of [3]) leader.answer(message('appendResponse', { from, to: 1, term: 2, index: 5 }))
@@ -199,7 +190,7 @@ t.test(
 )
 
 t.test(
-  'an acknowledgement is sent only when the entries and their term are on disk (openraft, order of writes)',
+  'an acknowledgement is sent only after the entries and their term are durable (openraft, write ordering)',
   async t => {
     const member = node({ terms: [1] })
     member.holdWrites = true
@@ -215,47 +206,45 @@ t.test(
     t.same(member.answer(append), [])
     t.same(member.disk.hardState, { term: 1, vote: 0, commit: 0 })
     member.finishWrites()
-    t.same(member.disk.hardState, { term: 2, vote: 0, commit: 2 }, 'one write contains all of it')
+    t.same(member.disk.hardState, { term: 2, vote: 0, commit: 2 }, 'a single write contains everything')
     t.equal(member.disk.lastIndex(), 3)
     const [sent] = member.take()
     t.same([nameOf(sent!.type), sent!.index, sent!.term], ['appendResponse', 3, 2])
   }
 )
 
-t.test('no configuration change before a commit in the term of the leader (Axon Server)', async t => {
-  const leader = node({ terms: [1, 1], commit: 1, applied: 1 }).becomeLeader()
-  const changes = [{ type: ConfChangeType.addVoter, memberId: 4 }]
-  const change = { transition: Transition.auto, changes, context: NO_CONTEXT }
-  leader.raw.proposeConfChange(change)
-  leader.settle()
-  t.equal(leader.raft.log.slice(4, 5, 1)?.[0]?.kind, EntryKind.normal, 'it becomes an empty entry')
-  leader.answer(message('appendResponse', { from: 2, to: 1, term: 2, index: 4 }))
-  t.equal(leader.raft.log.applied, 4)
-  leader.raw.proposeConfChange(change)
-  leader.settle()
-  t.equal(leader.raft.log.slice(5, 6, 1)?.[0]?.kind, EntryKind.confChange)
-})
-
 t.test(
-  'committed entries are never overwritten: a node that gets such an append stops (Axon Server)',
+  'a leader accepts no configuration change until it has committed an entry in its term (Axon Server)',
   async t => {
-    const member = node({ terms: [1, 1, 1], commit: 2 })
-    const append = { from: 2, to: 1, term: 2, index: 1, logTerm: 1 }
-    t.throws(
-      () =>
-        member.step(
-          message('append', { ...append, index: 2, logTerm: 1, commit: 9, entries: entries(2, 2) })
-        ),
-      { name: 'InvariantError' }
-    )
-    const [answer] = member.answer(message('append', { ...append, entries: entries(2, 2) }))
-    t.equal(answer!.index, 2, 'below its commit index it answers with the commit index')
-    t.same(member.terms().slice(0, 2), [1, 1])
+    const leader = node({ terms: [1, 1], commit: 1, applied: 1 }).becomeLeader()
+    const changes = [{ type: ConfChangeType.addVoter, memberId: 4 }]
+    const change = { transition: Transition.auto, changes, context: NO_CONTEXT }
+    leader.raw.proposeConfChange(change)
+    leader.settle()
+    t.equal(leader.raft.log.slice(4, 5, 1)?.[0]?.kind, EntryKind.normal, 'the change becomes an empty entry')
+    leader.answer(message('appendResponse', { from: 2, to: 1, term: 2, index: 4 }))
+    t.equal(leader.raft.log.applied, 4)
+    leader.raw.proposeConfChange(change)
+    leader.settle()
+    t.equal(leader.raft.log.slice(5, 6, 1)?.[0]?.kind, EntryKind.confChange)
   }
 )
 
+t.test('a node stops instead of overwriting committed entries (Axon Server)', async t => {
+  const member = node({ terms: [1, 1, 1], commit: 2 })
+  const append = { from: 2, to: 1, term: 2, index: 1, logTerm: 1 }
+  t.throws(
+    () =>
+      member.step(message('append', { ...append, index: 2, logTerm: 1, commit: 9, entries: entries(2, 2) })),
+    { name: 'InvariantError' }
+  )
+  const [answer] = member.answer(message('append', { ...append, entries: entries(2, 2) }))
+  t.equal(answer!.index, 2, 'an append below the commit index is acknowledged with the commit index')
+  t.same(member.terms().slice(0, 2), [1, 1])
+})
+
 t.test(
-  'a new leader answers no reads and commits no old entries before its first entry is committed (Axon Server)',
+  'a new leader serves no reads and commits no earlier entries until its first entry is committed (Axon Server)',
   async t => {
     const leader = node({ terms: [1], commit: 1, applied: 1 }).becomeLeader()
     leader.propose('x')
@@ -280,7 +269,7 @@ t.test('a node that has installed a snapshot continues with the entries after it
   t.same(member.restart().terms(), [1, 1])
 })
 
-t.test('active backups are neither asked in a pre-vote nor counted in it (Axon Server)', async t => {
+t.test('active backups are neither asked nor counted in a pre-vote (Axon Server)', async t => {
   const net = network([{}, {}, 'silent', {}, {}], { ...PRODUCTION, voters: [1, 2, 3], learners: [4, 5] })
   net.isolate(2)
   net.campaign(1)
@@ -294,7 +283,7 @@ t.test('active backups are neither asked in a pre-vote nor counted in it (Axon S
 })
 
 t.test(
-  'without pre-vote and check-quorum a leader is not told of higher terms: both are on in production',
+  'without pre-vote and CheckQuorum a stale leader is not notified, so production enables both',
   async t => {
     const { RAFT_DEFAULTS } = await import('../../../src/consensus/core/options.js')
     const { preVote, checkQuorum, stepDownOnRemoval, commitInVotes, asyncStorageWrites } = RAFT_DEFAULTS

@@ -16,7 +16,7 @@ function appendOf({ prev, commit, new: added }: AppendRow, term: Term): Message 
 }
 
 t.test(
-  'a follower commits up to the last new entry at most, never goes back, and never replaces a committed entry',
+  'a follower commits no further than the last new entry, never regresses, and never overwrites a committed entry',
   async t => {
     const short: (AppendRow & { last: number; committed: number; isRefused?: true })[] = [
       { prev: [2, 3], commit: 3, last: 2, committed: 0, isRefused: true },
@@ -69,7 +69,7 @@ t.test(
       name: 'InvariantError',
       message: /entry 1 conflict with committed entry/
     })
-    t.same([log.lastIndex, log.lastTerm], [3, 3], 'and nothing was truncated')
+    t.same([log.lastIndex, log.lastTerm], [3, 3], 'nothing was truncated')
     const rows: [added: string[], commit: number][] = [
       [['a'], 1],
       [['a', 'b'], 2],
@@ -87,7 +87,7 @@ t.test(
 )
 
 t.test(
-  'a follower answers an append below its commit index with that index, and one that does not match with a hint where to look',
+  'a follower responds to an append below its commit index with that index, and to a mismatch with a hint',
   async t => {
     const rows: [prev: [index: number, term: Term], answer: Partial<Message>][] = [
       [[0, 0], { reject: false, index: 1 }],
@@ -111,40 +111,35 @@ t.test(
   }
 )
 
-t.test(
-  'entries that conflict truncate the log, and entries that it already has truncate nothing',
-  async t => {
-    const rows: [prev: [number, Term], added: Entry[], terms: Term[], unstable: Entry[]][] = [
-      [[2, 2], entries(3, 3), [1, 2, 3], entries(3, 3)],
-      [[1, 1], entries(2, 3, 4), [1, 3, 4], entries(2, 3, 4)],
-      [[0, 0], entries(1, 1), [1, 2], []],
-      [[0, 0], entries(1, 3), [3], entries(1, 3)]
-    ]
-    for (const [[index, logTerm], added, terms, unstable] of rows) {
-      const follower = node({ terms: [1, 2] }).becomeFollower(4, 2)
-      follower.holdWrites = true
-      follower.answer(message('append', { from: 2, term: 4, index, logTerm, entries: added }))
-      const words = describeAppend(message('append', { index, logTerm, entries: added }))
-      t.same(follower.terms(), terms, words)
-      t.same(follower.raft.log.unstable.entries, unstable, words)
-      follower.finishWrites()
-      t.same(
-        follower.disk.all().map(({ term }) => term),
-        terms,
-        words
-      )
-    }
-    // A delayed copy of an older, shorter append.
-    const ahead = node({ terms: [1, 1, 1] }).becomeFollower(1, 2)
-    const [answer] = ahead.answer(
-      message('append', { from: 2, term: 1, index: 0, entries: entries(1, 1, 1) })
+t.test('conflicting entries truncate the log, but entries that it already has do not', async t => {
+  const rows: [prev: [number, Term], added: Entry[], terms: Term[], unstable: Entry[]][] = [
+    [[2, 2], entries(3, 3), [1, 2, 3], entries(3, 3)],
+    [[1, 1], entries(2, 3, 4), [1, 3, 4], entries(2, 3, 4)],
+    [[0, 0], entries(1, 1), [1, 2], []],
+    [[0, 0], entries(1, 3), [3], entries(1, 3)]
+  ]
+  for (const [[index, logTerm], added, terms, unstable] of rows) {
+    const follower = node({ terms: [1, 2] }).becomeFollower(4, 2)
+    follower.holdWrites = true
+    follower.answer(message('append', { from: 2, term: 4, index, logTerm, entries: added }))
+    const words = describeAppend(message('append', { index, logTerm, entries: added }))
+    t.same(follower.terms(), terms, words)
+    t.same(follower.raft.log.unstable.entries, unstable, words)
+    follower.finishWrites()
+    t.same(
+      follower.disk.all().map(({ term }) => term),
+      terms,
+      words
     )
-    t.same(ahead.terms(), [1, 1, 1])
-    t.match(answer, { reject: false, index: 2 })
   }
-)
+  // A delayed duplicate of an older, shorter append.
+  const ahead = node({ terms: [1, 1, 1] }).becomeFollower(1, 2)
+  const [answer] = ahead.answer(message('append', { from: 2, term: 1, index: 0, entries: entries(1, 1, 1) }))
+  t.same(ahead.terms(), [1, 1, 1])
+  t.match(answer, { reject: false, index: 2 })
+})
 
-t.test('an append of a former leader is ignored', async t => {
+t.test('an append from a former leader is ignored', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.campaign(2)
@@ -158,7 +153,7 @@ t.test('an append of a former leader is ignored', async t => {
 })
 
 t.test(
-  'a proposal that cannot reach a leader is refused at once, and followers forward only if this is enabled',
+  'a proposal that cannot reach a leader is dropped, and followers forward proposals only if configured to',
   async t => {
     const following = () => node({ proposalForwarding: false }).becomeFollower(1, 2)
     t.equal(following().propose('a'), 'dropped', 'forwarding is off')
@@ -180,43 +175,46 @@ t.test(
   }
 )
 
-t.test('local messages and answers of unknown nodes are refused when they come from the network', async t => {
-  const types = Object.values(MessageType)
-  for (const role of ['follower', 'candidate', 'leader']) {
-    for (const type of types) {
-      const member = node({ terms: [1] })
-      if (role === 'candidate') member.becomeCandidate()
-      if (role === 'leader') member.becomeLeader()
-      const before = JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()])
-      const isRefusal = isLocal(type) || isResponse(type)
-      if (!isRefusal) continue
-      const stranger = Object.assign(new Message(type), { from: 7, term: member.raft.term + 5, index: 9 })
-      const words = `${nameOf(type)} at a ${role}`
-      t.equal(member.raw.step(stranger), isLocal(type) ? 'localMessage' : 'unknownPeer', words)
-      t.equal(JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()]), before, words)
-      t.equal(member.raw.hasReady(), false, words)
+t.test(
+  'local messages and responses from unknown nodes are rejected when they arrive over the network',
+  async t => {
+    const types = Object.values(MessageType)
+    for (const role of ['follower', 'candidate', 'leader']) {
+      for (const type of types) {
+        const member = node({ terms: [1] })
+        if (role === 'candidate') member.becomeCandidate()
+        if (role === 'leader') member.becomeLeader()
+        const before = JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()])
+        const isRefusal = isLocal(type) || isResponse(type)
+        if (!isRefusal) continue
+        const stranger = Object.assign(new Message(type), { from: 7, term: member.raft.term + 5, index: 9 })
+        const words = `${nameOf(type)} at a ${role}`
+        t.equal(member.raw.step(stranger), isLocal(type) ? 'localMessage' : 'unknownPeer', words)
+        t.equal(JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()]), before, words)
+        t.equal(member.raw.hasReady(), false, words)
+      }
     }
+    t.same(types.filter(isLocal).map(nameOf), [
+      'hup',
+      'beat',
+      'unreachable',
+      'snapshotStatus',
+      'checkQuorum',
+      'storageAppend',
+      'storageAppendResponse',
+      'storageApply',
+      'storageApplyResponse',
+      'forgetLeader'
+    ])
+    const member = node()
+    t.equal(
+      member.raw.step(Object.assign(new Message(MessageType.storageAppendResponse), { from: APPEND_THREAD })),
+      undefined
+    )
+    t.equal(
+      member.raw.step(message('heartbeatResponse', { from: 2 })),
+      undefined,
+      'a response from a member is accepted'
+    )
   }
-  t.same(types.filter(isLocal).map(nameOf), [
-    'hup',
-    'beat',
-    'unreachable',
-    'snapshotStatus',
-    'checkQuorum',
-    'storageAppend',
-    'storageAppendResponse',
-    'storageApply',
-    'storageApplyResponse',
-    'forgetLeader'
-  ])
-  const member = node()
-  t.equal(
-    member.raw.step(Object.assign(new Message(MessageType.storageAppendResponse), { from: APPEND_THREAD })),
-    undefined
-  )
-  t.equal(
-    member.raw.step(message('heartbeatResponse', { from: 2 })),
-    undefined,
-    'the answer of a member is accepted'
-  )
-})
+)

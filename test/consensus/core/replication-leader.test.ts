@@ -4,46 +4,39 @@ import { Role, type Term } from '../../../src/consensus/core/types.js'
 import { ack, only, progressOf, replicating } from './peers.js'
 import { confState, entry, message, network, node, snapshotMeta } from './support/harness.js'
 
-t.test(
-  'only leaders send heartbeats, which carry min(match, commit), no position and no entries',
-  async t => {
-    const leader = node({ snapshot: snapshotMeta(1000, 1, confState([1, 2, 3])) }).becomeLeader()
-    for (let i = 0; i < 10; i++) leader.propose('x')
-    leader.settle()
-    ack(leader, 2, 1005)
-    ack(leader, 3, 1011)
-    leader.stepLocal(message('beat', { from: 1 }))
-    t.same(
-      leader.take().map(({ to, type, index, logTerm, commit, entries }) => ({
-        to,
-        type,
-        index,
-        logTerm,
-        commit,
-        entries
-      })),
-      [2, 3].map(to => ({
-        to,
-        type: message('heartbeat').type,
-        index: 0,
-        logTerm: 0,
-        commit: to === 2 ? 1005 : 1011,
-        entries: []
-      }))
-    )
-    for (const silent of [
-      node().becomeFollower(1, 2),
-      node().becomeCandidate(),
-      node().becomePreCandidate()
-    ]) {
-      silent.stepLocal(message('beat', { from: 1 }))
-      t.same(silent.take(), [])
-    }
+t.test('only leaders send heartbeats, which carry min(match, commit) but no position or entries', async t => {
+  const leader = node({ snapshot: snapshotMeta(1000, 1, confState([1, 2, 3])) }).becomeLeader()
+  for (let i = 0; i < 10; i++) leader.propose('x')
+  leader.settle()
+  ack(leader, 2, 1005)
+  ack(leader, 3, 1011)
+  leader.stepLocal(message('beat', { from: 1 }))
+  t.same(
+    leader.take().map(({ to, type, index, logTerm, commit, entries }) => ({
+      to,
+      type,
+      index,
+      logTerm,
+      commit,
+      entries
+    })),
+    [2, 3].map(to => ({
+      to,
+      type: message('heartbeat').type,
+      index: 0,
+      logTerm: 0,
+      commit: to === 2 ? 1005 : 1011,
+      entries: []
+    }))
+  )
+  for (const silent of [node().becomeFollower(1, 2), node().becomeCandidate(), node().becomePreCandidate()]) {
+    silent.stepLocal(message('beat', { from: 1 }))
+    t.same(silent.take(), [])
   }
-)
+})
 
 t.test(
-  'a proposal becomes the next entry and is sent to all at once, but is neither committed nor stored yet',
+  'a proposal becomes the next entry and is broadcast immediately, before it is stored or committed',
   async t => {
     const leader = replicating(node().becomeLeader(), 2, 3)
     leader.holdWrites = true
@@ -63,7 +56,7 @@ t.test(
   }
 )
 
-t.test('an entry is committed once a majority has it, and the next appends tell the followers', async t => {
+t.test('an entry is committed once a majority has it, and the next appends notify the followers', async t => {
   const rows: [size: number, acknowledging: number[], isCommitted: boolean][] = [
     [1, [], true],
     [3, [], false],
@@ -88,12 +81,12 @@ t.test('an entry is committed once a majority has it, and the next appends tell 
     t.same(
       others.map(id => only(told, 'append', id).map(({ commit }) => commit)),
       others.map(() => [2]),
-      `${words}: told once`
+      `${words}: notified once`
     )
   }
 })
 
-t.test('committing an entry of the leader’s own term commits everything before it', async t => {
+t.test('committing an entry from the current term commits everything before it', async t => {
   for (const terms of [[], [2], [1, 2], [1]] as Term[][]) {
     const leader = node({ terms, term: 2 }).becomeLeader()
     leader.propose('some data')
@@ -107,7 +100,7 @@ t.test('committing an entry of the leader’s own term commits everything before
   }
 })
 
-t.test('counting copies commits only entries of the leader’s own term', async t => {
+t.test('counting replicas only commits entries from the current term', async t => {
   for (const [index, committed] of [
     [1, 0],
     [2, 0],
@@ -139,31 +132,38 @@ t.test('counting copies commits only entries of the leader’s own term', async 
       progressOf(counting, i + 1).match = match
     })
     maybeCommit(counting.raft)
-    t.equal(counting.raft.log.committed, committed, `matches ${matches}, terms ${terms}, own term ${term}`)
+    t.equal(
+      counting.raft.log.committed,
+      committed,
+      `matches ${matches}, terms ${terms}, current term ${term}`
+    )
   }
 })
 
-t.test('a new leader commits earlier entries only together with the empty entry of its own term', async t => {
-  const cluster = () => {
-    const net = network([{}, {}, {}, {}, {}])
-    net.campaign(1)
-    for (const id of [3, 4, 5]) net.cut(1, id)
-    net.propose(1, 'a')
-    net.propose(1, 'b')
-    t.equal(net.at(1).raft.log.committed, 1)
-    net.recover()
-    return net
+t.test(
+  'a new leader commits earlier entries only together with the empty entry from its own term',
+  async t => {
+    const cluster = () => {
+      const net = network([{}, {}, {}, {}, {}])
+      net.campaign(1)
+      for (const id of [3, 4, 5]) net.cut(1, id)
+      net.propose(1, 'a')
+      net.propose(1, 'b')
+      t.equal(net.at(1).raft.log.committed, 1)
+      net.recover()
+      return net
+    }
+    const silenced = cluster()
+    silenced.ignore('append')
+    silenced.campaign(2)
+    t.equal(silenced.at(2).raft.role, Role.leader)
+    t.equal(silenced.at(2).raft.log.committed, 1)
+    silenced.recover()
+    silenced.beat(2)
+    silenced.propose(2, 'c')
+    t.equal(silenced.at(2).raft.log.committed, 5)
+    const open = cluster()
+    open.campaign(2)
+    t.equal(open.at(1).raft.log.committed, 4)
   }
-  const silenced = cluster()
-  silenced.ignore('append')
-  silenced.campaign(2)
-  t.equal(silenced.at(2).raft.role, Role.leader)
-  t.equal(silenced.at(2).raft.log.committed, 1)
-  silenced.recover()
-  silenced.beat(2)
-  silenced.propose(2, 'c')
-  t.equal(silenced.at(2).raft.log.committed, 5)
-  const open = cluster()
-  open.campaign(2)
-  t.equal(open.at(1).raft.log.committed, 4)
-})
+)

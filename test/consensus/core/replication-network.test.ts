@@ -4,7 +4,7 @@ import { Role, type Term } from '../../../src/consensus/core/types.js'
 import { ack, describeAppend, heartbeatAnswer, only, progressOf, replicating } from './peers.js'
 import { entry, message, type NodeOptions, network, node, typesOf } from './support/harness.js'
 
-t.test('all logs of figure 7 of the Raft paper become equal to the leader’s', async t => {
+t.test("every log in Raft figure 7 converges to the leader's log", async t => {
   const own: Term[] = [1, 1, 1, 4, 4, 5, 5, 6, 6, 6]
   const followers: Record<string, Term[]> = {
     a: own.slice(0, 9),
@@ -17,7 +17,7 @@ t.test('all logs of figure 7 of the Raft paper become equal to the leader’s', 
   for (const [name, terms] of Object.entries(followers)) {
     const net = network([{ terms: own, term: 8, commit: own.length }, { terms, term: 7 }, 'silent'])
     net.campaign(1)
-    // A follower with a longer log rejects the candidate; the vote of node 3 elects it.
+    // A follower with a longer log rejects the candidate, which is then elected by node 3's vote.
     if (net.at(1).raft.role !== Role.leader) {
       net.send(message('voteResponse', { from: 3, to: 1, term: 9 }))
     }
@@ -29,12 +29,12 @@ t.test('all logs of figure 7 of the Raft paper become equal to the leader’s', 
 })
 
 t.test(
-  'after a refused append leader and follower skip whole terms to find where their logs agree',
+  'after a rejected append, leader and follower skip whole terms to find where their logs match',
   async t => {
     const rows: {
       leader: Term[]
       follower: Term[]
-      /** The follower has compacted its log up to here. */
+      /** Index up to which the follower has compacted its log. */
       compacted?: number
       hint: [index: number, term: Term]
       next: [index: number, term: Term]
@@ -74,7 +74,7 @@ t.test(
 )
 
 t.test(
-  'after changes of the leader all nodes have the same proposals in the same order, also a learner',
+  'after leader changes, all nodes including a learner have the same proposals in the same order',
   async t => {
     const rows: [name: string, act: (net: ReturnType<typeof network>) => void, data: string[]][] = [
       ['one leader', net => net.propose(1, 'a'), ['a']],
@@ -119,36 +119,33 @@ t.test(
   }
 )
 
-t.test(
-  'a proposal is committed where a majority can be reached, and does no harm where it cannot',
-  async t => {
-    const rows: [members: ('silent' | undefined)[], isCommitted: boolean][] = [
-      [[undefined], true],
-      [[undefined, undefined, undefined], true],
-      [[undefined, undefined, 'silent'], true],
-      [[undefined, 'silent', 'silent'], false],
-      [[undefined, undefined, 'silent', 'silent'], false],
-      [[undefined, undefined, undefined, 'silent', 'silent'], true]
-    ]
-    for (const [members, isCommitted] of rows) {
-      const net = network(members)
-      net.campaign(1)
-      const words = members.map(each => each ?? 'up').join(' ')
-      t.equal(net.at(1).propose('a'), isCommitted ? undefined : 'dropped', words)
-      net.pump()
-      for (const { raft } of net.nodes.values()) t.equal(raft.log.committed, isCommitted ? 2 : 0, words)
-    }
-    for (const third of [undefined, 'silent'] as const) {
-      const net = network([{}, {}, third])
-      net.campaign(1)
-      net.propose(2, 'by proxy')
-      for (const member of net.nodes.values()) t.same(member.appliedData(), ['by proxy'])
-    }
+t.test('a proposal is committed if a majority is reachable, and is harmless otherwise', async t => {
+  const rows: [members: ('silent' | undefined)[], isCommitted: boolean][] = [
+    [[undefined], true],
+    [[undefined, undefined, undefined], true],
+    [[undefined, undefined, 'silent'], true],
+    [[undefined, 'silent', 'silent'], false],
+    [[undefined, undefined, 'silent', 'silent'], false],
+    [[undefined, undefined, undefined, 'silent', 'silent'], true]
+  ]
+  for (const [members, isCommitted] of rows) {
+    const net = network(members)
+    net.campaign(1)
+    const words = members.map(each => each ?? 'up').join(' ')
+    t.equal(net.at(1).propose('a'), isCommitted ? undefined : 'dropped', words)
+    net.pump()
+    for (const { raft } of net.nodes.values()) t.equal(raft.log.committed, isCommitted ? 2 : 0, words)
   }
-)
+  for (const third of [undefined, 'silent'] as const) {
+    const net = network([{}, {}, third])
+    net.campaign(1)
+    net.propose(2, 'by proxy')
+    for (const member of net.nodes.values()) t.same(member.appliedData(), ['by proxy'])
+  }
+})
 
 t.test(
-  'an append that comes too early is refused, and a late refusal never takes a peer back below its match',
+  'an out-of-order append is rejected, and a late rejection never moves a peer below its match index',
   async t => {
     const leader = replicating(node().becomeLeader(), 2, 3)
     const follower = node({ id: 2, terms: [1] }).becomeFollower(1, 1)
@@ -159,13 +156,13 @@ t.test(
     const [refusal] = follower.answer(second!)
     t.match(refusal, { reject: true, index: 2 })
     const [resent] = only(leader.answer(refusal!), 'append', 2)
-    t.equal(describeAppend(resent!), '1@1 [2@1 3@1]', 'from the match on')
+    t.equal(describeAppend(resent!), '1@1 [2@1 3@1]', 'resent from the match index')
     t.equal(progressOf(leader, 2).state, ProgressState.probe)
-    t.same(leader.answer(refusal!), [], 'the same refusal again')
+    t.same(leader.answer(refusal!), [], 'a duplicate rejection')
     t.equal(progressOf(leader, 2).next, 2)
     const [acknowledgement] = follower.answer(first!)
     leader.answer(acknowledgement!)
-    t.same(leader.answer(refusal!), [], 'and after the first one was acknowledged')
+    t.same(leader.answer(refusal!), [], 'a duplicate rejection after the acknowledgement')
     t.ok(progressOf(leader, 2).match === 2 && progressOf(leader, 2).next > 2)
     for (const each of follower.answer(resent!)) leader.answer(each)
     t.equal(progressOf(leader, 2).match, 3)
@@ -173,18 +170,18 @@ t.test(
   }
 )
 
-t.test('a leader ignores its own acknowledgement of an earlier term', async t => {
+t.test('a leader ignores its own acknowledgement from an earlier term', async t => {
   const leader = replicating(node().becomeLeader(), 2, 3)
   leader.holdWrites = true
   leader.propose('overruled')
   leader.take()
-  // Another leader has replaced the entry before the write was finished.
+  // Another leader overwrites the entry before the write completes.
   leader.step(message('append', { from: 2, term: 2, index: 1, logTerm: 1, entries: [entry(2, 2)] }))
   leader.take()
   leader.finishWrites(1)
   t.equal(leader.raft.log.committed, 1)
-  t.equal(leader.raft.log.unstable.offset, 2, 'the entry that replaced it does not count as stored either')
-  // The node leads again, and its disk has no entry of this term.
+  t.equal(leader.raft.log.unstable.offset, 2, 'the entry that overwrote it is not stable either')
+  // The node becomes leader again, with no entry from this term on disk.
   leader.raft.becomeCandidate()
   leader.raft.becomeLeader()
   const late = message('appendResponse', { from: 1, term: 1, index: 3 })
@@ -194,12 +191,12 @@ t.test('a leader ignores its own acknowledgement of an earlier term', async t =>
 })
 
 t.test(
-  'a peer that lags is sent an append after each heartbeat answer, until it has acknowledged everything',
+  'a lagging peer is sent an append after each heartbeat response until it has acknowledged everything',
   async t => {
     const leader = node({ terms: [1, 1, 1], commit: 3 }).becomeLeader()
     t.same(typesOf(heartbeatAnswer(leader, 2)), ['append'])
     const [again] = heartbeatAnswer(leader, 2)
-    t.equal(describeAppend(again!), '3@1 [4@2]', 'the same entries: the first one may be lost')
+    t.equal(describeAppend(again!), '3@1 [4@2]', 'the same entries again, in case the first append was lost')
     ack(leader, 2, 4)
     t.same(heartbeatAnswer(leader, 2), [])
     const rows: [commit: number, committed: number][] = [
@@ -209,7 +206,7 @@ t.test(
     for (const [commit, committed] of rows) {
       const follower = node({ terms: [1, 2, 3], commit: 2, id: 2 }).becomeFollower(3, 1)
       const [answer] = follower.answer(message('heartbeat', { from: 1, term: 3, commit }))
-      t.equal(follower.raft.log.committed, committed, 'never lower than it was')
+      t.equal(follower.raft.log.committed, committed, 'the commit index never regresses')
       t.match(typesOf([answer!]), ['heartbeatResponse'])
     }
   }

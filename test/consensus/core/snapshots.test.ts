@@ -20,21 +20,21 @@ import {
 const { probe, replicate, snapshot: snapshotting } = ProgressState
 const SNAPSHOT = snapshotMeta(11, 11, confState([1, 2]))
 
-/** The log of this leader begins at 12, and it can offer a snapshot at 11. */
+/** Creates a leader whose log starts at 12 and that can offer a snapshot at 11. */
 function leaderAbove(snapshot = SNAPSHOT): TestNode {
   const leader = node({ snapshot })
   leader.disk.offered = snapshot
   return leader.becomeLeader()
 }
 
-/** Peer 2 is being sent the snapshot. */
+/** Creates a leader that is sending the snapshot to peer 2. */
 function sending(): TestNode {
   const leader = leaderAbove()
   refuse(leader, 2, 11, { index: 0, term: 0 })
   return leader
 }
 
-t.test('a peer that needs entries from before the first index is sent a snapshot', async t => {
+t.test('a peer that needs compacted entries is sent a snapshot', async t => {
   const leader = leaderAbove()
   const sent = refuse(leader, 2, 11, { index: 0, term: 0 })
   t.same(typesOf(sent), ['snapshot'])
@@ -42,19 +42,19 @@ t.test('a peer that needs entries from before the first index is sent a snapshot
   t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11, next: 12 })
 })
 
-t.test('while a snapshot is on its way to a peer, the peer is sent only heartbeats', async t => {
+t.test('while a snapshot is in flight, the peer is sent only heartbeats', async t => {
   const leader = sending()
   for (let i = 0; i < 3; i++) leader.propose('a')
   t.same(only(leader.take(), 'append', 2), [])
   t.same(heartbeatAnswer(leader, 2), [])
-  t.same(refuse(leader, 2, 11, { index: 0, term: 0 }), [], 'a late refusal changes nothing')
+  t.same(refuse(leader, 2, 11, { index: 0, term: 0 }), [], 'a late rejection changes nothing')
   t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11, next: 12 })
   leader.stepLocal(message('beat', { from: 1 }))
   t.same(typesOf(leader.take()), ['heartbeat'])
 })
 
 t.test(
-  'after a snapshot has arrived, the leader waits for the acknowledgement and then probes after the snapshot',
+  'after a snapshot succeeds, the leader waits for the acknowledgement and then probes after the snapshot',
   async t => {
     const leader = sending()
     leader.raw.reportSnapshot(2, true)
@@ -68,13 +68,13 @@ t.test(
 )
 
 t.test(
-  'after a snapshot has failed the leader pauses, probes from the match, and sends a snapshot again',
+  'after a snapshot fails, the leader pauses, probes from the match index, and resends the snapshot',
   async t => {
     const leader = sending()
     leader.raw.reportSnapshot(2, false)
     t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0, next: 1, match: 0, paused: true })
     leader.propose('a')
-    t.same(leader.take(), [], 'not at once: this would be an endless loop')
+    t.same(leader.take(), [], 'an immediate retry would loop forever')
     t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'])
     t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11 })
     const other = leaderAbove()
@@ -87,16 +87,16 @@ t.test(
   }
 )
 
-t.test('a peer that has not answered lately is not sent a snapshot', async t => {
+t.test('a peer that is not recently active is not sent a snapshot', async t => {
   const leader = leaderAbove()
   Object.assign(progressOf(leader, 2), { next: 1, recentActive: false })
   leader.propose('a')
   t.same(leader.take(), [])
   t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0 })
-  t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'], 'sent once the peer answers')
+  t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'], 'sent once the peer responds')
 })
 
-t.test('an acknowledgement at or above the snapshot ends the wait for it', async t => {
+t.test('an acknowledgement at or above the snapshot ends the snapshot state', async t => {
   for (const index of [11, 12]) {
     const leader = sending()
     leader.propose('a')
@@ -115,7 +115,7 @@ t.test('an acknowledgement at or above the snapshot ends the wait for it', async
 })
 
 t.test(
-  'an acknowledgement below the snapshot ends the wait too, if the leader still has the entries after it',
+  'an acknowledgement below the snapshot also ends the snapshot state if the leader has the entries after it',
   async t => {
     const make = () => {
       const conf = confState([1, 2])
@@ -138,7 +138,7 @@ t.test(
     t.match(
       progressOf(border, 2),
       { state: replicate, match: 5 },
-      'the entry after it is the first one in the log'
+      'the next entry is the first one in the log'
     )
     const waiting = make()
     t.same(only(ack(waiting, 2, 4), 'append', 2), [])
@@ -153,7 +153,7 @@ function give(member: TestNode, index: Index, term: number, conf: ConfState) {
 }
 
 t.test(
-  'a newer snapshot replaces log and configuration; an older one, or one that the log contains, does not',
+  'a newer snapshot replaces the log and configuration, but an older one or one that the log contains does not',
   async t => {
     const empty = node({ id: 2, voters: [1, 2], term: 11 }).becomeFollower(12, 1)
     t.match(give(empty, 11, 11, confState([1, 2, 3])), [
@@ -172,7 +172,7 @@ t.test(
     const older = node({ id: 2, terms: [1, 1, 1], commit: 2 }).becomeFollower(1, 1)
     for (const index of [1, 2]) t.match(give(older, index, 1, confState([1, 2, 3, 4])), [{ index: 2 }])
     t.match(older.raft.log, { lastIndex: 3, committed: 2 })
-    // Its own entries there are compacted, so it can't compare them.
+    // The node's entries at that index are compacted, so it cannot compare them.
     const compacted = node({ id: 2, terms: [1, 1, 1, 1], commit: 4, applied: 4 }).becomeFollower(1, 1)
     compacted.disk.compact(3)
     t.match(give(compacted, 2, 1, confState([1, 2, 3, 4])), [{ index: 4 }])
@@ -180,31 +180,26 @@ t.test(
     const contained = node({ id: 2, terms: [1, 1, 1], commit: 1 }).becomeFollower(1, 1)
     t.match(give(contained, 2, 1, confState([1, 2, 3, 4])), [{ index: 2 }])
     t.match(contained.raft.log, { lastIndex: 3, committed: 2, hasPendingSnapshot: false })
-    t.same(contained.raw.confState, confState([1, 2, 3]), 'only the commit has moved')
+    t.same(contained.raw.confState, confState([1, 2, 3]), 'only the commit index has advanced')
     const differing = node({ id: 2, terms: [1, 1, 1], commit: 1 }).becomeFollower(2, 1)
     give(differing, 2, 2, confState([1, 2]))
     t.match(
       differing.raft.log,
       { firstIndex: 3, lastIndex: 2, committed: 2 },
-      'the log had another entry there'
+      'the log had a different entry at that index'
     )
     const leading = node({ terms: [1] }).becomeLeader()
     leading.stepLocal(message('snapshot', { from: 2, term: 2, snapshot: SNAPSHOT }))
-    t.not(leading.raft.log.lastIndex, 11, 'a leader installs no snapshot')
+    t.not(leading.raft.log.lastIndex, 11, 'a leader does not install a snapshot')
   }
 )
 
-t.test('whether a node is a learner comes from the snapshot', async t => {
+t.test('a snapshot determines whether a node is a learner', async t => {
   const rows: [name: string, options: NodeOptions, conf: ConfState, isLearner: boolean][] = [
     ['stays a learner', { id: 3, voters: [1, 2], learners: [3] }, confState([1, 2], { learners: [3] }), true],
     ['learner promoted', { id: 3, voters: [1, 2], learners: [3] }, confState([1, 2, 3]), false],
     ['voter demoted', { id: 3, voters: [1, 2, 3] }, confState([1, 2], { learners: [3] }), true],
-    [
-      'voter of the outgoing half',
-      { id: 3 },
-      confState([1, 2], { outgoing: [1, 2, 3], learnersNext: [3] }),
-      false
-    ]
+    ['outgoing voter', { id: 3 }, confState([1, 2], { outgoing: [1, 2, 3], learnersNext: [3] }), false]
   ]
   for (const [name, options, conf, isLearner] of rows) {
     const member = node(options).becomeFollower(2, 1)
@@ -223,7 +218,7 @@ t.test('whether a node is a learner comes from the snapshot', async t => {
   t.equal(net.at(2).raft.log.firstIndex, 4)
 })
 
-t.test('a slow node catches up by a snapshot and then follows the leader', async t => {
+t.test('a slow node catches up from a snapshot and then follows the leader', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.isolate(3)
@@ -231,7 +226,7 @@ t.test('a slow node catches up by a snapshot and then follows the leader', async
   const leader = net.at(1)
   leader.disk.compact(leader.raft.log.applied, leader.raw.confState)
   net.recover()
-  // The node answers heartbeats first, so that the leader sees it as active.
+  // The node responds to heartbeats first, so that the leader considers it active.
   for (let i = 0; i < 5 && progressOf(leader, 3).match < leader.raft.log.lastIndex; i++) net.beat(1)
   t.equal(net.at(3).raft.log.firstIndex, 102)
   net.propose(1, 'after')
@@ -239,12 +234,12 @@ t.test('a slow node catches up by a snapshot and then follows the leader', async
   t.same(net.at(3).appliedData(), ['after'])
   const fresh = node({ id: 3, voters: [1, 2, 3] })
   fresh.answer(message('snapshot', { from: 1, term: 2, snapshot: SNAPSHOT_OF_THREE }))
-  t.match(fresh.raft, { leader: 1, term: 2 }, 'the message itself tells who leads')
+  t.match(fresh.raft, { leader: 1, term: 2 }, 'the snapshot message identifies the leader')
 })
 
 const SNAPSHOT_OF_THREE = snapshotMeta(11, 2, confState([1, 2, 3]))
 
-t.test('a snapshot whose configuration lacks the receiver is refused, with a warning', async t => {
+t.test('a snapshot whose configuration does not include the receiver is rejected with a warning', async t => {
   const warnings: string[] = []
   const trace = { level: TraceLevel.warn, write: (_: TraceLevel, text: string) => void warnings.push(text) }
   const follower = node({ id: 3, terms: [1, 1], commit: 1, trace }).becomeFollower(2, 1)
@@ -262,7 +257,7 @@ t.test('a snapshot whose configuration lacks the receiver is refused, with a war
   }
 })
 
-t.test('a leader offers a peer only a snapshot that contains it', async t => {
+t.test('a leader only sends a peer a snapshot whose configuration includes it', async t => {
   const leader = leaderAbove(snapshotMeta(11, 11, confState([1])))
   leader.raw.applyConfChange(12, {
     transition: Transition.auto,
@@ -272,7 +267,7 @@ t.test('a leader offers a peer only a snapshot that contains it', async t => {
   leader.settle()
   t.same(typesOf(refuse(leader, 2, progressOf(leader, 2).next - 1, { index: 0, term: 0 })), [])
   t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0 })
-  t.same(typesOf(heartbeatAnswer(leader, 2)), [], 'it waits for a newer snapshot')
+  t.same(typesOf(heartbeatAnswer(leader, 2)), [], 'the leader waits for a newer snapshot')
   for (const conf of [
     confState([1, 2]),
     confState([1], { learners: [2] }),
@@ -284,42 +279,39 @@ t.test('a leader offers a peer only a snapshot that contains it', async t => {
   }
 })
 
-t.test(
-  'a change of the leader during the install of a snapshot, or right after it, does not disturb it',
-  async t => {
-    for (const isDuring of [true, false]) {
-      const follower = node({ id: 3, terms: [1] }).becomeFollower(2, 1)
-      follower.holdWrites = true
-      follower.step(message('snapshot', { from: 1, term: 2, snapshot: SNAPSHOT_OF_THREE }))
-      follower.take()
-      if (!isDuring) follower.finishWrites()
-      follower.take()
-      follower.step(message('heartbeat', { from: 2, term: 3 }))
-      follower.step(
-        message('append', { from: 2, term: 3, index: 11, logTerm: 2, commit: 12, entries: entries(12, 3) })
-      )
-      t.equal(follower.raft.log.hasPendingSnapshot, isDuring)
-      follower.take()
-      follower.raw.campaign()
-      t.equal(
-        follower.raft.role,
-        isDuring ? Role.follower : Role.candidate,
-        'a node does not campaign before it has its state'
-      )
-      follower.holdWrites = false
-      follower.finishWrites()
-      follower.take()
-      t.match(follower.raft.log, { hasPendingSnapshot: false, applied: 12, lastIndex: 12, committed: 12 })
-      t.same(
-        follower.applied.map(({ index }) => index),
-        [12]
-      )
-    }
+t.test('a leader change during or right after a snapshot installation does not disrupt it', async t => {
+  for (const isDuring of [true, false]) {
+    const follower = node({ id: 3, terms: [1] }).becomeFollower(2, 1)
+    follower.holdWrites = true
+    follower.step(message('snapshot', { from: 1, term: 2, snapshot: SNAPSHOT_OF_THREE }))
+    follower.take()
+    if (!isDuring) follower.finishWrites()
+    follower.take()
+    follower.step(message('heartbeat', { from: 2, term: 3 }))
+    follower.step(
+      message('append', { from: 2, term: 3, index: 11, logTerm: 2, commit: 12, entries: entries(12, 3) })
+    )
+    t.equal(follower.raft.log.hasPendingSnapshot, isDuring)
+    follower.take()
+    follower.raw.campaign()
+    t.equal(
+      follower.raft.role,
+      isDuring ? Role.follower : Role.candidate,
+      'a node does not campaign until its snapshot is installed'
+    )
+    follower.holdWrites = false
+    follower.finishWrites()
+    follower.take()
+    t.match(follower.raft.log, { hasPendingSnapshot: false, applied: 12, lastIndex: 12, committed: 12 })
+    t.same(
+      follower.applied.map(({ index }) => index),
+      [12]
+    )
   }
-)
+})
 
 t.test(
-  'entries and configuration changes that an installed snapshot covers are not applied again',
+  'entries and configuration changes covered by an installed snapshot are not applied again',
   async t => {
     const change = encodeConfChange({
       transition: Transition.auto,
@@ -331,7 +323,7 @@ t.test(
     follower.holdApplies = true
     follower.step(message('heartbeat', { from: 1, term: 1, commit: 3 }))
     follower.take()
-    t.equal(follower.applies.length, 1, 'three entries are on their way to the state machine')
+    t.equal(follower.applies.length, 1, 'three entries are being applied')
     const conf = confState([1, 2, 3], { learners: [4] })
     follower.answer(message('snapshot', { from: 1, term: 1, snapshot: snapshotMeta(10, 1, conf) }))
     t.match(follower.raft.log, { applied: 10 })

@@ -3,7 +3,7 @@ import { apply, change } from './conf-changes.js'
 import { describeAppend, heartbeatAnswer, only, progressOf, refuse } from './peers.js'
 import { confState, node, snapshotMeta, type TestNode, typesOf } from './support/harness.js'
 
-/** Node 4 is new, and the leader's log still has all entries. */
+/** Creates a leader that has just added node 4 and still has its entire log. */
 function joining(): TestNode {
   const leader = node({ terms: [1, 1, 1], commit: 3, applied: 3 }).becomeLeader()
   apply(leader, change(['addLearner', 4]))
@@ -11,16 +11,16 @@ function joining(): TestNode {
   return leader.settle()
 }
 
-/** What the leader sends to an empty node that has rejected the first append. */
+/** Returns what the leader sends after the empty node rejects the first append. */
 const answerTo = (leader: TestNode) =>
   refuse(leader, 4, progressOf(leader, 4).next - 1, { index: 0, term: 0 })
 
-t.test('a new member gets the log if that goes back far enough', async t => {
+t.test('a new member catches up from the log if it goes back far enough', async t => {
   const leader = joining()
   t.same(only(answerTo(leader), 'append', 4).map(describeAppend), ['0@0 [1@1 2@1 3@1 4@2]'])
 })
 
-t.test('a new member that must start with a state gets it once, even if others join meanwhile', async t => {
+t.test('a new member that needs a snapshot gets it once, even if others join in the meantime', async t => {
   const leader = joining()
   leader.raw.setNeedsSnapshot(4, true)
   leader.raw.setNeedsSnapshot(9, true)
@@ -29,10 +29,14 @@ t.test('a new member that must start with a state gets it once, even if others j
   t.same(typesOf(answerTo(leader)), ['snapshot'])
   leader.raw.reportSnapshot(4, false)
   const sent = only(heartbeatAnswer(leader, 4), 'append', 4)
-  t.same(sent.map(describeAppend), ['0@0 [1@1 2@1 3@1 4@2]'], 'if the state fails, the member gets the log')
+  t.same(
+    sent.map(describeAppend),
+    ['0@0 [1@1 2@1 3@1 4@2]'],
+    'if the snapshot fails, the member gets the log'
+  )
 })
 
-t.test('a member does not wait for a state that cannot be sent', async t => {
+t.test('a member does not wait for a snapshot that cannot be sent', async t => {
   const leader = joining()
   leader.disk.offered = undefined
   leader.raw.setNeedsSnapshot(4, true)

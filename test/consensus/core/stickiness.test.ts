@@ -4,7 +4,7 @@ import { message, network, node, type TestNode } from './support/harness.js'
 
 const E = 10
 
-t.test('a voter ignores candidates during its lease, and votes once the lease is over', async t => {
+t.test('a voter ignores candidates during the lease, and votes once it expires', async t => {
   const net = network([{}, {}, {}], { checkQuorum: true })
   const b = net.at(2)
   b.raft.randomizedElectionTimeout = E + 1
@@ -20,13 +20,13 @@ t.test('a voter ignores candidates during its lease, and votes once the lease is
   t.equal(net.at(3).raft.role, Role.leader)
 })
 
-t.test('new nodes vote at once, and later only when the lease is over', async t => {
+t.test('new nodes vote immediately, but later only after the lease expires', async t => {
   const net = network([{}, {}, {}], { checkQuorum: true })
   net.campaign(1)
   t.equal(net.at(1).raft.role, Role.leader)
   t.equal(net.at(3).raft.role, Role.follower)
   net.campaign(3)
-  t.equal(net.at(3).raft.role, Role.candidate, 'inside the lease')
+  t.equal(net.at(3).raft.role, Role.candidate, 'during the lease')
   for (const id of [1, 2]) {
     const member = net.at(id)
     member.raft.randomizedElectionTimeout = E + id
@@ -45,7 +45,7 @@ const inLease = (member: TestNode) => {
 
 for (const type of ['vote', 'preVote'] as const) {
   t.test(
-    `a ${type} request changes nothing when the leader was heard within the shortest timeout`,
+    `a ${type} request is ignored within the minimum election timeout of contact with the leader`,
     async t => {
       for (const [elapsed, heard] of [
         [0, false],
@@ -58,13 +58,13 @@ for (const type of ['vote', 'preVote'] as const) {
         const before = inLease(member)
         const asked = { from: 2, to: 1, term: 2, index: 9, logTerm: 1, voteCommit: 1, voteCommitTerm: 1 }
         const sent = member.answer(message(type, asked))
-        t.equal(sent.length, heard ? 1 : 0, `${elapsed} ticks after the leader was heard`)
+        t.equal(sent.length, heard ? 1 : 0, `${elapsed} ticks after the last contact with the leader`)
         if (!heard) t.same(inLease(member), before)
       }
     }
   )
 
-  t.test(`the lease does not hold off a ${type} request that a transfer forces`, async t => {
+  t.test(`the lease does not block a ${type} request that is forced by a transfer`, async t => {
     const member = node({ checkQuorum: true, terms: [1] }).becomeFollower(1, 3)
     const asked = { from: 2, to: 1, term: 2, index: 9, logTerm: 1, force: true }
     const [answer] = member.answer(message(type, asked))
@@ -72,7 +72,7 @@ for (const type of ['vote', 'preVote'] as const) {
   })
 }
 
-t.test('there is no lease without check-quorum, nor without a known leader', async t => {
+t.test('there is no lease without CheckQuorum or without a known leader', async t => {
   const rows: [checkQuorum: boolean, leader: number][] = [
     [false, 3],
     [true, 0]

@@ -21,7 +21,7 @@ function leads(net: Network, id: number): boolean {
   )
 }
 
-t.test('leadership goes to an up-to-date follower in one round, and back', async t => {
+t.test('leadership moves to an up-to-date follower in one round, and back', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.forget()
@@ -34,22 +34,22 @@ t.test('leadership goes to an up-to-date follower in one round, and back', async
   t.same(net.at(3).appliedData(), ['x'])
 })
 
-t.test('a follower forwards a request for a transfer to the leader', async t => {
+t.test('a follower forwards a transfer request to the leader', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.transfer(2, { at: 2 })
   t.ok(leads(net, 2))
   net.transfer(1, { at: 3 })
-  t.ok(leads(net, 1), 'also a request for another node')
+  t.ok(leads(net, 1), 'a request naming another node is forwarded too')
 })
 
-t.test('without a known leader a request for a transfer is dropped', async t => {
+t.test('without a known leader, a transfer request is dropped', async t => {
   const member = node()
   member.raw.transferLeadership(2)
   t.same(member.take(), [])
 })
 
-t.test('a transfer works while the leases of the followers still run', async t => {
+t.test("a transfer succeeds while the followers' leases are still valid", async t => {
   const net = network([{}, {}, {}, {}, {}], { checkQuorum: true })
   net.campaign(1)
   net.beat(1)
@@ -58,7 +58,7 @@ t.test('a transfer works while the leases of the followers still run', async t =
   t.equal(net.at(2).raft.term, 2)
 })
 
-t.test('a transfer asks for real votes at once, marked as forced, also with pre-vote', async t => {
+t.test('a transfer requests real, forced votes immediately, even with pre-vote', async t => {
   const net = network([{}, {}, {}, {}, {}], { checkQuorum: true, preVote: true })
   net.campaign(1)
   net.beat(1)
@@ -78,7 +78,7 @@ t.test('only a transfer forces votes', async t => {
   }
 })
 
-t.test('a slow follower gets the entries first, and leads only when it has all of them', async t => {
+t.test('a slow follower receives the missing entries first, and only then becomes leader', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.isolate(3)
@@ -92,22 +92,22 @@ t.test('a slow follower gets the entries first, and leads only when it has all o
   t.same(net.at(3).logData(), ['', 'a', 'b', ''])
 })
 
-t.test('the target is told to campaign only after it has acknowledged the last entry', async t => {
+t.test('MsgTimeoutNow is sent only after the target has acknowledged the last entry', async t => {
   const leader = leaderOf(3)
   leader.propose('a')
   leader.propose('b')
   leader.settle()
   leader.raw.transferLeadership(2)
-  t.notOk(typesOf(leader.take()).includes('timeoutNow'), 'not before it has everything')
+  t.notOk(typesOf(leader.take()).includes('timeoutNow'), 'not before the target has caught up')
   const acknowledge = (from: number, index: number) =>
     typesOf(leader.answer(message('appendResponse', { from, to: 1, term: 1, index })))
-  t.notOk(acknowledge(2, 2).includes('timeoutNow'), 'not for some of the entries')
-  t.notOk(acknowledge(3, 3).includes('timeoutNow'), 'not for an acknowledgement of another node')
+  t.notOk(acknowledge(2, 2).includes('timeoutNow'), 'not after a partial acknowledgement')
+  t.notOk(acknowledge(3, 3).includes('timeoutNow'), "not after another node's acknowledgement")
   const last = acknowledge(2, 3)
-  t.equal(last.filter(type => type === 'timeoutNow').length, 1, 'as soon as it has everything')
+  t.equal(last.filter(type => type === 'timeoutNow').length, 1, 'as soon as the target has caught up')
 })
 
-t.test('a target that is being probed is sent its missing entries at once', async t => {
+t.test('a target that is being probed is sent its missing entries immediately', async t => {
   const leader = leaderOf(3)
   leader.propose('x')
   leader.settle()
@@ -119,7 +119,7 @@ t.test('a target that is being probed is sent its missing entries at once', asyn
   t.equal(sent[0]!.entries.length, 1)
 })
 
-t.test('a follower that needs a snapshot gets it and then leads', async t => {
+t.test('a follower that needs a snapshot receives it and then becomes leader', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.isolate(3)
@@ -137,7 +137,7 @@ t.test('a follower that needs a snapshot gets it and then leads', async t => {
   }
   net.beat(1)
   net.transfer(3, { at: 1 })
-  t.equal(leader.raft.leadTransferee, 3, 'it waits for the snapshot')
+  t.equal(leader.raft.leadTransferee, 3, 'the transfer waits for the snapshot')
   t.equal(net.at(3).raft.log.committed, 3)
   net.filter = undefined
   net.send(held!)
@@ -155,7 +155,7 @@ t.test('a transfer to the leader itself or to an unknown node does nothing', asy
   }
 })
 
-t.test('a transfer to a node that has not answered since the last quorum check is refused', async t => {
+t.test('a transfer to a node that has not responded since the last quorum check is ignored', async t => {
   const leader = leaderOf(3, { checkQuorum: true })
   leader.tick(E)
   leader.answer(message('heartbeatResponse', { from: 2, to: 1, term: 1 }))
@@ -178,21 +178,18 @@ t.test('a transfer is aborted after one election timeout, and proposals are acce
   t.equal(leader.propose('x'), undefined)
 })
 
-t.test(
-  'the time limit of a transfer begins with the request, whenever the last quorum check was',
-  async t => {
-    const leader = leaderOf(3)
-    leader.tick(E - 3)
-    leader.raw.transferLeadership(3)
-    leader.tick(E - 1)
-    t.equal(leader.raft.leadTransferee, 3)
-    leader.tick()
-    t.equal(leader.raft.leadTransferee, 0)
-  }
-)
+t.test('the transfer timeout starts with the request, independently of the last quorum check', async t => {
+  const leader = leaderOf(3)
+  leader.tick(E - 3)
+  leader.raw.transferLeadership(3)
+  leader.tick(E - 1)
+  t.equal(leader.raft.leadTransferee, 3)
+  leader.tick()
+  t.equal(leader.raft.leadTransferee, 0)
+})
 
 t.test(
-  'a second request for the same target neither extends the time limit nor tells the target to campaign again',
+  'a second request for the same target neither extends the timeout nor resends MsgTimeoutNow',
   async t => {
     const leader = leaderOf(3)
     leader.raw.transferLeadership(3)
@@ -205,7 +202,7 @@ t.test(
   }
 )
 
-t.test('proposals are refused while a transfer runs', async t => {
+t.test('proposals are dropped during a transfer', async t => {
   const leader = leaderOf(3)
   const last = leader.raft.log.lastIndex
   leader.raw.transferLeadership(3)
@@ -216,7 +213,7 @@ t.test('proposals are refused while a transfer runs', async t => {
   t.equal(leader.raft.log.lastIndex, last)
 })
 
-t.test('a pending transfer ends when the leader steps down', async t => {
+t.test('a pending transfer is aborted when the leader steps down', async t => {
   const leader = leaderOf(3)
   leader.raw.transferLeadership(3)
   leader.answer(message('vote', { from: 2, to: 1, term: 2, index: 1, logTerm: 1 }))
@@ -229,7 +226,7 @@ t.test('a transfer to a node that is removed or demoted is aborted', async t => 
     [ConfChangeType.removeNode, Transition.auto, 3, true],
     [ConfChangeType.addLearner, Transition.auto, 3, true],
     [ConfChangeType.removeNode, Transition.auto, 2, false],
-    // In the joint configuration, the node is still a voter of the outgoing half.
+    // In the joint configuration, the node is still an outgoing voter.
     [ConfChangeType.addLearner, Transition.jointExplicit, 3, false]
   ]
   for (const [type, transition, target, ends] of rows) {
@@ -240,7 +237,7 @@ t.test('a transfer to a node that is removed or demoted is aborted', async t => 
   }
 })
 
-t.test('a transfer to a demoted voter ends when the joint configuration is left', async t => {
+t.test('a transfer to a demoted voter is aborted when the joint configuration is left', async t => {
   const leader = leaderOf(3)
   const demote = [{ type: ConfChangeType.addLearner, memberId: 3 }]
   const change = { transition: Transition.jointExplicit, changes: demote, context: NO_CONTEXT }
@@ -250,7 +247,7 @@ t.test('a transfer to a demoted voter ends when the joint configuration is left'
   t.equal(leader.raft.leadTransferee, 0)
 })
 
-t.test('leadership is not transferred to a learner, nor to an active backup', async t => {
+t.test('leadership is not transferred to a learner or an active backup', async t => {
   const options = { voters: [1, 2, 3], learners: [4] }
   const leader = leaderOf(3, options)
   leader.raw.setGate({ members: [4], required: 1 })
@@ -261,14 +258,14 @@ t.test('leadership is not transferred to a learner, nor to an active backup', as
   t.equal(leader.propose('x'), undefined)
 })
 
-t.test('a request to transfer to a learner does not end the transfer that runs', async t => {
+t.test('a request to transfer to a learner does not abort the current transfer', async t => {
   const leader = leaderOf(3, { voters: [1, 2, 3], learners: [4] })
   leader.raw.transferLeadership(3)
   leader.raw.transferLeadership(4)
   t.equal(leader.raft.leadTransferee, 3)
 })
 
-t.test('a request for another target replaces the transfer that runs', async t => {
+t.test('a request for another target replaces the current transfer', async t => {
   const net = network([{}, {}, {}])
   net.campaign(1)
   net.isolate(3)
@@ -280,7 +277,7 @@ t.test('a request for another target replaces the transfer that runs', async t =
   t.equal(net.at(1).raft.leader, 2)
 })
 
-t.test('a request for the leader itself ends the transfer that runs', async t => {
+t.test('a request to transfer to the leader itself aborts the current transfer', async t => {
   const leader = leaderOf(3)
   leader.raw.transferLeadership(3)
   leader.raw.transferLeadership(1)
@@ -289,7 +286,7 @@ t.test('a request for the leader itself ends the transfer that runs', async t =>
   t.equal(leader.propose('x'), undefined)
 })
 
-t.test('the time limit for a new target begins with its request', async t => {
+t.test('the timeout for a new target starts with its request', async t => {
   const leader = leaderOf(3)
   leader.raw.transferLeadership(3)
   leader.tick(6)

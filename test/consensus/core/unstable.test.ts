@@ -11,7 +11,7 @@ function logOf(...terms: Term[]): RaftLog {
   return node({ terms }).raft.log
 }
 
-t.test('a confirmed write counts only if the log still has the entry that was written', async t => {
+t.test('a completed write only counts if the log still has the entry that was written', async t => {
   const rows: [index: Index, term: Term, offset: Index][] = [
     [1, 1, 2],
     [2, 2, 3],
@@ -45,7 +45,7 @@ t.test('a confirmed write counts only if the log still has the entry that was wr
     if (added.length > 0) unstable.truncateAndAppend(entries(6, ...added))
     unstable.stableTo(index, term)
     t.equal(unstable.offset, offset, `${index}@${term} over a snapshot at 5`)
-    t.equal(unstable.snapshot?.index, 5, 'which waits for its own confirmation')
+    t.equal(unstable.snapshot?.index, 5, 'the snapshot stays pending until its own write completes')
   }
   const unstable = new Unstable(3, new Trace(undefined))
   unstable.restore(SNAPSHOT_AT(5, 2))
@@ -55,7 +55,7 @@ t.test('a confirmed write counts only if the log still has the entry that was wr
   t.equal(unstable.snapshot, undefined)
 })
 
-t.test('each entry and each snapshot is handed out to be written once', async t => {
+t.test('each entry and each snapshot is released for writing only once', async t => {
   const log = logOf(1, 1)
   const { unstable } = log
   const indexes = () => unstable.nextEntries().map(({ index }) => index)
@@ -63,15 +63,15 @@ t.test('each entry and each snapshot is handed out to be written once', async t 
   t.notOk(unstable.hasNextEntries)
   log.append(entries(3, 1, 1))
   t.same(indexes(), [3, 4])
-  t.same(indexes(), [3, 4], 'until it is accepted')
+  t.same(indexes(), [3, 4], 'repeated until accepted')
   unstable.acceptInProgress()
   t.same(indexes(), [])
   t.notOk(unstable.hasNextEntries)
   log.append(entries(5, 1))
-  t.same(indexes(), [5], 'only what is new')
+  t.same(indexes(), [5], 'only the new entry')
   unstable.acceptInProgress()
   log.stableTo(4, 1)
-  t.same(indexes(), [], 'after a partial confirmation, nothing is handed out again')
+  t.same(indexes(), [], 'nothing is released again after a partial completion')
   log.append(entries(6, 1))
   t.same(indexes(), [6])
   t.ok(unstable.hasNextEntries)
@@ -83,13 +83,13 @@ t.test('each entry and each snapshot is handed out to be written once', async t 
   waiting.truncateAndAppend(entries(5, 1))
   waiting.acceptInProgress()
   t.equal(waiting.nextSnapshot(), undefined)
-  t.equal(waiting.snapshot?.index, 4, 'it waits for its confirmation')
+  t.equal(waiting.snapshot?.index, 4, 'the snapshot stays pending until it is stable')
   t.equal(waiting.offsetInProgress, 6)
   waiting.restore(SNAPSHOT_AT(9, 1))
-  t.equal(waiting.nextSnapshot()?.index, 9, 'a newer one is handed out again')
+  t.equal(waiting.nextSnapshot()?.index, 9, 'a newer snapshot is released again')
 })
 
-t.test('a restored snapshot replaces everything that was not stored yet', async t => {
+t.test('a restored snapshot replaces all unstable entries', async t => {
   const unstable = new Unstable(5, new Trace(undefined))
   unstable.truncateAndAppend(entries(5, 1, 1))
   unstable.acceptInProgress()
@@ -107,11 +107,11 @@ t.test('a restored snapshot replaces everything that was not stored yet', async 
   log.append(entries(4, 1))
   log.restore(SNAPSHOT_AT(9, 2))
   t.match(log, { firstIndex: 10, lastIndex: 9, committed: 9, lastTerm: 2 })
-  t.notOk(log.hasNextCommitted(true), 'nothing is applied before it is installed')
+  t.notOk(log.hasNextCommitted(true), 'nothing is applied before the snapshot is installed')
 })
 
 t.test(
-  'an append over unstored entries replaces them, and entries above it that were handed out are written again',
+  'an append overwrites unstable entries, and writes in progress from that index are redone',
   async t => {
     interface Row {
       offset: Index
@@ -124,7 +124,7 @@ t.test(
       inProgressAfter: Index
     }
     const rows: Row[] = [
-      // Appends after the last entry.
+      // Append after the last entry.
       {
         offset: 5,
         held: [1],
@@ -145,7 +145,7 @@ t.test(
         all: [5, 1, 1, 1],
         inProgressAfter: 6
       },
-      // Replaces all unstored entries, and stored ones below them.
+      // Overwrite all unstable entries, and some stable ones below them.
       {
         offset: 5,
         held: [1],
@@ -176,7 +176,7 @@ t.test(
         all: [5, 2, 2],
         inProgressAfter: 5
       },
-      // Replaces some of the entries.
+      // Overwrite some of the entries.
       {
         offset: 5,
         held: [1, 1, 1],
@@ -229,7 +229,7 @@ t.test(
       t.equal(unstable.offsetInProgress, row.inProgressAfter, words)
       t.same(unstable.nextEntries()[0]?.index ?? unstable.lastIndex! + 1, row.inProgressAfter, words)
     }
-    // The same through a node: the replaced suffix reaches the disk.
+    // The same through a node: the overwritten suffix reaches the disk.
     const follower = node({ terms: [1], id: 2 }).becomeFollower(1, 1)
     follower.holdWrites = true
     const give = (term: Term, list: Entry[]) => {

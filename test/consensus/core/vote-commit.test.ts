@@ -4,11 +4,11 @@ import { entry, message, nameOf, node } from './support/harness.js'
 
 const WITH_COMMIT = { commitInVotes: true }
 const NOTHING = Buffer.alloc(0)
-/** Entries 1 to 3; the third changes the configuration. */
+/** Entries 1 to 3, of which the third is a configuration change. */
 const STORED = [entry(1, 1), entry(2, 1), entry(3, 1, NOTHING, EntryKind.confChange)]
 
 for (const type of ['vote', 'preVote'] as const) {
-  t.test(`a ${type} contains a committed position of its sender`, async t => {
+  t.test(`a ${type} carries the sender's commit index`, async t => {
     for (const commitInVotes of [true, false]) {
       const member = node({ commitInVotes, preVote: type === 'preVote', terms: [1, 2, 2], commit: 2 })
       member.raw.campaign()
@@ -19,33 +19,30 @@ for (const type of ['vote', 'preVote'] as const) {
     }
   })
 
-  t.test(
-    `the rejection of a ${type} contains a committed position of its sender, a granted vote does not`,
-    async t => {
-      const member = node({ ...WITH_COMMIT, terms: [1, 2, 2], commit: 2 })
-      const [denial] = member.answer(message(type, { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
-      t.same([denial!.reject, denial!.voteCommit, denial!.voteCommitTerm], [true, 2, 2])
-      const [consent] = member.answer(message(type, { from: 2, to: 1, term: 4, index: 3, logTerm: 2 }))
-      t.same([consent!.reject, consent!.voteCommit], [false, 0])
-    }
-  )
+  t.test(`a rejected ${type} carries the sender's commit index, but a granted one does not`, async t => {
+    const member = node({ ...WITH_COMMIT, terms: [1, 2, 2], commit: 2 })
+    const [denial] = member.answer(message(type, { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
+    t.same([denial!.reject, denial!.voteCommit, denial!.voteCommitTerm], [true, 2, 2])
+    const [consent] = member.answer(message(type, { from: 2, to: 1, term: 4, index: 3, logTerm: 2 }))
+    t.same([consent!.reject, consent!.voteCommit], [false, 0])
+  })
 }
 
-t.test('the rejection of a pre-vote of a lower term contains it too', async t => {
+t.test('the rejection of a stale pre-vote carries the commit index too', async t => {
   const member = node({ ...WITH_COMMIT, terms: [1, 2], term: 5, commit: 1 })
   const [denial] = member.answer(message('preVote', { from: 2, to: 1, term: 3 }))
   t.same([denial!.reject, denial!.voteCommit, denial!.voteCommitTerm], [true, 1, 1])
 })
 
 const CLAIMS: [name: string, index: number, term: number, committed: number][] = [
-  ['an entry that is there', 3, 2, 3],
-  ['an entry that is there with another term', 3, 3, 1],
-  ['an entry that is not there', 4, 2, 1],
-  ['an entry that is known to be committed', 1, 1, 1],
+  ['an entry that is in the log', 3, 2, 3],
+  ['an entry that has a different term in the log', 3, 3, 1],
+  ['an entry that is not in the log', 4, 2, 1],
+  ['an entry that is already committed', 1, 1, 1],
   ['nothing', 0, 0, 1]
 ]
 
-t.test('a committed position counts only if the log has this entry with the same term', async t => {
+t.test('a commit index from a vote only counts if the log has that entry with the same term', async t => {
   for (const [name, voteCommit, voteCommitTerm, committed] of CLAIMS) {
     const claim = { from: 2, to: 1, term: 4, voteCommit, voteCommitTerm }
     const asked = node({ ...WITH_COMMIT, terms: [1, 2, 2], commit: 1 })
@@ -53,7 +50,7 @@ t.test('a committed position counts only if the log has this entry with the same
     t.equal(asked.raft.log.committed, committed, `a vote claims ${name}`)
     const denied = node({ ...WITH_COMMIT, terms: [1, 2, 2], term: 3, commit: 1 }).becomeCandidate()
     denied.answer(message('voteResponse', { ...claim, reject: true }))
-    t.equal(denied.raft.log.committed, committed, `a denial claims ${name}`)
+    t.equal(denied.raft.log.committed, committed, `a rejection claims ${name}`)
   }
 })
 
@@ -65,7 +62,7 @@ t.test('a leader does not take its commit index from other nodes', async t => {
 
 for (const preVote of [true, false]) {
   t.test(
-    `a candidate that learns of a committed configuration change by a rejection stops campaigning (preVote ${preVote})`,
+    `a candidate stops campaigning when a rejection reveals a committed configuration change (preVote ${preVote})`,
     async t => {
       const member = node({ ...WITH_COMMIT, preVote, stored: STORED, commit: 2, voters: [1, 2, 3, 4, 5] })
       member.holdApplies = true
@@ -81,13 +78,13 @@ for (const preVote of [true, false]) {
       t.equal(member.raft.log.committed, 3)
       t.equal(member.raft.role, Role.follower)
       member.answer(message(answers, { ...answer, from: 4 }))
-      t.equal(member.raft.role, Role.follower, 'votes that are granted later do not count')
+      t.equal(member.raft.role, Role.follower, 'votes granted later do not count')
       t.equal(member.raft.tracker.tallyVotes().granted, 0)
     }
   )
 }
 
-t.test('a committed position from a lower term counts too', async t => {
+t.test('a commit index from a stale term counts too', async t => {
   for (const type of ['preVoteResponse', 'voteResponse', 'preVote', 'vote'] as const) {
     const ahead = node({ ...WITH_COMMIT, terms: [1, 2, 2], term: 5, commit: 1 })
     ahead.raw.campaign()
@@ -106,7 +103,7 @@ t.test('a committed position from a lower term counts too', async t => {
   }
 })
 
-t.test('a candidate that learns of another committed entry continues its campaign', async t => {
+t.test('a candidate keeps campaigning when it learns of an ordinary committed entry', async t => {
   const member = node({ ...WITH_COMMIT, terms: [1, 1], commit: 1 }).becomeCandidate()
   const denial = { from: 2, to: 1, term: 2, reject: true, voteCommit: 2, voteCommitTerm: 1 }
   member.answer(message('voteResponse', denial))

@@ -15,13 +15,13 @@ interface Checkpoint {
 
 const PIECE_ENTRIES = 10
 
-/** A state machine with checkpoints, whose state can be transferred to another node. */
+/** A recording state machine that also supports checkpoints and state transfer. */
 export class CheckpointingRecorder extends Recorder {
   checkpoint: Checkpoint | undefined
   openSources = 0
   installs = 0
   aborts = 0
-  /** A source fails from this piece on. */
+  /** Number of the first chunk at which a source fails. */
   breaksAtPiece = Number.POSITIVE_INFINITY
   onCommit: () => Promise<void> = async () => {}
   #isInstalling = false
@@ -36,7 +36,7 @@ export class CheckpointingRecorder extends Recorder {
 
   takeCheckpoint: (() => void) | undefined
 
-  /** From now on, `takeCheckpoint` works as in the event store. */
+  /** Connects the recorder to its group, so that `takeCheckpoint` behaves as it does in the event store. */
   connect(consensus: Consensus, group: number): void {
     this.takeCheckpoint = () => {
       this.checkpoint = JSON.parse(

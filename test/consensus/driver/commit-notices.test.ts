@@ -6,7 +6,7 @@ async function pass(cluster: TestCluster, ms: number): Promise<void> {
   await cluster.settle()
 }
 
-t.test('under load the next append contains the commit index, and no extra message is sent', async t => {
+t.test('under load, the next append carries the commit index and no extra message is sent', async t => {
   const cluster = await TestCluster.start({ options: { timing: { commitNoticeMs: 5 } } })
   await cluster.advance(1000)
   const before = cluster.a.consensus.metrics.commitNotices
@@ -15,10 +15,10 @@ t.test('under load the next append contains the commit index, and no extra messa
     await pass(cluster, 1)
   }
   t.equal(cluster.a.consensus.metrics.commitNotices, before)
-  t.ok(cluster.b.machine.applied.length >= 18, 'the others follow')
+  t.ok(cluster.b.machine.applied.length >= 18, 'the followers keep up')
 })
 
-t.test('if no append follows, the others are told the commit after the delay, once', async t => {
+t.test('if no append follows, peers are notified of the commit once, after the delay', async t => {
   const cluster = await TestCluster.start({ options: { timing: { commitNoticeMs: 5 } } })
   await cluster.advance(1000)
   const before = cluster.a.consensus.metrics.commitNotices
@@ -33,7 +33,7 @@ t.test('if no append follows, the others are told the commit after the delay, on
   t.equal(cluster.a.consensus.metrics.commitNotices, before + 2)
 })
 
-t.test('with a delay of 0 commits are sent at once', async t => {
+t.test('with a delay of 0, commits are sent immediately', async t => {
   const cluster = await TestCluster.start({ options: { timing: { commitNoticeMs: 0 } } })
   await cluster.propose(cluster.a, 'x')
   await cluster.settle()

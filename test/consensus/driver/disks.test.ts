@@ -4,7 +4,7 @@ import { HeldLog } from './held-log.js'
 import { Recorder } from './recorder.js'
 import { GROUP, TestCluster, type TestNode } from './test-cluster.js'
 
-/** A log with an identity, which stays the same after a restart. */
+/** A log with a disk identity that survives restarts. */
 class NamedLog extends HeldLog {
   constructor(readonly identity: number) {
     super()
@@ -17,7 +17,7 @@ class NamedLog extends HeldLog {
   }
 }
 
-/** Starts a cluster whose logs have these identities. 0: the node has an older version, without identity. */
+/** Starts a cluster whose logs have these identities. 0 simulates an older version without identities. */
 async function withNamedLogs(disks = [11, 12, 13]): Promise<TestCluster> {
   const cluster = await TestCluster.start()
   for (const [i, node] of cluster.nodes.entries()) {
@@ -37,13 +37,13 @@ async function wipe(cluster: TestCluster, node: TestNode): Promise<void> {
 
 const REFUSED = /journal was lost or replaced/
 
-t.test('members agree on the disks that contain their votes and confirmed entries', async t => {
+t.test('members replicate the identities of their disks', async t => {
   const cluster = await withNamedLogs()
   await cluster.advance(3000)
   for (const { name, status } of cluster.nodes) t.same(status.membership.disks, { 1: 11, 2: 12, 3: 13 }, name)
 })
 
-t.test('a member without a disk identity does not prevent the protection of the others', async t => {
+t.test('a member without a disk identity does not keep the others from being protected', async t => {
   const cluster = await withNamedLogs([11, 12, 0])
   await cluster.advance(3000)
   t.same(cluster.b.status.membership.disks, { 1: 11, 2: 12 })
@@ -54,18 +54,18 @@ t.test('a member without a disk identity does not prevent the protection of the 
   t.same(
     cluster.b.status.membership.disks,
     { 1: 11, 2: 12, 3: 13 },
-    'the updated member reports its identity'
+    'the upgraded member reports its identity'
   )
   await wipe(cluster, cluster.b)
   await cluster.advance(1000)
   t.match(cluster.b.status, { role: 'fatal', failure: REFUSED })
 })
 
-t.test('a member that comes back with an empty disk is refused, and does not vote', async t => {
+t.test('a member that returns with an empty disk is rejected and does not vote', async t => {
   const cluster = await withNamedLogs()
   await cluster.advance(3000)
   await cluster.propose(cluster.a, 'x')
-  // The leader is gone, and a member that knows the old disk asks the wiped one for its vote.
+  // The leader is down, and a member that knows the old disk requests a vote from the wiped one.
   cluster.crash(cluster.a)
   await wipe(cluster, cluster.c)
   cluster.b.consensus.campaign(GROUP)
@@ -77,64 +77,70 @@ t.test('a member that comes back with an empty disk is refused, and does not vot
   t.equal(await cluster.propose(cluster.leader!, 'y'), 'result of y', 'the others continue')
   await wipe(cluster, cluster.c)
   await cluster.advance(1000)
-  t.equal(cluster.c.status.role, 'fatal', 'refused again after another restart')
+  t.equal(cluster.c.status.role, 'fatal', 'rejected again after another restart')
 })
 
-t.test('a member that restarts knows the disks from its log, committed or not', async t => {
-  const cluster = await withNamedLogs()
-  await cluster.until(() => cluster.a.status.membership.disks !== undefined)
-  // No entry follows the agreement, so its commit index does not reach the disk of b.
-  cluster.crash(cluster.a)
-  cluster.crash(cluster.b)
-  await wipe(cluster, cluster.c)
-  await cluster.restart(cluster.b)
-  t.equal(cluster.b.status.membership.disks, undefined, 'b does not know that the entry is committed')
-  cluster.b.consensus.campaign(GROUP)
-  await cluster.settle()
-  t.not(cluster.b.status.role, 'leader')
-  t.match(cluster.c.status, { role: 'fatal', failure: REFUSED })
-  await cluster.restart(cluster.a)
-  await cluster.until(() => cluster.leader !== undefined)
-  t.equal(await cluster.propose(cluster.leader!, 'y'), 'result of y', 'the others continue')
-})
+t.test(
+  'a restarted member recovers the disk identities from its log, whether or not they are committed',
+  async t => {
+    const cluster = await withNamedLogs()
+    await cluster.until(() => cluster.a.status.membership.disks !== undefined)
+    // No entry follows the identities, so b never stores their commit index.
+    cluster.crash(cluster.a)
+    cluster.crash(cluster.b)
+    await wipe(cluster, cluster.c)
+    await cluster.restart(cluster.b)
+    t.equal(cluster.b.status.membership.disks, undefined, 'b does not know that the entry is committed')
+    cluster.b.consensus.campaign(GROUP)
+    await cluster.settle()
+    t.not(cluster.b.status.role, 'leader')
+    t.match(cluster.c.status, { role: 'fatal', failure: REFUSED })
+    await cluster.restart(cluster.a)
+    await cluster.until(() => cluster.leader !== undefined)
+    t.equal(await cluster.propose(cluster.leader!, 'y'), 'result of y', 'the others continue')
+  }
+)
 
-t.test('a member whose disk is empty is refused, removed, joins as a new member, and serves', async t => {
-  const cluster = await withNamedLogs()
-  await cluster.advance(3000)
-  await cluster.propose(cluster.a, 'before')
-  const { a, b, c } = cluster
-  await wipe(cluster, c)
-  await cluster.until(() => c.status.role === 'fatal')
-  t.match(c.status.failure, REFUSED)
-  t.match(c.status.failure, /it keeps its events and rejoins as a new member/)
+t.test(
+  'a member with an empty disk is rejected, is removed, rejoins under a new id, and serves clients',
+  async t => {
+    const cluster = await withNamedLogs()
+    await cluster.advance(3000)
+    await cluster.propose(cluster.a, 'before')
+    const { a, b, c } = cluster
+    await wipe(cluster, c)
+    await cluster.until(() => c.status.role === 'fatal')
+    t.match(c.status.failure, REFUSED)
+    t.match(c.status.failure, /it keeps its events and rejoins as a new member/)
 
-  const removed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
-  await cluster.advance(1000)
-  t.match(await removed, { conf: { voters: [1, 2] } })
-  t.equal(c.status.role, 'removed', 'a stopped group learns of its removal too')
-  t.match(c.events, [/^failed/, 'removed from 1'])
+    const removed = a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
+    await cluster.advance(1000)
+    t.match(await removed, { conf: { voters: [1, 2] } })
+    t.equal(c.status.role, 'removed', 'a stopped group learns of its removal too')
+    t.match(c.events, [/^failed/, 'removed from 1'])
 
-  c.consensus.remove(GROUP)
-  const membership = { self: 4, conf: EMPTY_CONF_STATE, members: [] }
-  c.machines.set(GROUP, new Recorder())
-  await c.consensus.start(GROUP, c.machine, { index: 0, term: 0, membership })
-  const added = a.consensus.proposeMembership(GROUP, [
-    { kind: 'add', member: { id: 4, node: 'c', role: 'PRIMARY', priority: 0 } }
-  ])
-  await cluster.advance(3000)
-  t.match(await added, { conf: { voters: [1, 2, 4] }, disks: { 4: 99 } })
-  t.same(c.machine.applied, ['before'])
+    c.consensus.remove(GROUP)
+    const membership = { self: 4, conf: EMPTY_CONF_STATE, members: [] }
+    c.machines.set(GROUP, new Recorder())
+    await c.consensus.start(GROUP, c.machine, { index: 0, term: 0, membership })
+    const added = a.consensus.proposeMembership(GROUP, [
+      { kind: 'add', member: { id: 4, node: 'c', role: 'PRIMARY', priority: 0 } }
+    ])
+    await cluster.advance(3000)
+    t.match(await added, { conf: { voters: [1, 2, 4] }, disks: { 4: 99 } })
+    t.same(c.machine.applied, ['before'])
 
-  cluster.crash(b)
-  t.equal(await cluster.propose(a, 'after'), 'result of after', 'the new member counts for the majority')
-  await cluster.advance(1000)
-  // The entries that it has confirmed are on its disk.
-  cluster.crash(a)
-  cluster.crash(c)
-  await cluster.startNode(c, 4, membership)
-  await cluster.restart(b)
-  await cluster.until(() => cluster.leader !== undefined)
-  t.equal(cluster.leader, c, 'only c has all entries')
-  t.equal(await cluster.propose(c, 'served'), 'result of served')
-  t.same(c.machine.applied, ['before', 'after', 'served'])
-})
+    cluster.crash(b)
+    t.equal(await cluster.propose(a, 'after'), 'result of after', 'the new member counts towards the quorum')
+    await cluster.advance(1000)
+    // The entries that the new member has acknowledged are on its disk.
+    cluster.crash(a)
+    cluster.crash(c)
+    await cluster.startNode(c, 4, membership)
+    await cluster.restart(b)
+    await cluster.until(() => cluster.leader !== undefined)
+    t.equal(cluster.leader, c, 'only c has all entries')
+    t.equal(await cluster.propose(c, 'served'), 'result of served')
+    t.same(c.machine.applied, ['before', 'after', 'served'])
+  }
+)

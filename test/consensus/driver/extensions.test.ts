@@ -17,14 +17,14 @@ import {
   readReport
 } from '../../../src/consensus/driver/messages/extensions.js'
 
-// Nodes of other versions read these fields, so each test states them and does not only read back what it wrote.
+// Other versions read these fields, so each test asserts their values instead of only checking a round trip.
 const ENVELOPE = { to: 2, from: 1, term: 7 }
 
 function message(type: MessageType, fields: Partial<Message> = {}): Message {
   return Object.assign(new Message(type), fields)
 }
 
-t.test('the disk travels in `vote`, but not with appends, heartbeats and snapshots', async t => {
+t.test('the disk identity is sent in `vote`, except in appends, heartbeats and snapshots', async t => {
   const response = message(MessageType.appendResponse)
   attachDiskIdentity(response, 99)
   t.same(response, message(MessageType.appendResponse, { vote: 99 }))
@@ -36,14 +36,20 @@ t.test('the disk travels in `vote`, but not with appends, heartbeats and snapsho
   }
 })
 
-t.test('the periodic digest in a heartbeat of release 0.3.0 is not taken for that of the commit', async t => {
-  t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
-  t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })), undefined)
-  t.equal(readLogDigest(message(MessageType.append, { index: 7 })), undefined)
-})
+t.test(
+  'the periodic digest in a heartbeat from release 0.3.0 is not mistaken for the commit digest',
+  async t => {
+    t.equal(readLogDigest(message(MessageType.heartbeat, { commit: 7, context: 5 })), 5)
+    t.equal(
+      readLogDigest(message(MessageType.heartbeat, { commit: 7, index: 10_000, context: 5 })),
+      undefined
+    )
+    t.equal(readLogDigest(message(MessageType.append, { index: 7 })), undefined)
+  }
+)
 
 t.test(
-  'an acknowledgement carries digest and term, unless a later leader may have replaced the entry',
+  'an acknowledgement carries the digest and term, unless a later leader may have overwritten the entry',
   async t => {
     const log = { core: { raft: { term: 7 } }, history: { digestAt: () => 5 }, termAt: () => 6 }
     for (const [term, added] of [
@@ -57,14 +63,14 @@ t.test(
   }
 )
 
-t.test('the state digest travels in a message of its own', async t => {
+t.test('the state digest is sent in a dedicated message', async t => {
   const digest = { index: 40, since: 3, value: 5 }
   const sent = encodeStateDigest(ENVELOPE, digest)
   t.same(sent, message(MessageType.stateDigest, { ...ENVELOPE, index: 40, hint: 3, context: 5 }))
   t.same(decodeStateDigest(sent), digest)
 })
 
-t.test('the response to a heartbeat carries the report', async t => {
+t.test('a heartbeat response carries the report', async t => {
   const response = message(MessageType.heartbeatResponse)
   t.same(readReport(response), { applied: 0, featureVersionMax: 1, isDiskStalled: false })
   const report = { applied: 40, featureVersionMax: 3, isDiskStalled: true }
@@ -73,7 +79,7 @@ t.test('the response to a heartbeat carries the report', async t => {
   t.same(readReport(response), report)
 })
 
-t.test('removal and refusal are rejected pre-votes with `force`', async t => {
+t.test('removal and disk mismatch notices are rejected pre-votes with `force`', async t => {
   for (const [exclusion, fields] of [
     [{ kind: 'removal', index: 12 }, { index: 12 }],
     [{ kind: 'diskMismatch', disk: 99 }, { hint: 99 }]
@@ -87,7 +93,7 @@ t.test('removal and refusal are rejected pre-votes with `force`', async t => {
   }
 })
 
-t.test('the members travel in an append with `force`', async t => {
+t.test('a members notice is an append with `force`', async t => {
   const content = { epoch: 4, members: singleNodeMembership('a').members }
   const notice = encodeMembersNotice(ENVELOPE, content)
   const entries = [{ index: 4, term: 7, kind: EntryKind.confChange }]
@@ -95,7 +101,7 @@ t.test('the members travel in an append with `force`', async t => {
   t.same(decodeMembersNotice(notice), content)
 })
 
-t.test('what Raft itself says in these fields is not taken for an addition', async t => {
+t.test("Raft's own use of these fields is not mistaken for an extension", async t => {
   const { entries } = encodeMembersNotice(ENVELOPE, { epoch: 4, members: [] })
   for (const plain of [
     message(MessageType.append, { index: 3, entries }),

@@ -11,11 +11,11 @@ interface Histories extends RollbackOptions {
   readonly role?: GroupRole
   readonly lost: readonly string[]
   readonly later: readonly string[]
-  /** The primary restarts after the copy is taken, so both histories continue with the same term. */
+  /** Whether the primary restarts after the copy is taken, so that both histories continue in the same term. */
   readonly isSameTerm?: boolean
 }
 
-/** The sole primary `a` is restored from a copy, and goes on while its backup `b`, which has the lost entries, is down. */
+/** Restores the sole primary `a` from a copy, and lets it continue while its backup `b`, which has the lost entries, is down. */
 async function forkOfSolePrimary(histories: Histories): Promise<RollbackCluster> {
   const { role = 'PASSIVE_BACKUP', lost, later, isSameTerm, ...options } = histories
   const world = await RollbackCluster.start(['PRIMARY', role], options)
@@ -57,12 +57,12 @@ for (const isSameTerm of [false, true])
           await world.compact(b)
           await world.restart(b)
           await expectFork(t, world, b, lost)
-          t.equal(await world.cluster.propose(a, 'x'), 'result of x', 'the leader goes on')
+          t.equal(await world.cluster.propose(a, 'x'), 'result of x', 'the leader keeps running')
         }
       )
 
 t.test(
-  'entries with the same index and term differ, although the backup does not know them as committed',
+  'detects differing entries with the same index and term, even if the backup does not know they are committed',
   async t => {
     const world = await forkOfSolePrimary({ lost: [], later: [], isSameTerm: true })
     const { a, b, network } = world.cluster
@@ -83,7 +83,7 @@ t.test(
 )
 
 t.test(
-  'a shorter backup appends nothing to its history, although the preceding entry has the same term',
+  'a shorter backup appends nothing to its history, even if the preceding entry has the same term',
   async t => {
     const lost = texts('lost', 3)
     const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
@@ -114,7 +114,7 @@ t.test('a state with the index and term of an uncommitted entry does not commit 
 })
 
 t.test(
-  'a follower that has lost an acknowledged entry stops, also before that entry is committed',
+  'a follower that has lost an acknowledged entry stops, even before that entry is committed',
   async t => {
     const world = await RollbackCluster.start(['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'])
     const { cluster } = world
@@ -128,22 +128,19 @@ t.test(
   }
 )
 
-t.test(
-  'a leader of an earlier release sends no digests, and its entries are compared all the same',
-  async t => {
-    const lost = texts('lost', 3)
-    const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
-    const { a, b, network } = world.cluster
-    network.filter = (from, _to, { message }) => {
-      if (from === a.name) message.context = 0
-      return message.type !== MessageType.forkNotice
-    }
-    await world.restart(b)
-    await expectFork(t, world, b, lost)
+t.test('entries are still compared when a leader on an older release sends no digests', async t => {
+  const lost = texts('lost', 3)
+  const world = await forkOfSolePrimary({ lost, later: texts('later', 6), isSameTerm: true })
+  const { a, b, network } = world.cluster
+  network.filter = (from, _to, { message }) => {
+    if (from === a.name) message.context = 0
+    return message.type !== MessageType.forkNotice
   }
-)
+  await world.restart(b)
+  await expectFork(t, world, b, lost)
+})
 
-t.test('the acknowledgement of a forked active backup confirms nothing', async t => {
+t.test('an acknowledgement from a forked active backup does not count', async t => {
   const lost = texts('lost', 3)
   const options = { raft: { messageEntriesMax: 1 } }
   const later = texts('later', 6)
@@ -153,10 +150,10 @@ t.test('the acknowledgement of a forked active backup confirms nothing', async t
   t.strictSame(world.cluster.a.machine.applied, ['common'])
 })
 
-t.test('a state is refused if its term began before the backup’s last committed entry', async t => {
+t.test("a state is rejected if its term began before the backup's last committed entry", async t => {
   const world = await forkOfSolePrimary({ lost: texts('lost', 12), later: [], isSameTerm: true })
   const { a, b } = world.cluster
-  // The backup forgets where its terms began, as if an earlier release had written its checkpoint.
+  // The backup forgets where its terms began, as if an older release had written its checkpoint.
   world.cluster.network.isolate(a.name)
   world.cluster.network.cut(a.name, b.name)
   await world.restart(b)
@@ -171,7 +168,7 @@ t.test('a state is refused if its term began before the backup’s last committe
   await expectFork(t, world, b, texts('lost', 12))
 })
 
-/** As after the resume of a VM snapshot: the histories part in the middle of a term, and the leader's log is compacted. */
+/** Simulates resuming a VM snapshot: the histories diverge in the middle of a term, and the leader's log is compacted. */
 async function forkWithinTerm(options: RollbackOptions = {}) {
   const lost = [...texts('same', 8), 'lost']
   const later = [...texts('same', 8), ...texts('later', 8)]
@@ -180,7 +177,7 @@ async function forkWithinTerm(options: RollbackOptions = {}) {
   return { world, lost, witness: world.cluster.b }
 }
 
-t.test('a fork within a compacted term is found by the recent digests of the state', async t => {
+t.test("a fork within a compacted term is detected by the state's recent digests", async t => {
   const { world, lost, witness } = await forkWithinTerm({ recentDigestsMax: 16 })
   await world.restart(world.cluster.a)
   await world.compact(world.cluster.a)
@@ -188,14 +185,14 @@ t.test('a fork within a compacted term is found by the recent digests of the sta
   await expectFork(t, world, witness, lost)
 })
 
-t.test('a fork within a compacted term is found by the sink of the state machine', async t => {
+t.test("a fork within a compacted term is detected by the state machine's sink", async t => {
   const { world, lost, witness } = await forkWithinTerm()
   await world.restart(witness)
   recorderOf(witness).onCommit = () => Promise.reject(new ForkedStateError('another event'))
   await expectFork(t, world, witness, lost)
 })
 
-t.test('a replica applies its committed entries before it stops, and its start succeeds', async t => {
+t.test('a forked replica applies its committed entries before it stops, and startup succeeds', async t => {
   const lost = texts('lost', 3)
   const world = await forkOfSolePrimary({ lost, later: texts('later', 6) })
   const { cluster } = world
@@ -215,7 +212,7 @@ t.test('a replica applies its committed entries before it stops, and its start s
   await expectFork(t, world, cluster.b, lost)
 })
 
-/** `b` is restored from a copy and goes on with `c`, which has missed what `a` and `b` had committed. `a` is down. */
+/** Restores `b` from a copy and lets it continue with `c`, which missed what `a` and `b` had committed. `a` is down. */
 async function forkOfThree(lost: readonly string[], elections = 0): Promise<RollbackCluster> {
   const world = await RollbackCluster.start(THREE)
   const { cluster } = world
@@ -248,7 +245,7 @@ t.test('a forked primary with a longer log and a higher term does not depose the
   t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
 })
 
-// Both histories continue with the same term. That of the majority begins `offset` entries later.
+// Both histories continue in the same term. In the majority's history, the term starts `offset` entries later.
 for (const { offset, later, isCommitted = true } of [
   { offset: 0, later: 6 },
   { offset: 6, later: 6 },
@@ -292,7 +289,7 @@ for (const { offset, later, isCommitted = true } of [
     }
   )
 
-t.test('two primaries of different histories elect no leader, and say why', async t => {
+t.test('two primaries with different histories elect no leader, and report why', async t => {
   const world = await forkOfThree(texts('lost', 2))
   const { cluster } = world
   cluster.crash(cluster.c)
@@ -306,7 +303,7 @@ t.test('two primaries of different histories elect no leader, and say why', asyn
   t.equal(cluster.b.status.fork, undefined)
 })
 
-t.test('a follower that has lost acknowledged entries stops, also after a restart', async t => {
+t.test('a follower that has lost acknowledged entries stops, and does so again after a restart', async t => {
   const world = await RollbackCluster.start(THREE)
   const { a, b } = world.cluster
   const copy = world.copyOf(b)
@@ -321,23 +318,26 @@ t.test('a follower that has lost acknowledged entries stops, also after a restar
   }
 })
 
-t.test('a restored follower does not commit an entry that it had replaced since the copy', async t => {
-  const world = await RollbackCluster.start(THREE)
-  const { cluster } = world
-  const { a, b, network } = cluster
-  network.isolate(a.name)
-  for (const text of texts('never committed', 4)) void outcome(cluster.propose(a, text))
-  await cluster.settle()
-  const copy = world.copyOf(a)
-  await cluster.until(() => cluster.leader !== a && cluster.leader !== undefined)
-  network.heal()
-  await world.write(['committed'])
-  await cluster.until(() => a.machine.applied.length === 1 && b.machine.applied.length === 1)
-  await world.restart(a, copy)
-  await cluster.advance(500)
-  t.match(a.status.fork, { kind: 'rolledBack' })
-  t.strictSame(a.machine.applied, [])
-})
+t.test(
+  'a restored follower does not commit an entry that was overwritten after the copy was taken',
+  async t => {
+    const world = await RollbackCluster.start(THREE)
+    const { cluster } = world
+    const { a, b, network } = cluster
+    network.isolate(a.name)
+    for (const text of texts('never committed', 4)) void outcome(cluster.propose(a, text))
+    await cluster.settle()
+    const copy = world.copyOf(a)
+    await cluster.until(() => cluster.leader !== a && cluster.leader !== undefined)
+    network.heal()
+    await world.write(['committed'])
+    await cluster.until(() => a.machine.applied.length === 1 && b.machine.applied.length === 1)
+    await world.restart(a, copy)
+    await cluster.advance(500)
+    t.match(a.status.fork, { kind: 'rolledBack' })
+    t.strictSame(a.machine.applied, [])
+  }
+)
 
 t.test('a checkpoint without a digest gets one only while its group has a single member', async t => {
   for (const [roles, hasDigest] of [

@@ -10,12 +10,12 @@ interface HeldWrite {
   readonly fail: (error: unknown) => void
 }
 
-/** A log in memory whose writes end when the test decides. */
+/** An in-memory log whose writes complete when the test releases them. */
 export class HeldLog extends MemoryLogStorage implements LogStorage {
   readonly appends: (readonly GroupAppend[])[] = []
   readonly reads: { readonly group: number; readonly from: number; readonly count: number }[] = []
   readonly removed: number[] = []
-  /** All steps that have reached the disk, in order. */
+  /** All operations that have reached the disk, in order. */
   readonly #history: ((log: HeldLog) => void)[] = []
   #held: HeldWrite[] = []
   #holds = false
@@ -32,7 +32,7 @@ export class HeldLog extends MemoryLogStorage implements LogStorage {
     this.#holds = true
   }
 
-  /** Ends the writes that are held. Later ones are held again. */
+  /** Completes the held writes. Later writes are still held. */
   letGo(): void {
     for (const { write } of this.#held.splice(0)) write()
   }
@@ -56,7 +56,7 @@ export class HeldLog extends MemoryLogStorage implements LogStorage {
     for (const go of held) go()
   }
 
-  /** Like a journal, keeps all entries above the checkpoint. */
+  /** Opens the log and, like the journal, keeps all entries above the checkpoint. */
   override async open(checkpoints: ReadonlyMap<number, LogCheckpoint>) {
     for (const [group, checkpoint] of checkpoints) super.dropPrefix(group, checkpoint)
     return super.open(new Map())
@@ -97,7 +97,7 @@ export class HeldLog extends MemoryLogStorage implements LogStorage {
     return super.close()
   }
 
-  /** The same disk, opened by the next process. */
+  /** Returns the same log as a restarted process would see it. */
   reopened(): HeldLog {
     const next = new HeldLog()
     next.adopt(this)

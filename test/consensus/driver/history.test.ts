@@ -8,13 +8,13 @@ function entry(index: number, term: number, text = `${index}`): Entry {
   return { index, term, kind: EntryKind.normal, data: Buffer.from(text) }
 }
 
-t.test('the digest is the one that earlier releases have stored, for every kind of empty buffer', async t => {
+t.test('the digest matches what older releases stored, for every kind of empty buffer', async t => {
   t.equal(nextDigest(0, entry(1, 0, '123456789')), 0xcbf43926)
   for (const data of [Buffer.alloc(0), Buffer.from(new ArrayBuffer(0))])
     t.equal(nextDigest(8, { ...entry(1, 3), data }), 11)
 })
 
-t.test('the chain follows entries that replace others', async t => {
+t.test('the chain is updated when entries are overwritten', async t => {
   const history = new History(START)
   history.extend([entry(1, 1), entry(2, 1), entry(3, 1)])
   history.extend([entry(2, 1), entry(3, 1), entry(4, 1)])

@@ -6,7 +6,7 @@ const GROUPS = 500
 const MAX_ELECTION_MS = 2500
 
 t.test(
-  'many idle groups cost only a few calls a second, and when their leader dies, all soon have another',
+  'many idle groups cost only a few calls per second, and all fail over quickly when their leader dies',
   async t => {
     const cluster = await TestCluster.start({ groups: GROUPS })
     const { a, b, c } = cluster
@@ -18,7 +18,7 @@ t.test(
     const calls = cluster.network.sent.filter(({ from, to }) => from === 'a' && to === 'b')
     t.ok(calls.length <= 3 * 11, `${calls.length} calls to a peer in 3 seconds`)
     const messages = calls.reduce((sum, call) => sum + call.messages.length, 0)
-    t.ok(messages <= GROUPS * 11, `${messages} heartbeats: one for each group in 300 ms`)
+    t.ok(messages <= GROUPS * 11, `${messages} heartbeats: one per group every 300 ms`)
     t.equal(b.log.appends.length, written, 'nothing is written')
 
     cluster.crash(a)

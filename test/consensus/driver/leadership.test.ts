@@ -3,7 +3,7 @@ import { MessageType } from '../../../src/consensus/core/index.js'
 import { type GroupMessage, NotLeaderError, RetryReadError } from '../../../src/consensus/index.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
-t.test('leadership is handed over to a named member, or to the best one', async t => {
+t.test('leadership is transferred to a named member, or to the best candidate', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   await cluster.advance(400)
@@ -19,7 +19,7 @@ t.test('leadership is handed over to a named member, or to the best one', async 
   t.equal(cluster.a.consensus.metrics.transfersStarted, 1)
 })
 
-t.test('an impossible transfer of leadership is refused with the reason', async t => {
+t.test('an impossible leadership transfer is rejected with a reason', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'PASSIVE_BACKUP'] })
   await cluster.advance(400)
   const refused = (node: string) => outcome(cluster.a.consensus.transferLeadership(GROUP, node))
@@ -34,7 +34,7 @@ t.test('an impossible transfer of leadership is refused with the reason', async 
   })
 })
 
-t.test('a member that is far behind with applying does not get the leadership', async t => {
+t.test('leadership is not transferred to a member with a large apply backlog', async t => {
   const cluster = await TestCluster.start({ options: { limits: { applyLagMax: 2 } } })
   let release = () => {}
   cluster.b.machine.slow = new Promise(resolve => {
@@ -54,7 +54,7 @@ t.test('a member that is far behind with applying does not get the leadership', 
   t.equal(await again, 'b')
 })
 
-t.test('proposals wait during a transfer of leadership, and the leader accepts them if it fails', async t => {
+t.test('proposals wait during a leadership transfer, and are accepted if it fails', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(400)
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.timeoutNow
@@ -74,7 +74,7 @@ t.test('proposals wait during a transfer of leadership, and the leader accepts t
 })
 
 t.test(
-  'a proposal that waits while another member takes over is not stored, and its error names the new leader',
+  'a proposal that waits during a successful transfer is not stored, and its error names the new leader',
   async t => {
     const cluster = await TestCluster.start()
     await cluster.advance(400)
@@ -98,7 +98,7 @@ t.test(
   }
 )
 
-t.test('close hands over all leaderships before it ends', async t => {
+t.test('close transfers leadership of all groups before it completes', async t => {
   const cluster = await TestCluster.start({ groups: 3 })
   for (const group of [2, 3]) cluster.a.consensus.campaign(group)
   await cluster.advance(400)
@@ -111,7 +111,7 @@ t.test('close hands over all leaderships before it ends', async t => {
   t.equal(cluster.a.log.closed, true)
 })
 
-t.test('if a member does not take over the leadership, close tries the next one', async t => {
+t.test('if one member does not take over, close tries the next', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   await cluster.advance(400)
@@ -126,10 +126,14 @@ t.test('if a member does not take over the leadership, close tries the next one'
     code: 'AXONIQ-1100',
     message: /shutting down/
   })
-  t.match(await outcome(cluster.a.consensus.readBarrier(GROUP)), { code: 'AXONIQ-1100' }, 'reads, too')
+  t.match(
+    await outcome(cluster.a.consensus.readBarrier(GROUP)),
+    { code: 'AXONIQ-1100' },
+    'reads are rejected too'
+  )
 })
 
-t.test('close does not wait forever for peers that do not answer', async t => {
+t.test('close does not wait forever for unresponsive peers', async t => {
   const cluster = await TestCluster.start()
   cluster.network.isolate('a')
   const proposal = outcome(cluster.propose(cluster.a, 'x'))
@@ -140,11 +144,11 @@ t.test('close does not wait forever for peers that do not answer', async t => {
 })
 
 t.test(
-  'a member of higher priority gets the leadership once it has been up to date for a while, and not again soon',
+  'a higher-priority member becomes leader after keeping up for a while, with a cooldown before the next time',
   async t => {
     const cluster = await TestCluster.start({ priorities: [1, 5, 3] })
     await cluster.advance(4000)
-    t.equal(cluster.leader, cluster.a, 'not at once')
+    t.equal(cluster.leader, cluster.a, 'not immediately')
     await cluster.until(() => cluster.leader === cluster.b, 8000)
     const { transfersStarted } = cluster.b.consensus.metrics
     await cluster.advance(15_000)
@@ -154,7 +158,7 @@ t.test(
 )
 
 t.test(
-  'one request to the leader serves all waiting reads, which continue when all earlier entries are applied',
+  'one ReadIndex request serves all waiting reads, which resolve once all earlier entries are applied',
   async t => {
     const cluster = await TestCluster.start()
     await cluster.propose(cluster.a, 'x')
@@ -166,7 +170,7 @@ t.test(
     await Promise.all(reads)
     t.ok(
       seen.every(length => length === 1),
-      'a follower shows all entries committed before the request'
+      'a follower sees all entries committed before the request'
     )
     const asked = cluster.network.sent.flatMap(({ messages }) =>
       messages.filter(({ message }) => message.type === MessageType.readIndex)
@@ -178,7 +182,7 @@ t.test(
   }
 )
 
-t.test('a read that is not confirmed in time fails, and may be repeated', async t => {
+t.test('a read that is not confirmed in time fails with a retryable error', async t => {
   const cluster = await TestCluster.start({ options: { limits: { readsMax: 3 } } })
   cluster.network.isolate('a')
   const read = outcome(cluster.a.consensus.readBarrier(GROUP))
@@ -189,7 +193,7 @@ t.test('a read that is not confirmed in time fails, and may be repeated', async 
   for (const error of [await read, ...(await Promise.all(more))]) t.ok(error instanceof RetryReadError)
 })
 
-t.test('if the leader is lost, the next one is asked about the waiting reads', async t => {
+t.test('pending reads are resent to the next leader after a leader change', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.readIndexResponse
@@ -203,7 +207,7 @@ t.test('if the leader is lost, the next one is asked about the waiting reads', a
   t.same(cluster.b.machine.applied, ['x'])
 })
 
-t.test('without a leader, a read fails in time and says so', async t => {
+t.test('without a leader, a read times out with an error that says so', async t => {
   const cluster = await TestCluster.start()
   cluster.network.isolate('b')
   await cluster.until(() => cluster.b.status.leader === undefined)
@@ -212,7 +216,7 @@ t.test('without a leader, a read fails in time and says so', async t => {
   t.match(await read, { code: 'AXONIQ-2100' })
 })
 
-t.test('a backup without a leader waits for the next one, and then refuses the barrier', async t => {
+t.test('a backup without a leader waits for the next one, and then rejects the barrier', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'PRIMARY', 'PASSIVE_BACKUP'] })
   const backup = cluster.nodes[3]!
   await cluster.advance(400)
@@ -223,7 +227,7 @@ t.test('a backup without a leader waits for the next one, and then refuses the b
   t.equal(backup.consensus.isLeaderlessBackup(GROUP), false, 'there may be a new leader soon')
   await cluster.advance(300)
   t.match(await read, { code: 'AXONIQ-2100' }, 'no quorum has confirmed the read')
-  t.match(await append, { code: 'AXONIQ-1100' }, 'its leader was known then')
+  t.match(await append, { code: 'AXONIQ-1100' }, 'the leader was still known at that point')
   t.equal(backup.status.leader, undefined)
   t.equal(backup.consensus.isLeaderlessBackup(GROUP), true)
   for (const primary of [cluster.a, cluster.b]) await cluster.restart(primary)
@@ -234,7 +238,7 @@ t.test('a backup without a leader waits for the next one, and then refuses the b
   await next
 })
 
-t.test('a lost read request, or its lost answer, is repeated', async t => {
+t.test('a read request is retried if it or its response is lost', async t => {
   const cluster = await TestCluster.start()
   for (const type of [MessageType.readIndex, MessageType.readIndexResponse]) {
     cluster.network.filter = (_from, _to, { message }) => message.type !== type
@@ -246,7 +250,7 @@ t.test('a lost read request, or its lost answer, is repeated', async t => {
   }
 })
 
-t.test('a lost answer to a read does not block later reads forever', async t => {
+t.test('a lost read response does not block later reads forever', async t => {
   const cluster = await TestCluster.start()
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.readIndexResponse
   const lost = outcome(cluster.b.consensus.readBarrier(GROUP))
@@ -258,7 +262,7 @@ t.test('a lost answer to a read does not block later reads forever', async t => 
   await next
 })
 
-t.test('a read that has timed out does not end later ones', async t => {
+t.test('a read that times out does not fail later ones', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(400)
   cluster.network.filter = (_from, _to, { message }) => message.type !== MessageType.readIndex
@@ -272,7 +276,7 @@ t.test('a read that has timed out does not end later ones', async t => {
   t.equal(await late, undefined)
 })
 
-t.test('an answer to a read from before a restart does not count for a later one', async t => {
+t.test('a response to a read from before a restart does not confirm a later read', async t => {
   const cluster = await TestCluster.start()
   const late: GroupMessage[] = []
   cluster.network.filter = (_from, _to, message) => {

@@ -64,34 +64,37 @@ function writer() {
 
 const settled = () => new Promise(resolve => setImmediate(resolve))
 
-t.test('one write at a time; the next collects, and later entries replace earlier ones in it', async t => {
-  const { subject, log, pass } = writer()
-  const group = new Group(1)
-  subject.write(group, hard(1), { entries: entries(1, 1, 1), responses: [response(1)] })
-  subject.submit()
-  subject.write(group, hard(1), { entries: entries(2, 4, 1), responses: [response(4)] })
-  subject.write(group, hard(2), { entries: entries(3, 3, 2), responses: [response(3)] })
-  subject.submit()
-  pass(7)
-  t.equal(subject.writingMs, 7)
-  t.equal(log.held, 1)
-  t.same(group.stories, [])
-  log.letGo()
-  await settled()
-  t.same(group.stories, ['stored 1'])
-  const [part] = log.appends[1]!
-  t.same(
-    part!.entries.map(({ index, term }) => `${index}/${term}`),
-    ['2/1', '3/2']
-  )
-  t.same(part!.hardState, hard(2))
-  log.letGo()
-  await settled()
-  t.same(group.stories, ['stored 1', 'stored 4,3'])
-  t.equal(subject.isIdle, true)
-})
+t.test(
+  'one write is in flight while the next batch fills, and later entries overwrite earlier ones in it',
+  async t => {
+    const { subject, log, pass } = writer()
+    const group = new Group(1)
+    subject.write(group, hard(1), { entries: entries(1, 1, 1), responses: [response(1)] })
+    subject.submit()
+    subject.write(group, hard(1), { entries: entries(2, 4, 1), responses: [response(4)] })
+    subject.write(group, hard(2), { entries: entries(3, 3, 2), responses: [response(3)] })
+    subject.submit()
+    pass(7)
+    t.equal(subject.writingMs, 7)
+    t.equal(log.held, 1)
+    t.same(group.stories, [])
+    log.letGo()
+    await settled()
+    t.same(group.stories, ['stored 1'])
+    const [part] = log.appends[1]!
+    t.same(
+      part!.entries.map(({ index, term }) => `${index}/${term}`),
+      ['2/1', '3/2']
+    )
+    t.same(part!.hardState, hard(2))
+    log.letGo()
+    await settled()
+    t.same(group.stories, ['stored 1', 'stored 4,3'])
+    t.equal(subject.isIdle, true)
+  }
+)
 
-t.test('a response without a write waits for the newest write of its group', async t => {
+t.test("a response without a write waits for its group's latest write", async t => {
   const { subject, log } = writer()
   const group = new Group(1)
   t.equal(subject.joinPending(group, [response(9)]), false, 'no write is pending')
@@ -110,7 +113,7 @@ t.test('a response without a write waits for the newest write of its group', asy
 })
 
 t.test(
-  'a batch that found no space is written again before later parts, and no response was sent',
+  'a batch that fails on a full disk sends no responses, and is retried ahead of later writes',
   async t => {
     const { subject, log, retries } = writer()
     const group = new Group(1)
@@ -135,7 +138,7 @@ t.test(
   }
 )
 
-t.test('any other failure stops the groups of that batch', async t => {
+t.test('any other failure stops the groups in the batch', async t => {
   const { subject, log, ended } = writer()
   const groups = [new Group(1), new Group(2), new Group(3)] as const
   for (const group of groups.slice(0, 2))
@@ -152,7 +155,7 @@ t.test('any other failure stops the groups of that batch', async t => {
   t.same(groups[2].stories, ['stored '])
 })
 
-t.test('for a forgotten group, nothing is written and no response delivered', async t => {
+t.test("a forgotten group's entries are not written and its responses are not delivered", async t => {
   const { subject, log } = writer()
   const group = new Group(1)
   subject.write(group, hard(1), { entries: entries(1, 1, 1), responses: [response(1)] })
@@ -165,7 +168,7 @@ t.test('for a forgotten group, nothing is written and no response delivered', as
   t.equal(log.appends.length, 1)
 })
 
-t.test('the entries of a forgotten group use no space in the next batch', async t => {
+t.test("a forgotten group's entries do not count towards the next batch", async t => {
   const { subject, log } = writer()
   const gone = new Group(1)
   subject.write(gone, hard(1), { entries: entries(1, 1, 1), responses: [] })
@@ -178,18 +181,15 @@ t.test('the entries of a forgotten group use no space in the next batch', async 
   t.equal(subject.fillingBytes, 0)
 })
 
-t.test(
-  'a group that is forgotten while the disk is full does not block the writes of the others',
-  async t => {
-    const { subject, log } = writer()
-    const gone = new Group(1)
-    subject.write(gone, hard(1), { entries: entries(1, 1, 1), responses: [] })
-    subject.submit()
-    log.refuse(new StorageFullError('full'))
-    await settled()
-    t.equal(subject.refusal!.message, 'full')
-    subject.forget(gone)
-    subject.retry()
-    t.equal(subject.refusal, undefined)
-  }
-)
+t.test("a group that is forgotten while the disk is full does not block other groups' writes", async t => {
+  const { subject, log } = writer()
+  const gone = new Group(1)
+  subject.write(gone, hard(1), { entries: entries(1, 1, 1), responses: [] })
+  subject.submit()
+  log.refuse(new StorageFullError('full'))
+  await settled()
+  t.equal(subject.refusal!.message, 'full')
+  subject.forget(gone)
+  subject.retry()
+  t.equal(subject.refusal, undefined)
+})

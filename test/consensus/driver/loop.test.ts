@@ -28,7 +28,7 @@ function loop(costMs = 0) {
 const microtasks = () => new Promise<void>(resolve => queueMicrotask(resolve)).then(() => {})
 
 t.test(
-  'work that arrives while the loop is idle is done together, in the same turn of the event loop',
+  'work that arrives while the loop is idle is handled together, in the same tick of the event loop',
   async t => {
     const { subject, order, task } = loop()
     subject.wake(task('a', 1))
@@ -40,18 +40,15 @@ t.test(
   }
 )
 
-t.test(
-  'each group has one turn in a round, and another one in the next round if it has more work',
-  async t => {
-    const { subject, order, task } = loop()
-    subject.wake(task('busy', 3))
-    subject.wake(task('other', 1))
-    await microtasks()
-    t.same(order, ['busy', 'other', 'flush', 'busy', 'flush', 'busy', 'flush'])
-  }
-)
+t.test('each group is stepped once per round, and again in the next round if it has more work', async t => {
+  const { subject, order, task } = loop()
+  subject.wake(task('busy', 3))
+  subject.wake(task('other', 1))
+  await microtasks()
+  t.same(order, ['busy', 'other', 'flush', 'busy', 'flush', 'busy', 'flush'])
+})
 
-t.test('messages are sent and the write begins before anything is applied', async t => {
+t.test('messages are sent and the write starts before anything is applied', async t => {
   const { subject, order, task } = loop()
   const a = task('a', 1)
   subject.wakeApply(a)
@@ -60,7 +57,7 @@ t.test('messages are sent and the write begins before anything is applied', asyn
   t.same(order, ['a', 'flush', 'apply a'])
 })
 
-t.test('a round that has used up its time continues in a later turn of the event loop', async t => {
+t.test('a run that exhausts its time budget yields to the event loop', async t => {
   const { subject, order, task, deferred } = loop(1)
   for (const name of ['a', 'b', 'c', 'd']) subject.wake(task(name, 1))
   await microtasks()
@@ -68,7 +65,7 @@ t.test('a round that has used up its time continues in a later turn of the event
   t.equal(subject.waiting, 2)
   subject.wake(task('e', 1))
   await microtasks()
-  t.equal(order.length, 3, 'work that arrives meanwhile waits for its turn')
+  t.equal(order.length, 3, 'work that arrives in the meantime is queued')
   t.equal(deferred.length, 1)
   deferred.shift()!()
   t.same(order.slice(3), ['c', 'd', 'flush'])

@@ -18,11 +18,11 @@ t.test('a new primary catches up as a learner, then votes', async t => {
   t.equal(b.machine.applied.length, 20)
   t.match(b.status, { leader: 'a', self: 2, membership: { self: 2, conf: { voters: [1, 2] } } })
   const learner = (await cluster.a.log.entries(GROUP, 1, 99, 1e6)).filter(({ kind }) => kind === 2)
-  t.equal(learner.length, 3, 'founding, learner, voter')
+  t.equal(learner.length, 3, 'bootstrap, learner, voter')
 })
 
 t.test(
-  'members are changed one change at a time and only by the leader; other changes are refused with the reason',
+  'only the leader changes the membership, one change at a time, and invalid changes are rejected with a reason',
   async t => {
     const cluster = await TestCluster.start()
     const { consensus } = cluster.a
@@ -49,7 +49,7 @@ t.test(
   }
 )
 
-t.test('a removed member is told and stops, and its id is refused forever', async t => {
+t.test('a removed member is notified and stops, and its id can never be reused', async t => {
   const cluster = await TestCluster.start()
   const changed = cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 3 }])
   await cluster.settle()
@@ -69,7 +69,7 @@ t.test('a removed member is told and stops, and its id is refused forever', asyn
   )
 })
 
-t.test('a member that was removed while it was disconnected is told by any member that it asks', async t => {
+t.test('a member that was removed while disconnected is notified by any member that it contacts', async t => {
   const cluster = await TestCluster.start()
   cluster.network.isolate('c')
   await cluster.advance(3000)
@@ -81,7 +81,7 @@ t.test('a member that was removed while it was disconnected is told by any membe
   t.equal(cluster.leader, cluster.a)
 })
 
-t.test('a leader that is to be removed hands over its leadership first', async t => {
+t.test('a leader transfers leadership before it is removed', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(400)
   const refused = outcome(cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 1 }]))
@@ -96,7 +96,7 @@ t.test('a leader that is to be removed hands over its leadership first', async t
   t.equal(cluster.a.status.role, 'removed')
 })
 
-t.test('a leader that no member can replace stays a member, and says so', async t => {
+t.test('a leader without a possible successor stays a member, and reports why', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
   cluster.network.isolate('b')
   await cluster.until(() => cluster.a.status.peers[0]?.isActive === false)
@@ -106,7 +106,7 @@ t.test('a leader that no member can replace stays a member, and says so', async 
   t.ok(refused instanceof MembershipError || refused instanceof NotLeaderError)
 })
 
-t.test('of two primaries the living one cannot remove the dead one, and says why', async t => {
+t.test('with two primaries, the live one cannot remove the dead one, and reports why', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
   cluster.crash(cluster.b)
   const remove = () => outcome(cluster.a.consensus.proposeMembership(GROUP, [{ kind: 'remove', id: 2 }]))
@@ -117,7 +117,7 @@ t.test('of two primaries the living one cannot remove the dead one, and says why
   t.match(cluster.a.status.membership.conf, { voters: [1, 2] })
 })
 
-t.test('several primaries change in one joint configuration, which ends by itself', async t => {
+t.test('several primaries change in one joint configuration, which is left automatically', async t => {
   const cluster = await TestCluster.start()
   await cluster.addNode('d', 4)
   await cluster.addNode('e', 5)
@@ -138,20 +138,23 @@ t.test('several primaries change in one joint configuration, which ends by itsel
   t.same(cluster.nodes[4]!.machine.applied, ['x'])
 })
 
-t.test('adding a member that never answers fails, and the member does not count', async t => {
-  const cluster = await TestCluster.start({
-    roles: ['PRIMARY'],
-    options: { timing: { catchUpTimeoutMs: 3000 } }
-  })
-  const changed = outcome(
-    cluster.a.consensus.proposeMembership(GROUP, [
-      { kind: 'add', member: { id: 2, node: 'nowhere', role: 'PRIMARY', priority } }
-    ])
-  )
-  await cluster.advance(3500)
-  t.match(await changed, { code: 'AXONIQ-10003', message: /nowhere is making no progress/ })
-  t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
-})
+t.test(
+  'adding a member that never responds fails, and the member does not count towards commits',
+  async t => {
+    const cluster = await TestCluster.start({
+      roles: ['PRIMARY'],
+      options: { timing: { catchUpTimeoutMs: 3000 } }
+    })
+    const changed = outcome(
+      cluster.a.consensus.proposeMembership(GROUP, [
+        { kind: 'add', member: { id: 2, node: 'nowhere', role: 'PRIMARY', priority } }
+      ])
+    )
+    await cluster.advance(3500)
+    t.match(await changed, { code: 'AXONIQ-10003', message: /nowhere is making no progress/ })
+    t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
+  }
+)
 
 t.test('nothing is committed before an active backup has it', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
@@ -164,13 +167,13 @@ t.test('nothing is committed before an active backup has it', async t => {
   })
   await cluster.advance(5000)
   t.equal(answer, undefined)
-  t.equal(cluster.leader, cluster.a, 'the leader stays')
+  t.equal(cluster.leader, cluster.a, 'the leader is unchanged')
   cluster.network.heal()
   await cluster.advance(1000)
   t.equal(answer, 'result of without')
 })
 
-t.test('an append that waits for a silent active backup is told which, and what to do', async t => {
+t.test('an append blocked by an unresponsive active backup fails with its name and a remedy', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
   await cluster.propose(cluster.a, 'with backup')
   cluster.network.isolate('c')
@@ -182,7 +185,7 @@ t.test('an append that waits for a silent active backup is told which, and what 
   })
 })
 
-t.test('an operator can relax the commit gate for a while', async t => {
+t.test('an operator can relax the commit gate temporarily', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
   cluster.network.isolate('c')
   const waiting = cluster.propose(cluster.a, 'x')
@@ -191,28 +194,25 @@ t.test('an operator can relax the commit gate for a while', async t => {
   await cluster.settle()
   t.equal(await waiting, 'result of x')
   await cluster.advance(4200)
-  t.equal(cluster.a.status.gateRequired, 1, 'the relaxation has ended')
+  t.equal(cluster.a.status.gateRequired, 1, 'the relaxation has expired')
 })
 
-t.test(
-  'a relaxed gate is in force again once the leader has changed, even if the old leader leads again',
-  async t => {
-    const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
-    await cluster.advance(400)
-    cluster.a.consensus.relaxGate(GROUP, { required: 0, reason: 'maintenance', forMs: 60_000 })
-    t.equal(cluster.a.status.gateRequired, 0)
-    for (const [from, to] of [
-      [cluster.a, 'b'],
-      [cluster.b, 'a']
-    ] as const) {
-      const moved = cluster.leader!.consensus.transferLeadership(GROUP, to)
-      await cluster.settle()
-      t.equal(await moved, to)
-      t.equal(from.status.gateRequired, 1)
-    }
-    t.equal(cluster.a.status.gateRequired, 1)
+t.test('a leader change ends a relaxation of the gate, even if the old leader is elected again', async t => {
+  const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
+  await cluster.advance(400)
+  cluster.a.consensus.relaxGate(GROUP, { required: 0, reason: 'maintenance', forMs: 60_000 })
+  t.equal(cluster.a.status.gateRequired, 0)
+  for (const [from, to] of [
+    [cluster.a, 'b'],
+    [cluster.b, 'a']
+  ] as const) {
+    const moved = cluster.leader!.consensus.transferLeadership(GROUP, to)
+    await cluster.settle()
+    t.equal(await moved, to)
+    t.equal(from.status.gateRequired, 1)
   }
-)
+  t.equal(cluster.a.status.gateRequired, 1)
+})
 
 t.test('a dead active backup can be removed', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY', 'ACTIVE_BACKUP'] })
@@ -230,7 +230,7 @@ t.test('a dead active backup can be removed or replaced while entries wait for i
   await cluster.addNode('d', 4)
   await cluster.advance(400)
   cluster.network.isolate('c')
-  // The new leader's first entry can't be committed, and so no change of members after it.
+  // The new leader's first entry cannot be committed, so neither can a membership change after it.
   const moved = cluster.a.consensus.transferLeadership(GROUP, 'b')
   await cluster.settle()
   await moved
@@ -243,10 +243,10 @@ t.test('a dead active backup can be removed or replaced while entries wait for i
   await cluster.advance(5000)
   t.match(await changed, { conf: { voters: [1, 2], learners: [4] }, gate: [4] })
   t.equal(await waiting, 'result of x')
-  t.equal(cluster.b.status.gateRequired, 1, 'commits wait for the new backup at once')
+  t.equal(cluster.b.status.gateRequired, 1, 'commits require the new backup immediately')
 })
 
-t.test('a change of members waits until a fact that was proposed before is applied', async t => {
+t.test('a membership change waits until an earlier metadata update is applied', async t => {
   const cluster = await TestCluster.start()
   await cluster.addNode('d', 4)
   cluster.network.isolate('d')
@@ -269,7 +269,7 @@ t.test('a change of members waits until a fact that was proposed before is appli
   t.match(await changed, { conf: { voters: [1, 2, 3, 4] } })
 })
 
-t.test('a new active backup joins the gate only when it has caught up', async t => {
+t.test('a new active backup joins the gate only after it has caught up', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY'] })
   await cluster.propose(cluster.a, 'x')
   await cluster.addNode('b', 2)
@@ -281,7 +281,7 @@ t.test('a new active backup joins the gate only when it has caught up', async t 
   t.equal(cluster.a.status.gateRequired, 1)
 })
 
-t.test('a member that restarts knows who it is and who the others are', async t => {
+t.test('a restarted member recovers its own id and the membership', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY'] })
   const b = await cluster.addNode('b', 2)
   const changed = cluster.a.consensus.proposeMembership(GROUP, [
@@ -305,7 +305,7 @@ for (const change of [
   { kind: 'role', id: 2, role: 'PASSIVE_BACKUP' }
 ] as const)
   t.test(
-    `the last primary leads after a crash, without the one that has left by "${change.kind}"`,
+    `after a crash, the last primary becomes leader without the one that left through "${change.kind}"`,
     async t => {
       const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
       const changed = cluster.a.consensus.proposeMembership(GROUP, [change])

@@ -1,7 +1,7 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/index.js'
 import { type Clock, systemClock } from '../../../src/kernel/index.js'
 
-/** Connects nodes of one process. Messages arrive on a later turn of the event loop, in order; links can be cut one way. */
+/** Connects nodes within one process. Messages arrive in order on a later tick of the event loop. Links can be cut in one direction. */
 export class MemoryNetwork {
   readonly sent: {
     readonly from: string
@@ -11,9 +11,9 @@ export class MemoryNetwork {
   readonly #receivers = new Map<string, TransportReceiver>()
   readonly #cut = new Set<string>()
   readonly #streams = new Set<{ readonly ends: readonly string[]; readonly stream: PeerStream }>()
-  /** Return false to lose a message. */
+  /** Return false to drop a message. */
   filter: (from: string, to: string, message: GroupMessage) => boolean = () => true
-  /** Return false to break a stream as it begins. */
+  /** Return false to fail a stream as soon as it is opened. */
   streamFilter: (from: string, to: string) => boolean = () => true
   inFlight = 0
 
@@ -50,7 +50,7 @@ export class MemoryNetwork {
     this.#cut.clear()
   }
 
-  /** The node's process has ended, and its connections with it. */
+  /** Simulates the exit of a node's process, which closes its connections. */
   remove(node: string): void {
     this.#receivers.delete(node)
     for (const open of this.#streams) {

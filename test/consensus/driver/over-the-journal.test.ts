@@ -53,17 +53,17 @@ function disk(t: Test, seed = 1): FaultyFileSystem {
   return new FaultyFileSystem({ seed })
 }
 
-t.test('a group starts with two syncs, and many proposals share one', async t => {
+t.test('a group starts with two fsyncs, and many proposals share one', async t => {
   const node = await new Node(disk(t)).start()
   const { syncs } = node.journal.stats
-  t.ok(syncs <= 4 + 1, `${syncs} syncs for two groups and the first file`)
+  t.ok(syncs <= 4 + 1, `${syncs} fsyncs for two groups and the first file`)
   await Promise.all(Array.from({ length: 100 }, (_, i) => node.propose(1 + (i % 2), `${i}`)))
   t.equal(node.journal.stats.syncs, syncs + 1)
   t.equal(node.machines[0].applied.length, 50)
   await node.consensus.close()
 })
 
-t.test('a hundred groups share each sync, and a busy group does not hold up the others', async t => {
+t.test('a hundred groups share each fsync, and a busy group does not starve the others', async t => {
   const groups = 100
   const node = await new Node(disk(t), groups).start()
   const { syncs } = node.journal.stats
@@ -77,11 +77,11 @@ t.test('a hundred groups share each sync, and a busy group does not hold up the 
   await Promise.all(proposals)
   t.equal(answered.length, groups - 1)
   t.ok(Math.max(...answered) < 2500, `${Math.max(...answered)} entries of the busy group came first`)
-  t.ok(node.journal.stats.syncs <= syncs + 15, `${node.journal.stats.syncs - syncs} syncs`)
+  t.ok(node.journal.stats.syncs <= syncs + 15, `${node.journal.stats.syncs - syncs} fsyncs`)
   await node.consensus.close()
 })
 
-t.test('after a power cut everything that was confirmed is applied again, in order', async t => {
+t.test('after a power failure, every acknowledged entry is replayed in order', async t => {
   for (let seed = 1; seed <= 20; seed++) {
     const fs = disk(t, seed)
     const confirmed: string[] = []
@@ -98,7 +98,7 @@ t.test('after a power cut everything that was confirmed is applied again, in ord
           confirmed.push(text)
         }
       } catch {
-        // The disk is dead.
+        // The disk has failed.
       }
       fs.crash()
     }
@@ -109,7 +109,7 @@ t.test('after a power cut everything that was confirmed is applied again, in ord
   }
 })
 
-t.test('a sync that fails confirms nothing, and stops the groups', async t => {
+t.test('a failed fsync acknowledges nothing and stops the groups', async t => {
   const fs = disk(t)
   const node = await new Node(fs).start()
   await node.propose(1, 'before')

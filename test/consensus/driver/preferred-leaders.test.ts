@@ -1,7 +1,7 @@
 import t from 'tap'
 import { outcome, TestCluster, type TestNode } from './test-cluster.js'
 
-/** Time passes under load: b always has all entries except the newest. */
+/** Advances time under load, so that b always has every entry except the latest. */
 async function underLoad(cluster: TestCluster, ms: number): Promise<void> {
   cluster.b.log.hold()
   for (let passed = 0; passed < ms; passed += 50) {
@@ -16,19 +16,19 @@ async function underLoad(cluster: TestCluster, ms: number): Promise<void> {
   await cluster.settle()
 }
 
-t.test('a preferred member that returns gets the leadership, even under load', async t => {
+t.test('a preferred member becomes leader after it returns, even under load', async t => {
   const cluster = await TestCluster.start({ priorities: [1, 5, 1] })
   cluster.crash(cluster.b)
   await cluster.advance(8000)
   t.equal(cluster.leader, cluster.a)
   await cluster.restart(cluster.b)
   await underLoad(cluster, 4000)
-  t.equal(cluster.leader, cluster.a, 'not at once')
+  t.equal(cluster.leader, cluster.a, 'not immediately')
   await underLoad(cluster, 6000)
   t.equal(cluster.leader, cluster.b)
 })
 
-t.test('an unstable preferred member does not take the leadership each time it returns', async t => {
+t.test('a flapping preferred member does not become leader every time it returns', async t => {
   const cluster = await TestCluster.start({ priorities: [1, 5, 1] })
   await cluster.until(() => cluster.leader === cluster.b)
   const comesBack = async (): Promise<TestNode> => {
@@ -59,12 +59,12 @@ async function allLedByOne(balanceMs: number, groups = 9): Promise<TestCluster> 
 }
 
 t.test(
-  'a node that leads too many groups hands some over, one at a time, until the leaderships are balanced',
+  'a node that leads too many groups transfers them one at a time until leadership is balanced',
   async t => {
     const cluster = await allLedByOne(1000)
     t.same(leadsOf(cluster), [9, 0, 0])
     await cluster.advance(4000)
-    t.same(leadsOf(cluster), [9, 0, 0], 'a new leader stays for a while')
+    t.same(leadsOf(cluster), [9, 0, 0], 'a new leader is left in place for a while')
     await cluster.advance(12_000)
     t.same(leadsOf(cluster), [5, 2, 2])
     const { transfersStarted, transfersFailed } = cluster.a.consensus.metrics
@@ -74,13 +74,13 @@ t.test(
   }
 )
 
-t.test('leaderships stay where they are if balancing is off', async t => {
+t.test('leadership does not move if balancing is disabled', async t => {
   const cluster = await allLedByOne(0)
   await cluster.advance(15_000)
   t.same(leadsOf(cluster), [9, 0, 0])
 })
 
-t.test('a node whose disk is stalled gets no leadership', async t => {
+t.test('leadership is not transferred to a node with a stalled disk', async t => {
   const cluster = await allLedByOne(1000)
   cluster.b.log.hold()
   t.equal(await cluster.propose(cluster.a, 'x'), 'result of x', 'the others continue')
@@ -90,7 +90,7 @@ t.test('a node whose disk is stalled gets no leadership', async t => {
   cluster.b.log.release()
 })
 
-t.test('a node that leads far too many groups hands several over at each check', async t => {
+t.test('a node that leads far too many groups transfers several per check', async t => {
   const cluster = await allLedByOne(1000, 60)
   await cluster.advance(22_000)
   t.same(leadsOf(cluster), [22, 19, 19])

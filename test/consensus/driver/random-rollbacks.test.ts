@@ -13,7 +13,7 @@ const LAYOUTS: readonly (readonly GroupRole[])[] = [
   ['PRIMARY', 'PRIMARY', 'PRIMARY', 'PASSIVE_BACKUP']
 ]
 
-/** Writes, crashes, checkpoints and rollbacks in random order. Throws if a node loses an applied entry other than by its own rollback. */
+/** Runs random writes, crashes, checkpoints and rollbacks. Throws if a node loses an applied entry, except through its own rollback. */
 async function run(seed: number, hasRollbacks: boolean): Promise<{ readonly forks: number }> {
   const random = new SeededRandom(seed)
   const world = await RollbackCluster.start(LAYOUTS[seed % LAYOUTS.length]!)
@@ -63,14 +63,14 @@ async function run(seed: number, hasRollbacks: boolean): Promise<{ readonly fork
 let forks = 0
 for (let seed = 1; seed <= SEEDS; seed++) {
   t.test(
-    `seed ${seed}: a rollback costs no other node an entry, and members agree or report a fork`,
+    `seed ${seed}: a rollback never makes another node lose an entry, and members either agree or report a fork`,
     async t => {
       forks += (await run(seed, true)).forks
-      if (seed % 3 === 0) t.equal((await run(seed, false)).forks, 0, 'no report without rollbacks')
+      if (seed % 3 === 0) t.equal((await run(seed, false)).forks, 0, 'no fork is reported without rollbacks')
     }
   )
 }
 
 t.test('the seeds cause forks', async t => {
-  t.ok(forks >= SEEDS / 4, `${forks} members have reported one`)
+  t.ok(forks >= SEEDS / 4, `${forks} members reported a fork`)
 })

@@ -10,7 +10,7 @@ const changesOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => conse
 const ledBy = ({ consensus }: TestNode) =>
   consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length
 
-/** a leads all groups, and all but the first rest. */
+/** Starts a cluster in which a leads all groups, and all but the first are quiescent. */
 async function atRest(t: Test): Promise<TestCluster> {
   const options = { limits: { awakeGroupsMin: 1 }, timing: { balanceMs: 0 } }
   const cluster = await TestCluster.start({ groups: GROUPS, options })
@@ -35,7 +35,7 @@ t.test('an idle group sends a fifth of the heartbeats, and keeps its leader', as
   t.same(changesOf(cluster), changes)
 })
 
-t.test('a resting group answers without a tick, and stays awake while it is used', async t => {
+t.test('a quiescent group responds without waiting for a tick, and stays awake while in use', async t => {
   const cluster = await atRest(t)
   const changes = changesOf(cluster)
   await cluster.b.consensus.readBarrier(LAST)
@@ -47,7 +47,7 @@ t.test('a resting group answers without a tick, and stays awake while it is used
   t.same(changesOf(cluster), changes)
 })
 
-t.test('a leader that falls silent is replaced in time, and steps down', async t => {
+t.test('a leader that goes silent is replaced in time, and steps down', async t => {
   const cluster = await atRest(t)
   cluster.network.isolate('a')
   await cluster.advance(5000)
@@ -56,7 +56,7 @@ t.test('a leader that falls silent is replaced in time, and steps down', async t
   t.equal(ledBy(cluster.a), 0)
 })
 
-t.test('groups also rest without one follower, and its return changes no leader', async t => {
+t.test('groups quiesce even with one follower down, and its return causes no leader change', async t => {
   const cluster = await atRest(t)
   const [a, b] = changesOf(cluster)
   cluster.crash(cluster.c)
@@ -69,13 +69,13 @@ t.test('groups also rest without one follower, and its return changes no leader'
   t.match(changesOf(cluster), [a, b])
 })
 
-t.test('a group that stops on its leader gets another one, although that node is still heard', async t => {
+t.test('a group that fails on its leader elects a new one, even though that node is still live', async t => {
   const cluster = await atRest(t)
   cluster.a.consensus.remove(LAST)
   await t.resolves(cluster.until(() => ledBy(cluster.b) + ledBy(cluster.c) === 1, 15_000))
 })
 
-t.test('a follower of an earlier version, which ignores the mark, gets all heartbeats', async t => {
+t.test('a follower on an older version, which ignores the quiesce flag, gets all heartbeats', async t => {
   const cluster = await atRest(t)
   cluster.network.filter = (_from, to, { message }) => {
     if (to === 'b' && message.type === MessageType.heartbeat) message.logTerm = 0

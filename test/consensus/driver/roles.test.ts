@@ -10,7 +10,7 @@ const FOR_MESSAGES = {
   member: { id: 4, node: 'd', role: 'MESSAGING_ONLY', priority }
 } as const
 
-t.test('a MESSAGING_ONLY member is told the leader and the members, and stores nothing', async t => {
+t.test('a MESSAGING_ONLY member is notified of the leader and the members, and stores nothing', async t => {
   const cluster = await TestCluster.start()
   const d = await cluster.addBareNode('d')
   await cluster.advance(400)
@@ -24,7 +24,7 @@ t.test('a MESSAGING_ONLY member is told the leader and the members, and stores n
   await cluster.propose(cluster.a, 'x')
   t.same(d.log.appends, [])
   const refused = await outcome(cluster.propose(d, 'y'))
-  t.ok(refused instanceof NotLeaderError && refused.leader === 'a', 'it says who leads')
+  t.ok(refused instanceof NotLeaderError && refused.leader === 'a', 'the error names the leader')
   const moved = cluster.a.consensus.transferLeadership(GROUP, 'b')
   await cluster.settle()
   await moved
@@ -43,7 +43,7 @@ t.test('a MESSAGING_ONLY member is told the leader and the members, and stores n
   t.equal(seen(), undefined)
 })
 
-t.test('a MESSAGING_ONLY member is told again, even by a leader without any other member', async t => {
+t.test('a MESSAGING_ONLY member is notified periodically, even by a leader without Raft peers', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY'] })
   const d = await cluster.addBareNode('d')
   cluster.network.isolate('d')
@@ -89,7 +89,7 @@ t.test(
 )
 
 t.test(
-  'primaries may delete only what every connected secondary has, and all primaries the same',
+  'all primaries get the same purge floor, which covers only what every connected secondary has',
   async t => {
     const cluster = await TestCluster.start({
       roles: ['PRIMARY', 'PRIMARY', 'SECONDARY', 'SECONDARY'],
@@ -106,7 +106,7 @@ t.test(
     t.equal(floor(), first)
     for (const { status } of cluster.nodes) t.equal(status.membership.purgeFloor, first)
     await cluster.advance(10_000)
-    t.equal(cluster.a.status.applied, first + 1, 'no entry is written if the limit is the same')
+    t.equal(cluster.a.status.applied, first + 1, 'no entry is written if the floor is unchanged')
 
     let release = () => {}
     d.machine.slow = new Promise(resolve => {
@@ -114,7 +114,7 @@ t.test(
     })
     const second = await propose('second')
     await cluster.advance(5000)
-    t.equal(floor(), first, 'one secondary lacks the entry')
+    t.equal(floor(), first, 'one secondary is missing the entry')
     d.machine.slow = undefined
     release()
     await cluster.advance(3000)
@@ -132,7 +132,7 @@ t.test(
   }
 )
 
-t.test('a sole primary stops although a proposal waits for its lost active backup', async t => {
+t.test('a sole primary shuts down even if a proposal is waiting for its lost active backup', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY', 'ACTIVE_BACKUP'] })
   cluster.crash(cluster.b)
   const proposed = outcome(cluster.propose(cluster.a, 'x'))

@@ -3,7 +3,7 @@ import { CheckpointingRecorder } from './checkpointing-recorder.js'
 import type { HeldLog } from './held-log.js'
 import { type ClusterOptions, GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
-/** Everything that a node has on its disk. */
+/** A copy of everything on a node's disk. */
 export interface DiskCopy {
   readonly log: HeldLog
   readonly checkpoint: CheckpointingRecorder['checkpoint']
@@ -32,7 +32,7 @@ export class RollbackCluster {
     return { log: node.log.reopened(), checkpoint: recorderOf(node).checkpoint }
   }
 
-  /** Crashes the node if it runs, and starts it on its own disk or on a copy. */
+  /** Crashes the node if it is running, and starts it from its own disk or from a copy. */
   async restart(node: TestNode, disk = this.copyOf(node)): Promise<void> {
     const { cluster } = this
     if (node.isUp) cluster.crash(node)
@@ -43,7 +43,7 @@ export class RollbackCluster {
     recorderOf(node).connect(node.consensus, GROUP)
   }
 
-  /** Proposes the texts at the leader without waiting for their results, and lets all members learn what is committed. */
+  /** Proposes the texts on the leader without awaiting their results, and lets all members learn the commit index. */
   async write(texts: readonly string[]): Promise<void> {
     const { cluster } = this
     await cluster.until(() => cluster.leader !== undefined)
@@ -51,7 +51,7 @@ export class RollbackCluster {
     await cluster.advance(300)
   }
 
-  /** Takes a checkpoint, so that the node's log is empty. */
+  /** Takes a checkpoint, which leaves the node's log empty. */
   async compact(node: TestNode): Promise<void> {
     recorderOf(node).takeCheckpoint!()
     await this.cluster.advance(1100)

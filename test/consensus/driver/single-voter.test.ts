@@ -46,7 +46,7 @@ const outcome = (promise: Promise<unknown>) =>
 
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
-t.test('the only member of a new group leads it after two writes', async t => {
+t.test('the only member of a new group becomes leader after two writes', async t => {
   const log = new HeldLog()
   const consensus = consensusOver(log)
   await consensus.open(new Map())
@@ -60,11 +60,11 @@ t.test('the only member of a new group leads it after two writes', async t => {
   t.same(
     log.appends.map(([part]) => part!.hardState.vote),
     [1, 1],
-    'each write has the whole hard state'
+    'each write includes the full hard state'
   )
 })
 
-t.test('entries are applied once, in the order of the proposals, and answer their proposers', async t => {
+t.test('entries are applied once, in proposal order, and their results go to the proposers', async t => {
   const { consensus, machines, log } = await started()
   const answers = await Promise.all(['a', 'b', 'c'].map(text => propose(consensus, 1, text)))
   t.same(answers, ['result of a', 'result of b', 'result of c'])
@@ -72,10 +72,10 @@ t.test('entries are applied once, in the order of the proposals, and answer thei
   t.same(machines[0].indexes, [3, 4, 5])
   t.match(consensus.applied(1), { index: 5, term: 2 })
   t.same(consensus.applied(9), START)
-  t.equal(log.appends.length, 1, 'proposals of one turn of the event loop share one write')
+  t.equal(log.appends.length, 1, 'proposals from one tick of the event loop share a write')
 })
 
-t.test('while one batch syncs the next one collects, for all groups together', async t => {
+t.test('while one batch is being fsynced, the next one fills with entries from all groups', async t => {
   const { consensus, log, machines } = await started()
   log.hold()
   const first = propose(consensus, 1, 'a')
@@ -83,7 +83,7 @@ t.test('while one batch syncs the next one collects, for all groups together', a
   const others = [propose(consensus, 2, 'b'), propose(consensus, 1, 'c'), propose(consensus, 2, 'd')]
   await turn()
   t.equal(log.held, 1, 'one write at a time')
-  t.same(machines[0].applied, [], 'nothing is applied before it is synced')
+  t.same(machines[0].applied, [], 'nothing is applied before it is durable')
   log.letGo()
   await first
   await turn()
@@ -98,7 +98,7 @@ t.test('while one batch syncs the next one collects, for all groups together', a
   t.equal(log.underWayMost, 1)
 })
 
-t.test('a slow state machine does not delay the log, and the order is kept', async t => {
+t.test('a slow state machine neither delays log writes nor reorders entries', async t => {
   const { consensus, log, machines } = await started()
   let release = () => {}
   machines[0].slow = new Promise(resolve => {
@@ -116,7 +116,7 @@ t.test('a slow state machine does not delay the log, and the order is kept', asy
   t.same(machines[0].applied, ['a', 'b'])
 })
 
-t.test('a round that the state machine has not finished delays the next one, but no other group', async t => {
+t.test("an unfinished apply round delays the group's next round, but not other groups", async t => {
   const { consensus, machines } = await started()
   let release = () => {}
   machines[0].slowRound = new Promise(resolve => {
@@ -134,7 +134,7 @@ t.test('a round that the state machine has not finished delays the next one, but
 })
 
 t.test(
-  'a full disk: pending proposals get an error, new ones are refused, and writes continue when there is space',
+  'on a full disk, pending and new proposals are rejected, and writes resume once there is space',
   async t => {
     const { consensus, log, machines, clock } = await started()
     log.hold()
@@ -149,18 +149,18 @@ t.test(
     t.ok((await outcome(propose(consensus, 1, 'd'))) instanceof StorageFullError)
     t.equal(log.held, 0)
     clock.advance(250)
-    t.equal(log.held, 1, 'the write is repeated')
+    t.equal(log.held, 1, 'the write is retried')
     log.refuse(new StorageFullError('the disk is full'))
     await turn()
     clock.advance(250)
     log.release()
     await turn()
-    t.same(machines[0].applied, ['a', 'b', 'c'], 'entries that were in the log are kept')
+    t.same(machines[0].applied, ['a', 'b', 'c'], 'entries that were already in the log are retained')
     t.equal(await propose(consensus, 1, 'e'), 'result of e')
   }
 )
 
-t.test('a state machine that throws stops its own group, with the reason, and no other', async t => {
+t.test('a state machine that throws stops only its own group, and the reason is reported', async t => {
   const failed: unknown[] = []
   const { consensus, machines } = await started(1000, {
     events: { failed: (group, error) => failed.push([group, error.message]) }
@@ -189,7 +189,7 @@ t.test('a state machine that throws stops its own group, with the reason, and no
   t.equal(consensus.metrics.failedGroups, 1)
 })
 
-t.test('proposals above the limit of the queue are refused, and accepted again when it is empty', async t => {
+t.test('proposals beyond the queue limit are rejected until the queue drains', async t => {
   const { consensus, log } = await started(10)
   log.hold()
   const large = propose(consensus, 1, 'larger than the bound')
@@ -211,7 +211,7 @@ t.test('proposals above the limit of the queue are refused, and accepted again w
   t.equal(consensus.metrics.refusedProposals, 2)
 })
 
-t.test('a restart applies the entries above the checkpoint again, and continues after them', async t => {
+t.test('a restart replays the entries above the checkpoint, and continues after them', async t => {
   const { consensus, log } = await started()
   for (const text of ['aaaa', 'bbbb', 'cccc', 'a very long entry', 'ffff']) await propose(consensus, 1, text)
   const checkpoint = { ...consensus.applied(1), index: 3 }
@@ -222,7 +222,7 @@ t.test('a restart applies the entries above the checkpoint again, and continues 
   const machine = new Recorder()
   await again.start(1, machine, checkpoint)
   t.same(machine.applied, ['bbbb', 'cccc', 'a very long entry', 'ffff'])
-  t.ok(disk.reads.length > 2, 'in pieces')
+  t.ok(disk.reads.length > 2, 'in chunks')
   t.equal(disk.appends.length, 2, 'two writes')
   t.equal(await propose(again, 1, 'new'), 'result of new')
   t.equal(again.replayBytes, again.replayBytes)
@@ -235,7 +235,7 @@ t.test('a restart applies the entries above the checkpoint again, and continues 
   t.match(await outcome(propose(third, 1, 'x')), /is not running on this node/)
 })
 
-t.test('entries that do not fit into memory are read again piece by piece', async t => {
+t.test('entries that do not fit in memory are reloaded in chunks', async t => {
   const { consensus, log } = await started(1_000_000)
   const texts = Array.from({ length: 50 }, (_, i) => `entry ${i} ${'x'.repeat(100)}`)
   await Promise.all(texts.map(text => propose(consensus, 1, text)))
@@ -249,7 +249,7 @@ t.test('entries that do not fit into memory are read again piece by piece', asyn
   t.ok(again.cache.loads > 5)
 })
 
-t.test('a log without founding entries belongs to its node alone', async t => {
+t.test('a log without bootstrap entries belongs to a single-node group', async t => {
   const log = new HeldLog()
   const entries = ['a', 'b'].map((text, i) => ({ index: i + 1, term: 1, kind: 0, data: Buffer.from(text) }))
   await log.append([{ group: 1, entries, hardState: { term: 1, vote: 0, commit: 0 } }])
@@ -260,7 +260,7 @@ t.test('a log without founding entries belongs to its node alone', async t => {
   t.match(consensus.status(1), { role: 'leader', self: 1 })
 })
 
-t.test('a removed group refuses waiting and new proposals, and its log is deleted', async t => {
+t.test('a removed group rejects pending and new proposals, and its log is deleted', async t => {
   const { consensus, log, machines } = await started()
   log.hold()
   const written = outcome(propose(consensus, 1, 'a'))
@@ -279,7 +279,7 @@ t.test('a removed group refuses waiting and new proposals, and its log is delete
   t.equal(await propose(consensus, 2, 'goes on'), 'result of goes on')
 })
 
-t.test('close finishes pending proposals and refuses new ones', async t => {
+t.test('close completes pending proposals and rejects new ones', async t => {
   const { consensus, log, machines } = await started()
   log.hold()
   const first = propose(consensus, 1, 'a')
@@ -298,23 +298,20 @@ t.test('close finishes pending proposals and refuses new ones', async t => {
   t.equal(log.closed, true)
 })
 
-t.test(
-  'a read of a group with one voter needs no other node, and shows everything committed before',
-  async t => {
-    const { consensus, log, machines } = await started()
-    await consensus.readBarrier(1)
-    log.hold()
-    const first = propose(consensus, 1, 'a')
-    await consensus.readBarrier(1)
-    t.same(machines[0].applied, [], 'the read does not wait for uncommitted entries')
-    log.release()
-    await first
-    await consensus.readBarrier(1)
-    await t.rejects(consensus.readBarrier(9), /is not running on this node/)
-  }
-)
+t.test('a read on a sole voter needs no other node, and sees everything committed before it', async t => {
+  const { consensus, log, machines } = await started()
+  await consensus.readBarrier(1)
+  log.hold()
+  const first = propose(consensus, 1, 'a')
+  await consensus.readBarrier(1)
+  t.same(machines[0].applied, [], 'the read does not wait for uncommitted entries')
+  log.release()
+  await first
+  await consensus.readBarrier(1)
+  await t.rejects(consensus.readBarrier(9), /is not running on this node/)
+})
 
-t.test('a write that fails for another reason than a full disk stops the groups in it', async t => {
+t.test('a write that fails for any reason other than a full disk stops the groups in it', async t => {
   const { consensus, log } = await started()
   log.hold()
   const written = outcome(propose(consensus, 1, 'a'))

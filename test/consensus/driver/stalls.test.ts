@@ -3,7 +3,7 @@ import { StorageFullError } from '../../../src/storage/index.js'
 import { Recorder } from './recorder.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
-t.test('a disk that is stalled for 5 seconds stops no group', async t => {
+t.test('a 5-second disk stall does not stop any group', async t => {
   const cluster = await TestCluster.start({ groups: 3 })
   const { a, b, c } = cluster
   a.consensus.campaign(2)
@@ -12,11 +12,15 @@ t.test('a disk that is stalled for 5 seconds stops no group', async t => {
   a.log.hold()
   const slow = outcome(cluster.propose(a, 'slow'))
   await cluster.settle()
-  t.equal(a.status.commit, a.status.last, 'the two others are a majority without the leader')
+  t.equal(a.status.commit, a.status.last, 'the other two form a quorum without the leader')
   cluster.network.isolate('c')
   void outcome(cluster.propose(a, 'of two'))
   await cluster.settle()
-  t.equal(a.status.commit, a.status.last - 1, 'entries that the leader has not stored do not count')
+  t.equal(
+    a.status.commit,
+    a.status.last - 1,
+    'the leader does not count towards entries that it has not stored'
+  )
   cluster.network.heal()
   for (let second = 1; second <= 5; second++) {
     const answer = cluster.propose(b, `${second}`, 3)
@@ -37,7 +41,7 @@ t.test('a disk that is stalled for 5 seconds stops no group', async t => {
 })
 
 t.test(
-  'a leader that was frozen for 5 seconds is replaced, and answers no stale reads afterwards',
+  'a leader that was frozen for 5 seconds is replaced, and serves no stale reads afterwards',
   async t => {
     const cluster = await TestCluster.start()
     const { a, b, c } = cluster
@@ -52,8 +56,8 @@ t.test(
     await cluster.advance(5000)
     const next = [b, c].find(({ status }) => status.role === 'leader')!
     t.equal(await cluster.propose(next, 'meanwhile'), 'result of meanwhile')
-    t.equal(a.status.role, 'leader', 'the old leader does not know it')
-    // The read arrives before the old leader has read the messages of the others.
+    t.equal(a.status.role, 'leader', 'the old leader does not know that it was deposed')
+    // The read arrives before the old leader has processed its peers' messages.
     let seen: readonly string[] | undefined
     const read = a.consensus.readBarrier(GROUP).then(() => {
       seen = [...a.machine.applied]
@@ -71,7 +75,7 @@ t.test(
 )
 
 t.test(
-  'a leader whose disk is stalled stays leader if the others are no majority: reads continue',
+  'a leader with a stalled disk keeps leading and serving reads if the others do not form a quorum',
   async t => {
     const cluster = await TestCluster.start({ roles: ['PRIMARY', 'PRIMARY'] })
     const { a } = cluster
@@ -112,7 +116,7 @@ t.test('a group that is removed while its entries fill a batch does not block th
   t.equal(await other, 'result of goes on')
 })
 
-t.test('a disk that becomes full during a stop does not delay the stop forever', async t => {
+t.test('a disk that fills up during shutdown does not block it forever', async t => {
   const cluster = await TestCluster.start({ roles: ['PRIMARY'] })
   const { a } = cluster
   a.log.hold()
@@ -131,7 +135,7 @@ t.test('a disk that becomes full during a stop does not delay the stop forever',
   if (isClosed) await closing
 })
 
-t.test('a member that cannot apply its entries, because its disk is full, starts all the same', async t => {
+t.test('a member starts even if a full disk keeps it from applying its entries', async t => {
   let room = () => {}
   const isFull = new Promise<void>(resolve => {
     room = resolve

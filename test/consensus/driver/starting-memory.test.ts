@@ -28,7 +28,7 @@ async function starting(cacheBytesMax: number) {
   return { cache, start }
 }
 
-t.test('groups that start at the same time share the memory for entries that they will apply', async t => {
+t.test('groups that start concurrently share the cache for the entries they are about to apply', async t => {
   const logBytes = ENTRIES * (BYTES + OVERHEAD)
   const { cache, start } = await starting(2 * 3.5 * logBytes)
   const groups = Array.from({ length: GROUPS }, (_, i) => i + 1)
@@ -42,11 +42,11 @@ t.test('groups that start at the same time share the memory for entries that the
   )
   const kept = foundations.filter(foundation => foundation.cachedEntries.length > 0)
   t.ok(bytesMax <= 3.5 * logBytes, `${bytesMax} bytes`)
-  t.equal(cache.bytes, kept.length * logBytes, 'memory is reserved only for entries that are kept')
+  t.equal(cache.bytes, kept.length * logBytes, 'memory is reserved only for cached entries')
   t.ok(kept.length < GROUPS)
   t.ok(
     kept.every(foundation => foundation.cachedEntries.length === ENTRIES),
-    'a group keeps all of its entries or none'
+    'a group caches either all of its entries or none'
   )
 
   for (const group of groups) cache.release(group)

@@ -4,7 +4,7 @@ import { RollbackCluster, texts } from './rollback-cluster.js'
 const start = () => RollbackCluster.start(['PRIMARY', 'PRIMARY', 'PRIMARY'])
 
 t.test(
-  'a replica whose apply has had another effect reports it, also after later entries and a restart',
+  'a replica whose apply had a different effect reports it, even after later entries and a restart',
   async t => {
     const world = await start()
     const { a, b, c } = world.cluster
@@ -15,7 +15,7 @@ t.test(
     await world.cluster.advance(1500)
     t.type(b.status.stateDiffersAt, 'number')
     t.ok(b.consensus.metrics.digestMismatches > 0)
-    t.equal(b.status.role, 'follower', 'it is not stopped')
+    t.equal(b.status.role, 'follower', 'the replica keeps running')
     t.strictSame([a.status.stateDiffersAt, c.status.stateDiffersAt], [undefined, undefined])
     t.ok(c.consensus.metrics.digestComparisons > 0)
 
@@ -25,7 +25,7 @@ t.test(
   }
 )
 
-t.test('a state from the leader ends the mismatch', async t => {
+t.test('a state transfer from the leader clears the mismatch', async t => {
   const world = await start()
   const { a, b } = world.cluster
   b.machine.stateDigest = () => 1
@@ -43,7 +43,7 @@ t.test('a state from the leader ends the mismatch', async t => {
 })
 
 t.test(
-  'a replica with a checkpoint of an earlier release adopts the leader’s value, and is compared from then on',
+  "a replica with a checkpoint from an older release adopts the leader's digest, and is compared from then on",
   async t => {
     const world = await start()
     const { a, b, c } = world.cluster

@@ -12,7 +12,7 @@ async function startCluster(t: Test, options: Partial<ConsensusOptions> = {}): P
   return cluster
 }
 
-/** c lacks 50 entries, and the leader's log no longer has them. */
+/** Leaves c 50 entries behind, and compacts them out of the leader's log. */
 async function leftBehind(t: Test, cluster: TestCluster): Promise<string[]> {
   cluster.network.isolate('c')
   const texts = Array.from({ length: 50 }, (_, i) => `entry ${i}`)
@@ -23,7 +23,7 @@ async function leftBehind(t: Test, cluster: TestCluster): Promise<string[]> {
   return texts
 }
 
-t.test('a member that lacks compacted entries gets the state, then the log', async t => {
+t.test('a member that is missing compacted entries receives the state, then the log', async t => {
   const cluster = await startCluster(t)
   const texts = await leftBehind(t, cluster)
   await cluster.propose(cluster.a, 'above the checkpoint')
@@ -42,7 +42,7 @@ t.test('a member that lacks compacted entries gets the state, then the log', asy
   t.equal(cluster.c.consensus.applied(GROUP).digest, cluster.a.consensus.applied(GROUP).digest)
 })
 
-t.test('after a restart the installed state and the log continue together', async t => {
+t.test('after a restart, the log continues from the installed state', async t => {
   const cluster = await startCluster(t)
   await leftBehind(t, cluster)
   cluster.network.heal()
@@ -71,12 +71,12 @@ t.test('a new member joins a group whose first entries are compacted', async t =
   t.equal(d.machine.applied.length, 30)
   t.match(d.status.membership, { self: 4, conf: { voters: [1, 2, 3, 4] } })
   const { position } = recorderOf(cluster.a).checkpoint!
-  t.ok(position.membership!.conf.learners.includes(4), 'a checkpoint was taken that contains the new member')
+  t.ok(position.membership!.conf.learners.includes(4), 'a checkpoint that includes the new member was taken')
 })
 
 for (const stateOnJoin of [true, false]) {
   const first = stateOnJoin ? 'the state and then the log' : 'the log alone'
-  t.test(`a new member gets ${first}, as force-snapshot-on-join says`, async t => {
+  t.test(`a new member receives ${first}, depending on force-snapshot-on-join`, async t => {
     const cluster = await startCluster(t, { stateOnJoin })
     for (let i = 0; i < 30; i++) await cluster.propose(cluster.a, `${i}`)
     const d = await cluster.addNode('d', 4)
@@ -92,7 +92,7 @@ for (const stateOnJoin of [true, false]) {
   })
 }
 
-t.test('a broken transfer is repeated; until then the old state stays', async t => {
+t.test('a failed transfer is retried, and the old state stays in place until then', async t => {
   const cluster = await startCluster(t)
   await cluster.propose(cluster.a, 'old')
   await cluster.advance(400)
@@ -107,7 +107,7 @@ t.test('a broken transfer is repeated; until then the old state stays', async t 
   await cluster.until(() => cluster.c.machine.applied.length === 51)
 })
 
-t.test('nothing is applied and no term changes while a state is being installed', async t => {
+t.test('nothing is applied and the term does not change while a state is being installed', async t => {
   const cluster = await startCluster(t)
   await leftBehind(t, cluster)
   let go = () => {}
@@ -119,8 +119,8 @@ t.test('nothing is applied and no term changes while a state is being installed'
   await cluster.until(() => cluster.c.consensus.transfers.stats.receivedChunks === 5)
   await cluster.advance(5000)
   const { term } = cluster.c.status
-  t.equal(term, cluster.a.status.term, 'it did not campaign')
-  t.equal(cluster.c.status.role, 'follower', 'it did not even start a pre-vote')
+  t.equal(term, cluster.a.status.term, 'the member did not campaign')
+  t.equal(cluster.c.status.role, 'follower', 'the member did not even start a pre-vote')
   t.equal(recorderOf(cluster.c).installs, 0)
   go()
   await cluster.until(() => cluster.c.machine.applied.length === 50)
@@ -144,7 +144,7 @@ t.test('a read times out as usual while a state is being installed', async t => 
   await cluster.until(() => cluster.c.machine.applied.length === 50)
 })
 
-t.test('a state of an earlier term is refused before it is installed', async t => {
+t.test('a state from a stale term is rejected before it is installed', async t => {
   const cluster = await startCluster(t)
   await leftBehind(t, cluster)
   recorderOf(cluster.b).takeCheckpoint!()
@@ -178,7 +178,7 @@ t.test('a state of an earlier term is refused before it is installed', async t =
   t.equal(cluster.leader, cluster.b)
 })
 
-t.test('log entries after a state that is being sent are not deleted', async t => {
+t.test('the log is not compacted past a state that is being sent', async t => {
   const cluster = await startCluster(t)
   await leftBehind(t, cluster)
   let go = () => {}
@@ -197,50 +197,50 @@ t.test('log entries after a state that is being sent are not deleted', async t =
   t.equal(recorderOf(cluster.c).installs, 1)
 })
 
+t.test('removing a group while an installation waits for the state machine closes the transfer', async t => {
+  const cluster = await startCluster(t)
+  let finish = () => {}
+  cluster.c.machine.slow = new Promise(resolve => {
+    finish = resolve
+  })
+  await cluster.propose(cluster.a, 'slow')
+  await cluster.advance(400)
+  await leftBehind(t, cluster)
+  const { consensus } = cluster.c
+  const { stats } = consensus.transfers
+  cluster.network.heal()
+  await cluster.until(() => stats.receivedChunks === 6)
+  consensus.remove(GROUP)
+  finish()
+  await cluster.until(() => stats.receiving === 0)
+  t.equal(recorderOf(cluster.c).installs, 0)
+})
+
 t.test(
-  'a group that is removed while a state waits for its machine does not keep the transfer open',
+  'a member that has only missed elections needs no state transfer, even after a checkpoint',
   async t => {
     const cluster = await startCluster(t)
-    let finish = () => {}
-    cluster.c.machine.slow = new Promise(resolve => {
-      finish = resolve
-    })
-    await cluster.propose(cluster.a, 'slow')
-    await cluster.advance(400)
-    await leftBehind(t, cluster)
-    const { consensus } = cluster.c
-    const { stats } = consensus.transfers
+    const { a, b, c } = cluster
+    await cluster.propose(a, 'before')
+    await cluster.advance(3000)
+    cluster.network.isolate('c')
+    for (const [from, to] of [
+      [a, b],
+      [b, a]
+    ] as const) {
+      await from.consensus.transferLeadership(GROUP, to.name)
+      await cluster.advance(400)
+      for (const node of [a, b]) recorderOf(node).takeCheckpoint!()
+    }
+    t.equal(a.log.firstIndex(GROUP), c.status.last + 3, 'the journal does not have the two entries')
     cluster.network.heal()
-    await cluster.until(() => stats.receivedChunks === 6)
-    consensus.remove(GROUP)
-    finish()
-    await cluster.until(() => stats.receiving === 0)
-    t.equal(recorderOf(cluster.c).installs, 0)
+    await cluster.until(() => c.status.applied === a.status.applied)
+    t.equal(recorderOf(c).installs, 0)
+    t.equal(c.consensus.applied(GROUP).digest, a.consensus.applied(GROUP).digest)
   }
 )
 
-t.test('a member that has missed only elections needs no state, also after a checkpoint', async t => {
-  const cluster = await startCluster(t)
-  const { a, b, c } = cluster
-  await cluster.propose(a, 'before')
-  await cluster.advance(3000)
-  cluster.network.isolate('c')
-  for (const [from, to] of [
-    [a, b],
-    [b, a]
-  ] as const) {
-    await from.consensus.transferLeadership(GROUP, to.name)
-    await cluster.advance(400)
-    for (const node of [a, b]) recorderOf(node).takeCheckpoint!()
-  }
-  t.equal(a.log.firstIndex(GROUP), c.status.last + 3, 'the journal does not have the two entries')
-  cluster.network.heal()
-  await cluster.until(() => c.status.applied === a.status.applied)
-  t.equal(recorderOf(c).installs, 0)
-  t.equal(c.consensus.applied(GROUP).digest, a.consensus.applied(GROUP).digest)
-})
-
-t.test('a node holds few states open, and the other groups follow without a pause', async t => {
+t.test('a node keeps only a few states open, and waiting groups follow without delay', async t => {
   const machine = () => {
     const recorder = new CheckpointingRecorder()
     recorder.transfer.isSmall = () => true

@@ -33,7 +33,7 @@ async function stored(count: number, limits: Partial<Limits> = {}) {
   return { log, cache, view: open(), open, failures, loaded: () => loaded }
 }
 
-t.test('entries that are not in memory are read in the background, once, in pieces', async t => {
+t.test('entries that are not in memory are loaded once, in the background and in chunks', async t => {
   const { view, log, loaded } = await stored(50, { loadBytesMax: 1000 })
   t.equal(view.entries(5, 51, 10_000), undefined)
   t.equal(view.entries(5, 51, 10_000), undefined)
@@ -47,7 +47,7 @@ t.test('entries that are not in memory are read in the background, once, in piec
   t.equal(view.term(51), undefined)
 })
 
-t.test('entries that are handed to the writer are visible at once, and replace all later ones', async t => {
+t.test('entries passed to the writer are visible immediately, and overwrite all later ones', async t => {
   const { view } = await stored(10)
   view.put(entries(11, 15, 2))
   t.equal(view.lastIndex(), 15)
@@ -59,14 +59,14 @@ t.test('entries that are handed to the writer are visible at once, and replace a
   t.same(indexes(view.entries(8, 10, 10_000)), [8, 9])
 })
 
-t.test('a piece that was truncated while it was being read is not used', async t => {
+t.test('a chunk that was truncated while being loaded is discarded', async t => {
   const { view, log, loaded } = await stored(10)
   log.holdReads()
   t.equal(view.entries(3, 11, 10_000), undefined)
   view.put(entries(5, 6, 2))
   log.releaseReads()
   await settled()
-  t.equal(loaded(), 1, 'the core asks again')
+  t.equal(loaded(), 1, 'the core retries')
   t.equal(view.entries(3, 7, 10_000), undefined)
   await settled()
   t.same(
@@ -76,12 +76,12 @@ t.test('a piece that was truncated while it was being read is not used', async t
 })
 
 t.test(
-  'the memory of all groups is bounded; entries that are not stored and applied are never dropped',
+  'the cache is bounded across all groups, but never evicts entries before they are stored and applied',
   async t => {
     const { cache, open } = await stored(1, { cacheBytesMax: 20_000 })
     const views = [open(1), open(2), open(3)]
     for (const view of views) view.put(entries(view.lastIndex() + 1, view.lastIndex() + 100))
-    t.ok(cache.bytes > 50_000, 'nothing could be dropped')
+    t.ok(cache.bytes > 50_000, 'nothing could be evicted')
     views[0]!.settle(101, 0)
     views[1]!.settle(50, 0)
     views[2]!.put(entries(101, 101))
@@ -108,7 +108,7 @@ t.test('the number of concurrent reads is limited', async t => {
   for (const view of views) t.ok(view.entries(1, 51, 100))
 })
 
-t.test('pieces that were read may use only a part of the memory; the oldest are dropped first', async t => {
+t.test('loaded chunks may use only a fraction of the cache, and the oldest are evicted first', async t => {
   const { cache, view } = await stored(100, { loadBytesMax: 1000, cacheBytesMax: 20_000 })
   for (const from of [1, 20, 40, 60, 80]) {
     view.entries(from, 101, 10_000)

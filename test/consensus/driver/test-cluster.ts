@@ -46,7 +46,7 @@ export class TestNode {
   }
 }
 
-/** The common clock, as seen by one process, which can be frozen. */
+/** One process's view of the shared clock, which can be frozen. */
 class NodeClock implements Clock {
   isFrozen = false
   readonly #overdue = new Set<() => void>()
@@ -73,7 +73,7 @@ class NodeClock implements Clock {
     this.inner.defer(() => this.#run(task))
   }
 
-  /** Runs each overdue timer once, however often it was due. */
+  /** Runs each overdue timer once, no matter how many times it was due. */
   runOverdue(): void {
     const tasks = [...this.#overdue]
     this.#overdue.clear()
@@ -86,7 +86,7 @@ class NodeClock implements Clock {
   }
 }
 
-/** Several nodes in one process over a network in memory, with a clock that the test moves. */
+/** Several nodes in one process, with an in-memory network and a clock that the test controls. */
 export class TestCluster {
   readonly clock = new ManualClock()
   readonly network = new MemoryNetwork()
@@ -154,7 +154,7 @@ export class TestCluster {
     return node
   }
 
-  /** Adds a node without the group. It is not in `nodes`. */
+  /** Adds a node that does not run the group. It is not listed in `nodes`. */
   async addBareNode(name: string): Promise<TestNode> {
     const node = new TestNode(name, new HeldLog())
     this.#build(node)
@@ -162,7 +162,7 @@ export class TestCluster {
     return node
   }
 
-  /** Ends the process without a stop. Its disk stays. */
+  /** Kills the node's process without a clean shutdown. Its disk survives. */
   crash(node: TestNode): void {
     this.network.remove(node.name)
     node.isUp = false
@@ -173,7 +173,7 @@ export class TestCluster {
     await this.startNode(node, this.nodes.indexOf(node) + 1)
   }
 
-  /** Restarts a node with the state of a checkpoint. */
+  /** Restarts a node from a checkpoint. */
   async restartAt(
     node: TestNode,
     checkpoint: { readonly position: GroupPosition; readonly state: readonly string[] }
@@ -187,7 +187,7 @@ export class TestCluster {
     await node.consensus.start(GROUP, machine, position)
   }
 
-  /** Freezes the process: none of its timers runs. */
+  /** Freezes the node's process, so that none of its timers run. */
   freeze(node: TestNode): { thaw: () => void } {
     node.clock.isFrozen = true
     return {
@@ -206,7 +206,7 @@ export class TestCluster {
     return node
   }
 
-  /** Waits until nothing more happens without a change of the clock. */
+  /** Waits until nothing more can happen without advancing the clock. */
   async settle(): Promise<void> {
     for (let quiet = 0; quiet < 6; ) {
       await new Promise(resolve => setImmediate(resolve))
@@ -216,7 +216,7 @@ export class TestCluster {
     }
   }
 
-  /** Moves the clock in steps of half a tick, and waits after each step until all work is done. */
+  /** Advances the clock half a tick at a time, letting all work settle after each step. */
   async advance(ms: number): Promise<void> {
     for (let passed = 0; passed < ms; passed += 50) {
       this.clock.advance(50)
@@ -226,7 +226,7 @@ export class TestCluster {
 
   async until(holds: () => boolean, withinMs = 20_000): Promise<void> {
     for (let passed = 0; !holds(); passed += 50) {
-      if (passed >= withinMs) throw new Error(`not within ${withinMs} ms`)
+      if (passed >= withinMs) throw new Error(`timed out after ${withinMs} ms`)
       await this.advance(50)
     }
   }

@@ -4,7 +4,7 @@ import { NotLeaderError, NotStoredError, OutcomeUnknownError } from '../../../sr
 import { Recorder } from './recorder.js'
 import { GROUP, outcome, TestCluster, type TestNode } from './test-cluster.js'
 
-t.test('three founders elect a leader, and all of them apply a proposal', async t => {
+t.test('three initial members elect a leader, and all of them apply a proposal', async t => {
   const cluster = await TestCluster.start()
   t.equal(cluster.leader, cluster.a)
   t.equal(await cluster.propose(cluster.a, 'x').then(async result => result), 'result of x')
@@ -22,7 +22,7 @@ t.test('three founders elect a leader, and all of them apply a proposal', async 
   )
 })
 
-t.test('without messages from the leader, another member is elected after a timeout', async t => {
+t.test('if the leader goes silent, another member is elected after a timeout', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'before')
   cluster.crash(cluster.a)
@@ -36,7 +36,7 @@ t.test('without messages from the leader, another member is elected after a time
   t.same(cluster.a.machine.applied, ['before', 'after'])
 })
 
-t.test('a follower refuses proposals and says who leads', async t => {
+t.test('a follower rejects proposals and names the leader', async t => {
   const cluster = await TestCluster.start()
   const error = await outcome(cluster.propose(cluster.b, 'x'))
   t.ok(error instanceof NotLeaderError)
@@ -65,7 +65,7 @@ t.test('without a leader, a proposal waits until there is one', async t => {
 })
 
 t.test(
-  'a proposal at an isolated leader is certainly not stored once the others have replaced it',
+  'a proposal on an isolated leader is reported as not stored once that leader has been replaced',
   async t => {
     const cluster = await TestCluster.start()
     cluster.network.isolate('a')
@@ -82,7 +82,7 @@ t.test(
 )
 
 t.test(
-  'a proposal that is not confirmed in time has an unknown outcome, and may be stored later',
+  'a proposal that is not committed in time has an unknown outcome, and may be stored later',
   async t => {
     const cluster = await TestCluster.start()
     cluster.network.isolate('a')
@@ -101,31 +101,34 @@ t.test(
   }
 )
 
-t.test('a leader sends appends before its own write ends; followers acknowledge after theirs', async t => {
-  const cluster = await TestCluster.start()
-  for (const { log } of cluster.nodes) log.hold()
-  cluster.network.sent.length = 0
-  const proposal = cluster.propose(cluster.a, 'x')
-  await cluster.settle()
-  const typesOf = (node: string) =>
-    cluster.network.sent
-      .filter(({ from }) => from === node)
-      .flatMap(sent => sent.messages.map(m => m.message.type))
-  t.same(typesOf('a'), [MessageType.append, MessageType.append])
-  t.same(typesOf('b'), [], 'nothing is acknowledged before it is on disk')
-  cluster.b.log.release()
-  await cluster.settle()
-  t.same(typesOf('b'), [MessageType.appendResponse])
-  t.same(cluster.a.machine.applied, [], "the leader's own write counts like others'")
-  cluster.c.log.release()
-  await cluster.settle()
-  t.equal(cluster.a.status.commit, 5, 'a majority does not need the leader')
-  t.same(cluster.a.machine.applied, [], 'but a node applies only entries that are on its own disk')
-  cluster.a.log.release()
-  t.equal(await proposal, 'result of x')
-})
+t.test(
+  'a leader sends appends before its own write completes, and followers acknowledge after theirs',
+  async t => {
+    const cluster = await TestCluster.start()
+    for (const { log } of cluster.nodes) log.hold()
+    cluster.network.sent.length = 0
+    const proposal = cluster.propose(cluster.a, 'x')
+    await cluster.settle()
+    const typesOf = (node: string) =>
+      cluster.network.sent
+        .filter(({ from }) => from === node)
+        .flatMap(sent => sent.messages.map(m => m.message.type))
+    t.same(typesOf('a'), [MessageType.append, MessageType.append])
+    t.same(typesOf('b'), [], 'nothing is acknowledged before it is durable')
+    cluster.b.log.release()
+    await cluster.settle()
+    t.same(typesOf('b'), [MessageType.appendResponse])
+    t.same(cluster.a.machine.applied, [], "the leader's own write counts like any other")
+    cluster.c.log.release()
+    await cluster.settle()
+    t.equal(cluster.a.status.commit, 5, 'a quorum does not have to include the leader')
+    t.same(cluster.a.machine.applied, [], 'a node only applies entries that are on its own disk')
+    cluster.a.log.release()
+    t.equal(await proposal, 'result of x')
+  }
+)
 
-t.test('a repeated append is acknowledged only after the write that is under way', async t => {
+t.test('a duplicate append is acknowledged only after the write in flight completes', async t => {
   const cluster = await TestCluster.start()
   cluster.b.log.hold()
   let copy: (() => void) | undefined
@@ -150,7 +153,7 @@ t.test('a repeated append is acknowledged only after the write that is under way
   t.ok(cluster.network.sent.some(({ from }) => from === 'b'))
 })
 
-t.test('each write has the whole hard state; a commit index alone is not written', async t => {
+t.test('each write includes the full hard state, and a commit index alone is not written', async t => {
   const cluster = await TestCluster.start()
   for (const { log } of cluster.nodes) log.appends.length = 0
   await cluster.propose(cluster.a, 'x')
@@ -180,16 +183,16 @@ t.test('many groups share one write and one call per peer and round', async t =>
   t.equal(cluster.b.log.appends.length, 1)
   const sentToB = () => cluster.network.sent.filter(({ from, to }) => from === 'a' && to === 'b').length
   const sentByB = () => cluster.network.sent.filter(({ from }) => from === 'b').length
-  t.same([sentToB(), sentByB()], [1, 1], 'appends, and answers')
+  t.same([sentToB(), sentByB()], [1, 1], 'appends and their responses')
   for (let passed = 0; passed < 4; passed++) {
     cluster.clock.advance(1)
     await cluster.settle()
   }
-  t.same([sentToB(), sentByB()], [2, 2], 'then all commits, and answers')
+  t.same([sentToB(), sentByB()], [2, 2], 'then all commits and their responses')
 })
 
 t.test(
-  'a group that fails on one node neither votes nor acknowledges there; the other members continue',
+  'a group that fails on one node neither votes nor acknowledges there, and the other members continue',
   async t => {
     const cluster = await TestCluster.start({ groups: 2 })
     cluster.a.consensus.campaign(2)
@@ -199,7 +202,7 @@ t.test(
     await cluster.advance(400)
     t.equal(cluster.c.status.role, 'fatal')
     const leaderOn = ({ consensus }: TestNode) => consensus.leaderOf(GROUP)
-    t.same(cluster.nodes.map(leaderOn), ['a', 'a', undefined], 'the stopped group does not know who leads')
+    t.same(cluster.nodes.map(leaderOn), ['a', 'a', undefined], 'the stopped group reports no leader')
     t.match(cluster.c.events, [/failed: .*has stopped at log index/])
     cluster.network.sent.length = 0
     await cluster.propose(cluster.a, 'more')
@@ -214,7 +217,7 @@ t.test(
   }
 )
 
-t.test('if the group stops on the leader, the others may still store the entries of its log', async t => {
+t.test('if the group stops on the leader, the others may still commit the entries in its log', async t => {
   const cluster = await TestCluster.start()
   cluster.a.machine.failsAt = 'x'
   const error = await outcome(cluster.propose(cluster.a, 'x'))
@@ -224,7 +227,7 @@ t.test('if the group stops on the leader, the others may still store the entries
 })
 
 t.test(
-  'a broken invariant of the core stops the group on this node, with the reason, and keeps its data',
+  'a violated core invariant stops the group on this node, reports the reason, and keeps the data',
   async t => {
     const cluster = await TestCluster.start()
     await cluster.propose(cluster.a, 'x')
@@ -241,7 +244,7 @@ t.test(
   }
 )
 
-t.test('messages from peers above the limit are dropped, and the peers send them again', async t => {
+t.test('peer messages beyond the inbox limit are dropped, and the peers resend them', async t => {
   const cluster = await TestCluster.start({ options: { limits: { inboxMessagesMax: 5 } } })
   const receiver = cluster.network.receiver('b')
   const flood = Array.from({ length: 20 }, () => ({
@@ -259,7 +262,7 @@ t.test('messages from peers above the limit are dropped, and the peers send them
   t.same(cluster.b.machine.applied, ['x'])
 })
 
-t.test('messages for another membership of this node are ignored', async t => {
+t.test('messages addressed to a different member id on this node are ignored', async t => {
   const cluster = await TestCluster.start()
   const before = cluster.b.consensus.metrics.misdirectedMessages
   const { message } = cluster.network.sent[0]!.messages[0]!
@@ -270,7 +273,7 @@ t.test('messages for another membership of this node are ignored', async t => {
   t.equal(cluster.b.consensus.metrics.misdirectedMessages, before + 2)
 })
 
-t.test('a slow follower gets the missing entries from the log of the leader, read in pieces', async t => {
+t.test("a slow follower catches up from the leader's log, which is loaded in chunks", async t => {
   const cluster = await TestCluster.start({
     options: { limits: { cacheBytesMax: 5000, loadBytesMax: 1000 } }
   })
@@ -283,7 +286,7 @@ t.test('a slow follower gets the missing entries from the log of the leader, rea
   t.equal(cluster.a.status.peers[1]!.match, cluster.a.status.last)
 })
 
-t.test('the founding members are the first entries of the log', async t => {
+t.test('the log starts with entries that add the initial members', async t => {
   const cluster = await TestCluster.start()
   const entries = await cluster.b.log.entries(GROUP, 1, 4, 10_000)
   t.same(
@@ -299,7 +302,7 @@ t.test('the founding members are the first entries of the log', async t => {
   t.match(cluster.b.status, { self: 2, membership: { conf: { voters: [1, 2, 3] } } })
 })
 
-t.test('a member that returns can start while new entries keep arriving', async t => {
+t.test('a returning member can finish starting while new entries keep arriving', async t => {
   let slow: Promise<void> | undefined
   const cluster = await TestCluster.start({ machine: () => Object.assign(new Recorder(), { slow }) })
   await cluster.propose(cluster.a, 'before')

@@ -32,22 +32,25 @@ function ticker() {
   return { subject, metrics, deferred, ticks, pass }
 }
 
-t.test('a tick is a heartbeat or a fifth of an election timeout, between 10 and 100 ms', t => {
-  const ticksFor = (heartbeatMs: number, minElectionMs: number, maxElectionMs: number) =>
-    computeTicks({ ...TIMING_DEFAULTS, heartbeatMs, minElectionMs, maxElectionMs })
-  t.same(computeTicks(TIMING_DEFAULTS), {
-    tickMs: 100,
-    electionTicks: 10,
-    electionTicksMax: 25,
-    heartbeatTicks: 3,
-    checkQuorumTicks: 25
-  })
-  t.match(ticksFor(50, 150, 300), { tickMs: 30, electionTicks: 5, electionTicksMax: 10, heartbeatTicks: 1 })
-  t.match(ticksFor(1, 1, 1), { tickMs: 10, electionTicks: 2, electionTicksMax: 2, heartbeatTicks: 1 })
-  t.match(ticksFor(5000, 60_000, 60_000), { tickMs: 100, heartbeatTicks: 50, electionTicks: 600 })
-  t.match(ticksFor(3000, 1000, 2500), { heartbeatTicks: 30, electionTicks: 31, electionTicksMax: 31 })
-  t.end()
-})
+t.test(
+  'a tick is the heartbeat interval or a fifth of the election timeout, clamped to between 10 and 100 ms',
+  t => {
+    const ticksFor = (heartbeatMs: number, minElectionMs: number, maxElectionMs: number) =>
+      computeTicks({ ...TIMING_DEFAULTS, heartbeatMs, minElectionMs, maxElectionMs })
+    t.same(computeTicks(TIMING_DEFAULTS), {
+      tickMs: 100,
+      electionTicks: 10,
+      electionTicksMax: 25,
+      heartbeatTicks: 3,
+      checkQuorumTicks: 25
+    })
+    t.match(ticksFor(50, 150, 300), { tickMs: 30, electionTicks: 5, electionTicksMax: 10, heartbeatTicks: 1 })
+    t.match(ticksFor(1, 1, 1), { tickMs: 10, electionTicks: 2, electionTicksMax: 2, heartbeatTicks: 1 })
+    t.match(ticksFor(5000, 60_000, 60_000), { tickMs: 100, heartbeatTicks: 50, electionTicks: 600 })
+    t.match(ticksFor(3000, 1000, 2500), { heartbeatTicks: 30, electionTicks: 31, electionTicksMax: 31 })
+    t.end()
+  }
+)
 
 t.test('ticks follow the clock, not the timer', t => {
   const { ticks, pass } = ticker()
@@ -58,7 +61,7 @@ t.test('ticks follow the clock, not the timer', t => {
   t.end()
 })
 
-t.test('after a stall one tick comes, then the sockets are read, then the next one; most are skipped', t => {
+t.test('after a stall, overdue ticks alternate with socket reads, and most are skipped', t => {
   const { ticks, pass, deferred, metrics } = ticker()
   pass(3000)
   t.equal(ticks.length, 1)
@@ -75,7 +78,7 @@ t.test('after a stall one tick comes, then the sockets are read, then the next o
   t.end()
 })
 
-t.test('nothing ticks after a stop', t => {
+t.test('no ticks are delivered after stop', t => {
   const { subject, ticks, pass, deferred } = ticker()
   pass(3000)
   subject.stop()
@@ -85,11 +88,11 @@ t.test('nothing ticks after a stop', t => {
   t.end()
 })
 
-t.test('a follower that was frozen reads the messages of its leader before it campaigns', async t => {
+t.test("a follower that was frozen reads its leader's messages before it campaigns", async t => {
   const cluster = await TestCluster.start()
   const { term } = cluster.a.status
   const { b } = cluster
-  // The others run for 4 seconds. Their messages to b wait in its sockets, and its own timers do not run.
+  // The others run for 4 seconds. Their messages to b queue up in its sockets, and b's timers do not run.
   const waiting: (() => void)[] = []
   cluster.network.filter = (from, to, message) => {
     if (to === 'b') waiting.push(() => cluster.network.receiver('b').received(from, [message]))
@@ -107,7 +110,7 @@ t.test('a follower that was frozen reads the messages of its leader before it ca
   t.equal(b.status.leader, 'a')
 })
 
-t.test('initial-election-timeout is added to the first wait only', async t => {
+t.test('initial-election-timeout only delays the first election', async t => {
   const cluster = await TestCluster.start({ options: { timing: { initialElectionMs: 5000 } } })
   cluster.crash(cluster.a)
   await cluster.until(() => cluster.leader !== undefined, 4000)

@@ -10,7 +10,7 @@ function withRules(rulesMax: number): Recorder {
   return recorder
 }
 
-t.test('rules of apply change by an entry, once every member knows them', async t => {
+t.test('the feature version is raised through the log once every member supports it', async t => {
   const versions = [2, 2, 1]
   let built = 0
   const cluster = await TestCluster.start({ machine: () => withRules(versions[built++] ?? 2) })
@@ -26,36 +26,39 @@ t.test('rules of apply change by an entry, once every member knows them', async 
   t.equal(await cluster.propose(cluster.leader!, 'x'), 'result of x')
 })
 
-t.test('a version that does not know the current rules stops its group, with the reason', async t => {
-  let rulesMax = 2
-  const cluster = await TestCluster.start({ machine: () => withRules(rulesMax) })
-  await cluster.advance(3000)
-  const position = cluster.c.consensus.applied(GROUP)
-  t.equal(position.membership!.rules, 2)
-  rulesMax = 1
-  cluster.crash(cluster.c)
-  await t.rejects(
-    cluster.restartAt(cluster.c, { position, state: [] }),
-    /requires feature version 2.*supports up to 1: upgrade this node/
-  )
-  cluster.crash(cluster.c)
-  await cluster.restart(cluster.c)
-  await cluster.advance(1000)
-  t.match(cluster.c.status, {
-    role: 'fatal',
-    failure: /requires feature version 2.*supports up to 1: upgrade this node/
-  })
-  t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
-})
+t.test(
+  'a node that does not support the current feature version stops the group and reports why',
+  async t => {
+    let rulesMax = 2
+    const cluster = await TestCluster.start({ machine: () => withRules(rulesMax) })
+    await cluster.advance(3000)
+    const position = cluster.c.consensus.applied(GROUP)
+    t.equal(position.membership!.rules, 2)
+    rulesMax = 1
+    cluster.crash(cluster.c)
+    await t.rejects(
+      cluster.restartAt(cluster.c, { position, state: [] }),
+      /requires feature version 2.*supports up to 1: upgrade this node/
+    )
+    cluster.crash(cluster.c)
+    await cluster.restart(cluster.c)
+    await cluster.advance(1000)
+    t.match(cluster.c.status, {
+      role: 'fatal',
+      failure: /requires feature version 2.*supports up to 1: upgrade this node/
+    })
+    t.equal(await cluster.propose(cluster.a, 'x'), 'result of x')
+  }
+)
 
-t.test('a stalled disk: leaderships go to other nodes, and later the process ends', async t => {
+t.test('on a stalled disk, leadership moves to other nodes, and the process eventually exits', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   await cluster.advance(700)
   cluster.a.log.hold()
   const proposal = outcome(cluster.propose(cluster.a, 'slow'))
   await cluster.advance(1900)
-  t.equal(cluster.leader, cluster.a, 'not at once')
+  t.equal(cluster.leader, cluster.a, 'not immediately')
   await cluster.until(() => cluster.leader !== cluster.a, 3000)
   await cluster.advance(15_000)
   t.same(cluster.a.events, [])
@@ -64,7 +67,7 @@ t.test('a stalled disk: leaderships go to other nodes, and later the process end
   await proposal
 })
 
-t.test('a leader whose disk is full hands over to a member with free space', async t => {
+t.test('a leader with a full disk transfers leadership to a member with free space', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   await cluster.advance(700)
@@ -79,7 +82,7 @@ t.test('a leader whose disk is full hands over to a member with free space', asy
   t.same(cluster.a.machine.applied, ['x', 'finds no room', 'y'])
 })
 
-t.test('a leader with little free space hands over, unless the others have too little as well', async t => {
+t.test('a leader that is low on disk space transfers leadership, unless the others are low too', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(700)
   cluster.a.machine.isLowOnDiskSpace = true
@@ -89,25 +92,28 @@ t.test('a leader with little free space hands over, unless the others have too l
   await cluster.advance(700)
   second.machine.isLowOnDiskSpace = true
   await cluster.advance(10_000)
-  t.equal(cluster.leader, second, 'one member with space is no majority')
+  t.equal(cluster.leader, second, 'one member with free space is not a quorum')
   cluster.a.machine.isLowOnDiskSpace = false
   await cluster.until(() => cluster.leader !== second)
 })
 
-t.test('an append that misses its majority because of full disks names their nodes', async t => {
-  const cluster = await TestCluster.start()
-  await cluster.advance(700)
-  const full = new StorageFullError('the disk is full')
-  for (const { log } of [cluster.b, cluster.c]) t.capture(log, 'append', () => Promise.reject(full))
-  const late = outcome(cluster.propose(cluster.a, 'x'))
-  await cluster.advance(15_000)
-  t.match(await late, {
-    code: 'AXONIQ-10003',
-    message: /^outcome unknown.*stalled disk: b, c\. Free up space/
-  })
-})
+t.test(
+  'an append that misses its quorum because of full disks fails with the names of those nodes',
+  async t => {
+    const cluster = await TestCluster.start()
+    await cluster.advance(700)
+    const full = new StorageFullError('the disk is full')
+    for (const { log } of [cluster.b, cluster.c]) t.capture(log, 'append', () => Promise.reject(full))
+    const late = outcome(cluster.propose(cluster.a, 'x'))
+    await cluster.advance(15_000)
+    t.match(await late, {
+      code: 'AXONIQ-10003',
+      message: /^outcome unknown.*stalled disk: b, c\. Free up space/
+    })
+  }
+)
 
-t.test('a member with a full disk does not collect repeated answers', async t => {
+t.test('a member with a full disk does not accumulate duplicate responses', async t => {
   const cluster = await TestCluster.start()
   await cluster.advance(700)
   const full = new StorageFullError('the disk is full')
@@ -122,21 +128,24 @@ t.test('a member with a full disk does not collect repeated answers', async t =>
     .filter(({ from }) => from === 'b')
     .flatMap(({ messages }) => messages)
     .filter(({ message }) => message.type === MessageType.appendResponse)
-  t.ok(answers.length < 10, `${answers.length} answers`)
+  t.ok(answers.length < 10, `${answers.length} responses`)
 })
 
-t.test('if the leader’s process is known to have ended, the others do not wait for a timeout', async t => {
-  const cluster = await TestCluster.start()
-  cluster.crash(cluster.a)
-  for (const name of ['b', 'c']) cluster.network.receiver(name).ended('a')
-  await cluster.settle()
-  t.equal(cluster.b.status.leader, undefined)
-  cluster.b.consensus.campaign(GROUP)
-  await cluster.settle()
-  t.equal(cluster.leader, cluster.b)
-})
+t.test(
+  "if the leader's process is known to have exited, the others do not wait for an election timeout",
+  async t => {
+    const cluster = await TestCluster.start()
+    cluster.crash(cluster.a)
+    for (const name of ['b', 'c']) cluster.network.receiver(name).ended('a')
+    await cluster.settle()
+    t.equal(cluster.b.status.leader, undefined)
+    cluster.b.consensus.campaign(GROUP)
+    await cluster.settle()
+    t.equal(cluster.leader, cluster.b)
+  }
+)
 
-t.test('lost messages are sent again once the transport reports the loss', async t => {
+t.test('lost messages are resent once the transport reports the loss', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'first')
   cluster.network.cut('a', 'b')
@@ -149,7 +158,7 @@ t.test('lost messages are sent again once the transport reports the loss', async
   t.same(cluster.b.machine.applied.slice(0, 2), ['first', 'second'])
 })
 
-t.test('a member that lost its journal, or the end of it, does not start', async t => {
+t.test('a member that has lost all or the end of its journal does not start', async t => {
   const cluster = await TestCluster.start()
   await cluster.propose(cluster.a, 'x')
   await cluster.advance(400)

@@ -16,21 +16,26 @@ const failure = (reason: 'refused' | 'broken' | 'timeout'): TransferResult => ({
   message: 'now'
 })
 
-t.test('which attempts count as failures in a row', async t => {
+t.test('a success or a long partial transfer ends the streak, and other failures extend it', async t => {
   const cases = [
     ['a success', { ok: true, position: POSITION, chunks: 1, bytes: 1 }, 1, undefined],
-    ['a refusal', failure('refused'), 0, { count: 3, message: 'now', bytes: 0 }],
-    ['a refusal after a long copy', failure('refused'), 9 * GB, { count: 3, message: 'now', bytes: GB }],
+    ['a rejection', failure('refused'), 0, { count: 3, message: 'now', bytes: 0 }],
+    [
+      'a rejection after a long transfer',
+      failure('refused'),
+      9 * GB,
+      { count: 3, message: 'now', bytes: GB }
+    ],
     ['a timeout', failure('timeout'), 5, { count: 3, message: 'now', bytes: 5 }],
-    ['a stream that breaks at once', failure('broken'), 5, { count: 3, message: 'now', bytes: 5 }],
-    ['a stream that breaks after a long copy', failure('broken'), GB, undefined]
+    ['a stream that fails immediately', failure('broken'), 5, { count: 3, message: 'now', bytes: 5 }],
+    ['a stream that fails after a long transfer', failure('broken'), GB, undefined]
   ] as const
   for (const [name, result, bytes, wanted] of cases)
     t.strictSame(updateStreak(TWICE, result, bytes), wanted, name)
   t.strictSame([isPastFailurePoint(TWICE, GB + 1000), isPastFailurePoint(TWICE, 2 * GB)], [false, true])
 })
 
-t.test('a node with too many transfers is no failure, on either side', async t => {
+t.test('a busy sender or receiver does not count as a failure', async t => {
   const transfers = new StateTransfers({ clock: systemClock, log: silentLogger, limits: { outMax: 0 } })
   const busy = await transfers.send({
     header: { group: 1, from: 1, to: 2, term: 1 },

@@ -1,15 +1,15 @@
 import type { PeerStream } from '../../../src/consensus/ports.js'
 
 export interface StreamPairOptions {
-  /** Frames that fit between the two sides in each direction. */
+  /** Number of frames that can be buffered in each direction. */
   readonly room?: number
-  /** The stream breaks after this many frames, counted in both directions together. */
+  /** Number of frames, in both directions combined, after which the stream fails. */
   readonly breakAt?: number
-  /** Returns the bytes that the other side gets instead of a frame. */
+  /** Returns the bytes to deliver in place of a frame. */
   readonly change?: (frame: Buffer, number: number) => Buffer
 }
 
-/** The two ends of a stream in memory, with back-pressure. */
+/** The two ends of an in-memory stream with backpressure. */
 export class StreamPair {
   readonly a: MemoryEnd
   readonly b: MemoryEnd
@@ -41,9 +41,9 @@ export class StreamPair {
 
 class MemoryEnd implements PeerStream {
   peer!: MemoryEnd
-  /** Frames that have arrived and were not read yet. null: the end. */
+  /** Frames that have arrived but have not been read yet. `null` marks the end of the stream. */
   readonly inbox: (Buffer | null)[] = []
-  /** While set, no frame is read from the inbox. */
+  /** While set, no frames are read from the inbox. */
   paused = false
   #waiting: (() => void)[] = []
 

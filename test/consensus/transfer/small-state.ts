@@ -13,12 +13,12 @@ export const POSITION: GroupPosition = {
   }
 }
 
-/** A state of numbered pieces. */
+/** A state that consists of numbered chunks. */
 export class SmallSource implements StateSource {
   readonly position = POSITION
   readonly manifest: Buffer
   released = 0
-  /** Number of pieces that were requested. */
+  /** Number of chunks requested so far. */
   asked = 0
 
   constructor(
@@ -41,12 +41,12 @@ export class SmallSource implements StateSource {
   }
 }
 
-/** Keeps the received pieces over several attempts. */
+/** A sink that retains the received chunks across attempts. */
 export class SmallSink implements StateSink {
   readonly pieces: Buffer[] = []
   committed: GroupPosition | undefined
   aborts = 0
-  /** Called before each piece is kept. */
+  /** Called before each chunk is stored. */
   onWrite: (piece: number) => Promise<void> = async () => {}
   manifest: Buffer | undefined
 

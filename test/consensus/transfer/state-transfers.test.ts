@@ -21,7 +21,7 @@ interface Attempt {
   readonly received: Promise<TransferResult>
 }
 
-/** Two nodes with a clock that only the test moves. */
+/** Two nodes with a clock that the test controls. */
 class Nodes {
   readonly clock = new ManualClock()
   readonly sender: StateTransfers
@@ -63,33 +63,30 @@ class Nodes {
 
 const turn = () => new Promise(resolve => setImmediate(resolve))
 
-t.test('a header is decoded as it was encoded, and other bytes are recognized', async t => {
+t.test('a header round-trips through its encoding, and other bytes are not mistaken for one', async t => {
   t.same(decodeTransferHeader(encodeTransferHeader(HEADER)), HEADER)
   t.equal(decodeTransferHeader(Buffer.from('something else, of 24 b.')), undefined)
   t.equal(decodeTransferHeader(Buffer.alloc(0)), undefined)
 })
 
-t.test(
-  'a state is transferred completely and installed at its position, with the id of the receiver',
-  async t => {
-    const nodes = new Nodes()
-    const { source, sink, sent, received } = nodes.attempt(
-      new SmallSource(300, 100, 2_000_000),
-      new SmallSink()
-    )
-    t.match(await sent, { ok: true, chunks: 300, bytes: 30_000, position: POSITION })
-    t.match(await received, { ok: true, chunks: 300, bytes: 30_000, position: { index: 120 } })
-    t.equal(sink.pieces.length, 300)
-    t.equal(sink.manifest?.length, 2_000_000, 'a manifest may be longer than a piece')
-    t.match(sink.committed, { ...POSITION, membership: { ...POSITION.membership, self: 2 } })
-    t.equal(source.released, 1)
-    t.equal(sink.aborts, 0)
-    t.match(nodes.sender.stats, { sending: 0, sentChunks: 300, sentBytes: 30_000, completed: 1 })
-    t.match(nodes.receiver.stats, { receiving: 0, receivedChunks: 300, receivedBytes: 30_000, completed: 1 })
-  }
-)
+t.test("a state is transferred in full and installed at its position, with the receiver's id", async t => {
+  const nodes = new Nodes()
+  const { source, sink, sent, received } = nodes.attempt(
+    new SmallSource(300, 100, 2_000_000),
+    new SmallSink()
+  )
+  t.match(await sent, { ok: true, chunks: 300, bytes: 30_000, position: POSITION })
+  t.match(await received, { ok: true, chunks: 300, bytes: 30_000, position: { index: 120 } })
+  t.equal(sink.pieces.length, 300)
+  t.equal(sink.manifest?.length, 2_000_000, 'a manifest may be larger than a chunk')
+  t.match(sink.committed, { ...POSITION, membership: { ...POSITION.membership, self: 2 } })
+  t.equal(source.released, 1)
+  t.equal(sink.aborts, 0)
+  t.match(nodes.sender.stats, { sending: 0, sentChunks: 300, sentBytes: 30_000, completed: 1 })
+  t.match(nodes.receiver.stats, { receiving: 0, receivedChunks: 300, receivedBytes: 30_000, completed: 1 })
+})
 
-t.test('no more pieces are on their way than the window allows', async t => {
+t.test('the number of chunks in flight never exceeds the window', async t => {
   const nodes = new Nodes({ windowChunks: 5 })
   const sink = new SmallSink()
   let go: () => void = () => {}
@@ -100,13 +97,13 @@ t.test('no more pieces are on their way than the window allows', async t => {
   const { source, sent } = nodes.attempt(new SmallSource(40), sink, { room: 1000 })
   for (let i = 0; i < 20; i++) await turn()
   t.equal(nodes.sender.stats.sentChunks, 5)
-  t.equal(source.asked, 6, 'one more piece was read')
+  t.equal(source.asked, 6, 'one more chunk was read ahead')
   go()
   t.match(await sent, { ok: true, chunks: 40 })
 })
 
 t.test(
-  'a stream that breaks at any frame leaves the old state in place, and the next stream sends only the rest',
+  'a stream that fails at any frame leaves the old state in place, and the next one sends only the remainder',
   async t => {
     const source = new SmallSource(12)
     const whole = new Nodes().attempt(source, new SmallSink())
@@ -131,7 +128,7 @@ t.test(
   }
 )
 
-t.test('every frame that was changed on its way is detected', async t => {
+t.test('corruption of any frame in transit is detected', async t => {
   for (let number = 1; number <= 5; number++) {
     const change = (frame: Buffer, at: number) => {
       if (at !== number) return frame
@@ -150,9 +147,9 @@ t.test('every frame that was changed on its way is detected', async t => {
   }
 })
 
-t.test('the sender gets the reason when the receiver refuses a state', async t => {
+t.test('the sender receives the reason when the receiver rejects a state', async t => {
   const nodes = new Nodes()
-  const words = 'this node is no follower'
+  const words = 'this node is not a follower'
   const refuse = async () => {
     throw new ServerError('AXONIQ-10001', words)
   }
@@ -187,23 +184,23 @@ t.test('a sender that cannot read its state reports the reason', async t => {
   t.equal(source.released, 1)
 })
 
-t.test('every wait has a time limit', async t => {
+t.test('every wait has a timeout', async t => {
   const limits = { stallMs: 1000, installMs: 5000 }
   const cases: [
     what: string,
     prepare: (attempt: { sink: SmallSink; source: SmallSource }) => object,
     ms: number
   ][] = [
-    ['a receiver that does not answer', () => ({ accept: () => new Promise<SmallSink>(() => {}) }), 5001],
+    ['a receiver that does not respond', () => ({ accept: () => new Promise<SmallSink>(() => {}) }), 5001],
     [
-      'a receiver that does not finish a piece',
+      'a receiver that hangs while writing a chunk',
       ({ sink }) => {
         sink.onWrite = () => new Promise(() => {})
         return {}
       },
       1001
     ],
-    ['an install that does not end', () => ({ install: () => new Promise<void>(() => {}) }), 5001],
+    ['an installation that hangs', () => ({ install: () => new Promise<void>(() => {}) }), 5001],
     [
       'a sender that reads nothing',
       ({ source }) => {
@@ -224,14 +221,14 @@ t.test('every wait has a time limit', async t => {
     for (let i = 0; i < 20; i++) await turn()
     nodes.clock.advance(ms - 2)
     await turn()
-    t.equal(nodes.sender.stats.sending, 1, `${what}: the sender still waits`)
+    t.equal(nodes.sender.stats.sending, 1, `${what}: the sender is still waiting`)
     nodes.clock.advance(2)
     t.match(await sent, { ok: false, reason: 'timeout' }, what)
     t.equal(source.released, 1)
   }
 })
 
-t.test('a transfer to a peer that reads nothing is stopped', async t => {
+t.test('a transfer to a peer that reads nothing is aborted', async t => {
   const nodes = new Nodes({ stallMs: 1000 })
   const sink = new SmallSink()
   const attempt = nodes.attempt(new SmallSource(100), sink, { room: 3 })
@@ -243,12 +240,12 @@ t.test('a transfer to a peer that reads nothing is stopped', async t => {
   t.match(await attempt.received, { ok: false })
 })
 
-t.test('at most two states are sent and one is received at the same time', async t => {
+t.test('at most two states are sent, and one received, concurrently', async t => {
   const nodes = new Nodes()
   const wait = () => new Promise<SmallSink>(() => {})
   const first = nodes.attempt(new SmallSource(3), new SmallSink(), { accept: wait })
   const second = nodes.attempt(new SmallSource(3), new SmallSink())
-  t.match(await second.received, { ok: false, reason: 'busy' }, 'one state is received already')
+  t.match(await second.received, { ok: false, reason: 'busy' }, 'one state is already being received')
   t.match(await second.sent, { ok: false, reason: 'refused', message: /at most at a time/ })
   const silent = () => new StreamPair()
   const request = (source: SmallSource) => ({ header: HEADER, source, open: () => silent().a })
@@ -262,7 +259,7 @@ t.test('at most two states are sent and one is received at the same time', async
   t.match(await third, { ok: false, reason: 'broken' })
 })
 
-t.test('the log entries after a state that is being sent are reported as needed', async t => {
+t.test('the log index of a state that is being sent is pinned', async t => {
   const nodes = new Nodes()
   t.equal(nodes.sender.pinnedIndex(9), undefined)
   const { sent, pair } = nodes.attempt(new SmallSource(3), new SmallSink(), {
@@ -275,7 +272,7 @@ t.test('the log entries after a state that is being sent are reported as needed'
   t.equal(nodes.sender.pinnedIndex(9), undefined)
 })
 
-t.test('the limit of the rate is for all streams of a node together', async t => {
+t.test("the rate limit applies to all of a node's streams combined", async t => {
   const nodes = new Nodes({ bytesPerSecondMax: 1000, stallMs: 1e9, installMs: 1e9, inMax: 2 })
   const attempts = [1, 2].map(() => nodes.attempt(new SmallSource(20, 100), new SmallSink()))
   const sentAfter: number[] = []
@@ -288,7 +285,7 @@ t.test('the limit of the rate is for all streams of a node together', async t =>
     }
   }
   for (const attempt of attempts) t.match(await attempt.sent, { ok: true })
-  t.ok(sentAfter[0]! <= 1200, `${sentAfter[0]} at once`)
+  t.ok(sentAfter[0]! <= 1200, `${sentAfter[0]} in the initial burst`)
   for (let i = 1; i < sentAfter.length; i++) {
     const rate = sentAfter[i]! - sentAfter[i - 1]!
     t.ok(rate <= 1200, `${rate} bytes in second ${i}`)
@@ -296,7 +293,7 @@ t.test('the limit of the rate is for all streams of a node together', async t =>
   t.equal(nodes.sender.stats.sentBytes, 4000)
 })
 
-t.test('a node that stops ends its streams, but waits for an install', async t => {
+t.test('closing aborts all streams, but waits for an installation in progress', async t => {
   const nodes = new Nodes()
   let finish: () => void = () => {}
   const sink = new SmallSink()

@@ -18,7 +18,7 @@ import { anyHeartbeat, anyMessage, appendOf, repack, unpack } from './frames.js'
 
 const runs = { numRuns: process.env.CI_FULL === '1' ? 50_000 : 3000 }
 
-t.test('random bytes are valid messages or refused with the expected error', t => {
+t.test('random bytes either decode to valid messages or are rejected with the expected error', t => {
   const head = fc.constantFrom([0x10, 4], [0x10, 5], [0x10, 1], [0x10, 2], [0x10, 3], [])
   fc.assert(
     fc.property(head, fc.uint8Array({ maxLength: 200 }), (start, bytes) => {
@@ -29,7 +29,7 @@ t.test('random bytes are valid messages or refused with the expected error', t =
   t.end()
 })
 
-t.test('a frame with changed bytes is refused, or all numbers in its messages are within their limits', t => {
+t.test('a corrupt frame is either rejected or decodes to values that are all within bounds', t => {
   const change = fc.tuple(fc.nat(), fc.nat(255))
   const messages = fc.array(fc.oneof(anyMessage, anyHeartbeat), { minLength: 1, maxLength: 4 })
   let refused = 0
@@ -43,15 +43,15 @@ t.test('a frame with changed bytes is refused, or all numbers in its messages ar
     }),
     runs
   )
-  t.ok(refused > 100, `${refused} refused`)
+  t.ok(refused > 100, `${refused} rejected`)
   t.end()
 })
 
-t.test('a frame that was cut off is refused at every length', t => {
+t.test('a truncated frame is rejected at every length', t => {
   fc.assert(
     fc.property(anyMessage, fc.nat(), (message, at) => {
       const [frame] = [...packFrames([message])] as [Buffer]
-      // After the two bytes of its head, a frame may be empty.
+      // A frame may be empty after its two header bytes.
       const length = at % frame.length
       if (length !== 2) t.throws(() => unpackStrict(frame.subarray(0, length)), MalformedFrameError)
     }),
@@ -60,7 +60,7 @@ t.test('a frame that was cut off is refused at every length', t => {
   t.end()
 })
 
-t.test('data that a later version adds is skipped', t => {
+t.test('data added by a newer version is skipped', t => {
   const sent = appendOf(5, 9, Buffer.from('payload'))
   const [frame] = [...packFrames([sent])] as [Buffer]
   const later = Buffer.from(frame)
@@ -70,7 +70,7 @@ t.test('data that a later version adds is skipped', t => {
   t.strictSame(unpack([Buffer.concat([frame, section])]), [sent], 'an unknown section')
   t.strictSame(unpack([withLongerRecord(frame)]), [sent], 'fields after the known ones')
   const welcome = Buffer.concat([encodeWelcome({ node: 'b', incarnation: 7 }), Buffer.from([1, 2])])
-  t.match(decodeWelcome(openFrame(welcome).body), { node: 'b', incarnation: 7 }, 'longer greetings')
+  t.match(decodeWelcome(openFrame(welcome).body), { node: 'b', incarnation: 7 }, 'a longer handshake')
   t.end()
 })
 
@@ -86,7 +86,7 @@ t.test('a message of an unknown type is skipped and counted', t => {
   t.end()
 })
 
-t.test('a message that a node only sends to itself is refused from another', t => {
+t.test('a local message type is rejected when it comes from a peer', t => {
   const [frame] = [...packFrames([{ group: 1, message: new Message(MessageType.timeoutNow, 2, 1) }])] as [
     Buffer
   ]
@@ -99,14 +99,14 @@ t.test('a message that a node only sends to itself is refused from another', t =
   t.end()
 })
 
-t.test('a heartbeat with a disk that no node can have is refused', t => {
+t.test('a heartbeat with an out-of-range disk identity is rejected', t => {
   const message = Object.assign(new Message(MessageType.heartbeatResponse, 1, 2), { vote: 2 ** 32 })
   const [frame] = [...packFrames([{ group: 1, message }])] as [Buffer]
   t.throws(() => unpackStrict(frame), MalformedFrameError)
   t.end()
 })
 
-t.test('a few bytes cannot make a receiver allocate much memory', t => {
+t.test('a small frame cannot make the receiver allocate a large amount of memory', t => {
   const rows = beginFrame(FrameKind.messages, 64)
   rows.u8(Section.heartbeats)
   rows.u32(4)
@@ -121,20 +121,20 @@ t.test('a few bytes cannot make a receiver allocate much memory', t => {
   t.end()
 })
 
-t.test('chunks in a wrong order are refused', t => {
+t.test('out-of-order chunks are rejected', t => {
   const frames = [...packFrames([appendOf(1, 1, Buffer.alloc(3 * 1024 * 1024))])]
   t.equal(frames.length, 4)
   const [first, second, third] = frames as [Buffer, Buffer, Buffer, Buffer]
-  t.throws(() => unpack([second]), /does not follow/, 'the middle first')
-  t.throws(() => unpack([first, third]), /does not follow/, 'one is missing')
-  t.throws(() => unpack([first, first]), /does not follow/, 'one comes twice')
+  t.throws(() => unpack([second]), /does not follow/, 'the middle chunk first')
+  t.throws(() => unpack([first, third]), /does not follow/, 'a missing chunk')
+  t.throws(() => unpack([first, first]), /does not follow/, 'a duplicate chunk')
   const empty = beginFrame(FrameKind.chunk, 64)
   for (const number of [10, 0, 0]) empty.varint(number)
   t.throws(() => unpack([empty.finish()]), /invalid chunk of 0 bytes/)
   t.end()
 })
 
-/** Decodes a frame of any kind. False: it was refused. */
+/** Decodes a frame of any kind. Returns false if it is rejected. */
 function decodeAny(bytes: Buffer): boolean {
   try {
     const { kind, body } = openFrame(bytes)
@@ -159,8 +159,8 @@ function check({ group, message }: GroupMessage): void {
     ids.every(id => id >= 1 && id <= 0xffffffff) &&
     [group, message.vote].every(number => number >= 0 && number <= 0xffffffff)
   if (!isBounded) throw new Error(`out of bounds: ${JSON.stringify({ group, message })}`)
-  // Decoded messages can be encoded again, so all values are in their range.
-  if (repack([{ group, message }]).length !== 1) throw new Error('not sendable again')
+  // A decoded message must be encodable again, which shows that all its values are in range.
+  if (repack([{ group, message }]).length !== 1) throw new Error('the message cannot be encoded again')
 }
 
 function unpackStrict(frame: Buffer): GroupMessage[] {
@@ -168,7 +168,7 @@ function unpackStrict(frame: Buffer): GroupMessage[] {
   return unpack([frame])
 }
 
-/** Adds two bytes to the only record of a frame. */
+/** Appends two bytes to the only record in a frame. */
 function withLongerRecord(frame: Buffer): Buffer {
   const longer = Buffer.concat([frame, Buffer.from([7, 7])])
   longer.writeUInt32BE(longer.readUInt32BE(3) + 2, 3)

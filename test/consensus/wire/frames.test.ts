@@ -8,7 +8,7 @@ import { anyHeartbeat, anyMessage, appendOf, MESSAGE_BYTES_MAX, repack, unpack }
 
 const MiB = 1024 * 1024
 
-t.test('every message arrives as it was sent, in order within its kind', t => {
+t.test('every message round-trips, in order within its kind', t => {
   fc.assert(
     fc.property(fc.array(anyMessage, { maxLength: 12 }), messages => {
       const arrived = repack(messages)
@@ -25,7 +25,7 @@ t.test('every message arrives as it was sent, in order within its kind', t => {
   t.end()
 })
 
-t.test('heartbeats that are encoded as columns arrive unchanged', t => {
+t.test('heartbeats round-trip through the column encoding', t => {
   fc.assert(
     fc.property(fc.array(anyHeartbeat, { maxLength: 40 }), heartbeats => {
       t.strictSame(byContent(repack(heartbeats)), byContent(heartbeats))
@@ -34,7 +34,7 @@ t.test('heartbeats that are encoded as columns arrive unchanged', t => {
   t.end()
 })
 
-t.test('heartbeats of 500 groups are one frame of a few kilobytes', t => {
+t.test('the heartbeats of 500 groups fit in one frame of a few kilobytes', t => {
   const heartbeats = Array.from({ length: 500 }, (_, group) => {
     const message = new Message(MessageType.heartbeat, 2, 1)
     return { group, message: Object.assign(message, { term: 4, commit: 100_000 + group, readSequence: 1 }) }
@@ -46,7 +46,7 @@ t.test('heartbeats of 500 groups are one frame of a few kilobytes', t => {
   t.end()
 })
 
-t.test('a message of 64 MiB passes in frames of at most 1 MiB', t => {
+t.test('a 64 MiB message is split into frames of at most 1 MiB', t => {
   const data = Buffer.alloc(64 * MiB, 'x')
   data.writeUInt32BE(0xdeadbeef, 63 * MiB)
   const sent = [
@@ -71,7 +71,7 @@ t.test('a message of 64 MiB passes in frames of at most 1 MiB', t => {
   t.end()
 })
 
-t.test('no frame is larger than 1 MiB, whatever the sizes of the messages', t => {
+t.test('no frame exceeds 1 MiB, regardless of the message sizes', t => {
   const size = fc.oneof(fc.nat(2000), fc.integer({ min: MiB - 400, max: MiB + 400 }))
   fc.assert(
     fc.property(fc.array(size, { minLength: 1, maxLength: 5 }), sizes => {
@@ -89,7 +89,7 @@ t.test('no frame is larger than 1 MiB, whatever the sizes of the messages', t =>
 })
 
 t.test(
-  'payloads are views of a frame that they fill, and copies if they would keep a larger buffer in memory',
+  'payloads are views if they fill the frame, and copies if a view would retain a much larger buffer',
   t => {
     const [frame] = [...packFrames([appendOf(1, 1, Buffer.alloc(100_000))])] as [Buffer]
     const own = Buffer.from(new Uint8Array(frame).buffer)
@@ -103,7 +103,7 @@ t.test(
   }
 )
 
-t.test('a message that cannot be encoded is refused by the sender', t => {
+t.test('the sender rejects a message that cannot be encoded', t => {
   const local = { group: 1, message: new Message(MessageType.hup, 2, 1) }
   t.throws(() => [...packFrames([local])], { name: 'RangeError' })
   const unsafe = appendOf(1, 1, Buffer.alloc(1))

@@ -55,7 +55,7 @@ const fields = fc.record({
   snapshot: fc.option(snapshot, { nil: undefined })
 })
 
-/** Any message that a node can send to another. */
+/** Generates any message that one node can send to another. */
 export const anyMessage: fc.Arbitrary<GroupMessage> = fc
   .record({ group: fc.integer({ min: 0, max: 0xffffffff }), fields })
   .map(({ group, fields: given }) => {
@@ -84,7 +84,7 @@ export const anyHeartbeat: fc.Arbitrary<GroupMessage> = fc
     return { group, message: Object.assign(new Message(type, to, from), fields) }
   })
 
-/** Decodes frames as the receiver of a stream does. */
+/** Decodes frames the way the receiving end of a stream does. */
 export function unpack(
   frames: Iterable<Buffer>,
   assembler = new FrameAssembler({ messageBytesMax: MESSAGE_BYTES_MAX })

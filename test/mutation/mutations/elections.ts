@@ -3,56 +3,51 @@ import { mutationsOf } from '../mutation.js'
 export const ELECTIONS = [
   ...mutationsOf('election', [
     [
-      'a vote is granted although a leader is known in this term',
+      'a vote is granted even though this term has a known leader',
       '(raft.vote === NONE && raft.leader === NONE)',
       'raft.vote === NONE',
       'elections-votes'
     ],
+    ['a second vote is granted in the same term', 'raft.vote === from ||', 'true ||', 'elections-roles'],
     [
-      'a vote is granted although another one was given',
-      'raft.vote === from ||',
-      'true ||',
-      'elections-roles'
-    ],
-    [
-      'the pre-vote of a later term is bound by the vote of this one',
+      'a vote in this term blocks a pre-vote for a later term',
       '(isPreVote && term > raft.term)',
       'false',
       'elections-votes'
     ],
     [
-      'a vote is granted to a log that is behind',
+      'a vote is granted to a candidate with a stale log',
       'canVote && raft.log.isUpToDate(index, logTerm)',
       'canVote',
       'elections-votes'
     ],
-    ['a pre-vote is recorded like a vote', 'if (!isPreVote) {', 'if (true) {', 'elections-votes'],
-    ['a granted vote does not put the own election off', 'raft.electionElapsed = 0;', '', 'elections-timers'],
+    ['a pre-vote is recorded as a vote', 'if (!isPreVote) {', 'if (true) {', 'elections-votes'],
+    [
+      'granting a vote does not reset the election timer',
+      'raft.electionElapsed = 0;',
+      '',
+      'elections-timers'
+    ],
     ['a granted vote is not recorded', 'raft.vote = from;', '', 'elections-roles'],
     [
-      'consent to a pre-vote speaks of the own term',
+      "a granted pre-vote carries the voter's term",
       'response.term = term;',
       'response.term = raft.term;',
       'elections-votes'
     ],
     [
-      'a denial speaks of the asked term',
+      "a vote rejection carries the candidate's term",
       'response.term = raft.term;',
       'response.term = term;',
       'elections-votes'
     ],
     [
-      'a committed change that is not applied does not keep from campaigning',
+      'a node campaigns with an unapplied configuration change',
       'if (raft.log.hasUnappliedConfChange) {',
       'if (false) {',
       'elections-eligibility'
     ],
-    [
-      'a node that is no voter campaigns',
-      'if (!raft.isPromotable) {',
-      'if (false) {',
-      'elections-eligibility'
-    ],
+    ['a non-voter campaigns', 'if (!raft.isPromotable) {', 'if (false) {', 'elections-eligibility'],
     ['a leader campaigns', 'if (raft.role === Role.leader) {', 'if (false) {', 'elections-eligibility'],
     [
       'a transfer does not force votes',
@@ -67,53 +62,63 @@ export const ELECTIONS = [
       'transfer'
     ],
     [
-      'a pre-vote asks at the own term',
+      'a pre-vote uses the current term',
       'isPreElection ? raft.term + 1 : raft.term',
       'raft.term',
       'elections-network'
     ],
     [
-      'the own vote counts before it is on disk',
+      "a candidate's own vote counts before it is durable",
       'vote.term = term;\n    raft.send(vote);',
       'raft.tracker.recordVote(raft.id, true);',
       'elections-votes'
     ],
-    ['a lost election is not given up', 'if (result === VoteResult.lost)', 'if (false)', 'elections-roles'],
     [
-      'a pre-candidate leads without an election',
+      'a candidate keeps campaigning after losing the election',
+      'if (result === VoteResult.lost)',
+      'if (false)',
+      'elections-roles'
+    ],
+    [
+      'a pre-candidate becomes leader without an election',
       'if (raft.role === Role.preCandidate) {',
       'if (false) {',
       'elections-network'
     ],
     [
-      'a denial counts as consent',
+      'a rejection counts as a vote',
       'raft.tracker.recordVote(from, !reject)',
       'raft.tracker.recordVote(from, true)',
       'elections-roles'
     ],
     [
-      'only the votes of others are asked for',
+      'a candidate does not send its own vote',
       'if (id === raft.id)\n            voteForSelf(raft, isPreElection, term);',
       'if (id === raft.id)\n            continue;',
       'elections-roles'
     ],
     [
-      'a candidate that learned of a change by a denial campaigns on',
+      'a candidate keeps campaigning after a rejection reveals a configuration change',
       'if (raft.role !== Role.candidate && raft.role !== Role.preCandidate)\n            return;',
       '',
       'scenarios'
     ]
   ]),
   ...mutationsOf('vote-commit', [
-    ['votes carry no commit position', 'if (!raft.options.commitInVotes)', 'if (true)', 'membership-safety'],
     [
-      'a commit position is believed without the entry',
+      'votes do not carry the commit index',
+      'if (!raft.options.commitInVotes)',
+      'if (true)',
+      'membership-safety'
+    ],
+    [
+      "a vote's commit index is trusted without a matching entry",
       '!log.matches(voteCommit, voteCommitTerm)',
       'false',
       'vote-commit'
     ],
     [
-      'a candidate that learns of a change goes on',
+      'a candidate does not step back after learning of a configuration change',
       'isCampaigning && log.hasUnappliedConfChange',
       'false',
       'vote-commit'
@@ -121,81 +126,86 @@ export const ELECTIONS = [
   ]),
   ...mutationsOf('role/candidate', [
     [
-      'answers to a pre-vote count for the vote',
+      'pre-vote responses count as votes',
       'case awaited:',
       'case MessageType.preVoteResponse:\n        case MessageType.voteResponse:',
       'elections-votes'
     ],
     [
-      'a candidate does not follow the append of its term',
+      'a candidate does not become a follower on an append from its term',
       'case MessageType.append:\n            raft.becomeFollower(message.term, message.from);',
       'case MessageType.append:',
       'elections-roles'
     ],
     [
-      'a candidate does not follow the heartbeat of its term',
+      'a candidate does not become a follower on a heartbeat from its term',
       'case MessageType.heartbeat:\n            raft.becomeFollower(message.term, message.from);',
       'case MessageType.heartbeat:',
       'elections-roles'
     ],
     [
-      'a candidate takes proposals without a word',
+      'a candidate drops proposals silently',
       "return 'dropped';\n        case MessageType.append:",
       'return undefined;\n        case MessageType.append:',
       'replication-follower'
     ]
   ]),
   ...mutationsOf('role/follower', [
-    ['the leader is not remembered', 'raft.leader = from;', '', 'check-quorum'],
-    ['the leader does not put the election off', 'raft.electionElapsed = 0;', '', 'elections-timers'],
+    ['the leader is not recorded', 'raft.leader = from;', '', 'check-quorum'],
     [
-      'the call to campaign starts a pre-election',
+      'contact with the leader does not reset the election timer',
+      'raft.electionElapsed = 0;',
+      '',
+      'elections-timers'
+    ],
+    ['MsgTimeoutNow starts a pre-vote', "hup(raft, 'transfer')", "hup(raft, 'preElection')", 'transfer'],
+    [
+      'MsgTimeoutNow starts an unforced election',
       "hup(raft, 'transfer')",
-      "hup(raft, 'preElection')",
+      "hup(raft, 'election')",
       'transfer'
     ],
-    ['the call to campaign does not force', "hup(raft, 'transfer')", "hup(raft, 'election')", 'transfer'],
     [
-      'proposals are forwarded although that is off',
+      'proposals are forwarded even if forwarding is disabled',
       '!raft.options.proposalForwarding',
       'false',
       'replication-follower'
     ],
     [
-      'a node that relies on the lease of its leader forgets it',
+      'a node forgets its leader despite relying on the lease',
       'if (!raft.options.allowForgetLeader) {',
       'if (false) {',
       'reads-without-leases'
     ],
-    ['the leader is not forgotten', 'raft.leader = NONE;', '', 'reads-without-leases'],
+    ['MsgForgetLeader has no effect', 'raft.leader = NONE;', '', 'reads-without-leases'],
     [
-      'an append below the commit index is checked again',
+      'an append below the commit index is checked against the log',
       'append.index < log.committed',
       'false',
       'replication-follower'
     ],
     [
-      'a refusal does not say where the logs may agree',
+      'an append rejection carries no hint',
       'response.hint = hint.index;',
       'response.hint = append.index;',
       'replication-network'
     ],
     [
-      'a refusal does not say the term of its hint',
+      'an append rejection omits the term of its hint',
       'response.logTerm = hint.term;',
       '',
       'replication-network'
     ],
-    ['a refused append is acknowledged', 'response.reject = true;', '', 'replication-follower'],
-    ['the commit index of a heartbeat is not taken', 'raft.log.commitTo(commit);', '', 'replication-network'],
+    ['a rejected append is acknowledged', 'response.reject = true;', '', 'replication-follower'],
+    ['the commit index in a heartbeat is ignored', 'raft.log.commitTo(commit);', '', 'replication-network'],
     [
-      'the number of the read round is not returned',
+      'a heartbeat response does not echo the read round',
       'response.readSequence = readSequence;',
       '',
       'reads-confirmation'
     ],
     [
-      'a refused snapshot is acknowledged up to the last index',
+      'an ignored snapshot is acknowledged up to the last index',
       'isRestored ? raft.log.lastIndex : raft.log.committed',
       'raft.log.lastIndex',
       'snapshots'

@@ -3,96 +3,101 @@ import { mutationsOf } from '../mutation.js'
 export const LEADING = [
   ...mutationsOf('role/leader', [
     [
-      'proposals are taken during a transfer',
+      'proposals are accepted during a transfer',
       'if (raft.leadTransferee !== NONE) {',
       'if (false) {',
       'transfer'
     ],
     [
-      'a peer that answered once counts as active for ever',
+      'a peer that has responded once stays active forever',
       'progress.recentActive = false;',
       '',
       'check-quorum'
     ],
-    ['a leader without a quorum goes on', '!raft.tracker.quorumActive()', 'false', 'check-quorum'],
+    ['a leader without a quorum does not step down', '!raft.tracker.quorumActive()', 'false', 'check-quorum'],
     [
-      'an append response does not show that a peer is there',
+      'an append response does not mark the peer as active',
       'progress.recentActive = true;\n    if (response.reject)',
       'if (response.reject)',
       'check-quorum'
     ],
     [
-      'a heartbeat response does not show that a peer is there',
+      'a heartbeat response does not mark the peer as active',
       'progress.recentActive = true;\n    progress.paused = false;',
       'progress.paused = false;',
       'check-quorum'
     ],
-    ['a heartbeat response does not end the pause', 'progress.paused = false;', '', 'progress'],
+    ['a heartbeat response does not unpause the peer', 'progress.paused = false;', '', 'progress'],
     [
-      'a heartbeat response does not find lost appends',
+      'a heartbeat response does not recover lost appends',
       'progress.match < raft.log.lastIndex || progress.state === ProgressState.probe',
       'false',
       'replication-network'
     ],
     [
-      'a removed leader takes proposals',
+      'a removed leader accepts proposals',
       '!raft.tracker.progress.has(raft.id)',
       'false',
       'conf-change-limits'
     ],
     [
-      'a second change is taken while one waits',
+      'a second configuration change is accepted while one is pending',
       'raft.pendingConfIndex > raft.log.applied',
       'false',
       'membership'
     ],
-    ['a joint configuration takes another change', 'if (isJoint && !isLeave)', 'if (false)', 'membership'],
-    ['a configuration that is not joint is left', 'if (!isJoint && isLeave)', 'if (false)', 'membership'],
+    ['a joint configuration accepts another change', 'if (isJoint && !isLeave)', 'if (false)', 'membership'],
+    ['leaving a non-joint configuration is accepted', 'if (!isJoint && isLeave)', 'if (false)', 'membership'],
     [
-      'a proposed change is not remembered',
+      'the index of a proposed configuration change is not recorded',
       'raft.pendingConfIndex = raft.log.lastIndex + position + 1;',
       '',
       'membership'
     ],
-    ['a dropped change is waited for', 'raft.pendingConfIndex = pendingBefore;', '', 'late-answers'],
     [
-      'changes are not checked',
+      'a dropped configuration change stays pending',
+      'raft.pendingConfIndex = pendingBefore;',
+      '',
+      'late-answers'
+    ],
+    [
+      'configuration changes are not validated',
       'failedCheck === undefined || !raft.options.validateConfChanges',
       'true',
       'membership'
     ],
     [
-      'a proposal is not sent at once',
+      'a proposal is not broadcast immediately',
       'broadcastAppend(raft);\n    return undefined;',
       'return undefined;',
       'replication-leader'
     ],
     [
-      'a refusal in replicate does not lead to probing',
+      'a rejection while replicating does not switch to probing',
       'progress.becomeProbe();\n    sendAppend(raft, from);',
       'void 0;\n    sendAppend(raft, from);',
       'progress'
     ],
     [
-      'the term of a hint is not used',
+      'the term of a hint is ignored',
       'logTerm > 0 ? raft.log.findConflictByTerm(hint, logTerm).index : hint',
       'hint',
       'replication-network'
     ],
     [
-      'a refusal is answered only at the next heartbeat',
+      'a rejection is not followed up until the next heartbeat',
       'progress.becomeProbe();\n    sendAppend(raft, from);',
       'progress.becomeProbe();',
       'progress'
     ],
     [
-      'an acknowledgement of what was known does not end probing',
+      'an acknowledgement at the match index does not end probing',
       '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
       '!isUpdated',
       'progress'
     ],
     [
-      'an old acknowledgement has effects',
+      'a stale acknowledgement is processed',
       '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
       'false',
       'late-answers'
@@ -105,46 +110,51 @@ export const LEADING = [
       'scenarios'
     ],
     [
-      'an acknowledgement does not end the wait for a snapshot',
+      'an acknowledgement does not end the snapshot state',
       'progress.match + 1 >= raft.log.firstIndex',
       'false',
       'snapshots'
     ],
     [
-      'the wait for a snapshot ends while entries are missing',
+      'the snapshot state ends while entries are still missing',
       'progress.match + 1 >= raft.log.firstIndex',
       'true',
       'late-answers'
     ],
     [
-      'a follower behind the commit index is not told',
+      'a follower behind the commit index is not notified',
       'isPeer && !raft.options.deferCommitNotices && progress.canBumpCommit(raft.log.committed)',
       'false',
       'scenarios'
     ],
     [
-      'a new commit index is not told',
+      'a new commit index is not broadcast',
       'releasePostponedReads(raft);\n        maybeBroadcastCommit(raft, before);',
       'releasePostponedReads(raft);',
       'replication-leader'
     ],
     [
-      'a peer that answers late is told a held commit',
+      'a deferred commit is sent to a peer that responds late',
       'isPeer && !raft.options.deferCommitNotices &&',
       'isPeer &&',
       'held-commits'
     ],
-    ['an acknowledgement brings no more entries', 'sendAllAppends(raft, from);', '', 'flow-control'],
+    ['an acknowledgement triggers no further appends', 'sendAllAppends(raft, from);', '', 'flow-control'],
     [
-      'a target that has caught up is not told to campaign',
+      'a target that has caught up is not sent MsgTimeoutNow',
       'maybeSendTimeoutNow(raft, from, progress);',
       '',
       'transfer'
     ],
     ['a failed snapshot keeps its pending index', 'progress.pendingSnapshot = 0;', '', 'snapshots'],
-    ['after a snapshot nobody waits for its acknowledgement', 'progress.paused = true;', '', 'snapshots'],
     [
-      'a snapshot report counts at any time',
+      'the leader does not wait for an acknowledgement after a snapshot',
+      'progress.paused = true;',
+      '',
+      'snapshots'
+    ],
+    [
+      'a snapshot status is handled in any state',
       'progress.state !== ProgressState.snapshot',
       'false',
       'snapshots'
@@ -155,74 +165,89 @@ export const LEADING = [
       'const outcome',
       'snapshots'
     ],
-    ['early reads are never released', 'releasePostponedReads(raft);', '', 'reads'],
+    ['postponed reads are never released', 'releasePostponedReads(raft);', '', 'reads'],
     [
-      'an unreachable peer is sent to as before',
+      'an unreachable peer stays in the replicate state',
       'progress.becomeProbe();\n    raft.trace.debug(',
       'void 0;\n    raft.trace.debug(',
       'progress'
     ],
     [
-      'only peers with progress are heard, and any of them',
+      "the leader updates its own progress instead of the sender's",
       'const progress = raft.tracker.progress.get(message.from);',
       'const progress = raft.tracker.progress.get(raft.id);',
       'replication-leader'
     ]
   ]),
   ...mutationsOf('role/transfer', [
-    ['leadership goes to a learner', 'if (progress.isLearner) {', 'if (false) {', 'transfer'],
+    ['leadership is transferred to a learner', 'if (progress.isLearner) {', 'if (false) {', 'transfer'],
     [
-      'leadership goes to a node that is not there',
+      'leadership is transferred to an inactive node',
       'if (!progress.recentActive) {',
       'if (false) {',
       'transfer'
     ],
     [
-      'the target is called before it has everything',
+      'MsgTimeoutNow is sent before the target has caught up',
       'if (progress.match === raft.log.lastIndex) {',
       'if (true) {',
       'transfer'
     ],
     [
-      'the target is called at its next acknowledgement',
+      'MsgTimeoutNow is sent after any acknowledgement from the target',
       'from !== raft.leadTransferee || progress.match !== raft.log.lastIndex',
       'from !== raft.leadTransferee',
       'transfer'
     ],
     [
-      'any peer that has everything is told to campaign',
+      'MsgTimeoutNow is sent to any peer that has caught up',
       'from !== raft.leadTransferee || progress.match !== raft.log.lastIndex',
       'raft.leadTransferee === NONE || progress.match !== raft.log.lastIndex',
       'transfer'
     ],
-    ['the target is not sent what it lacks', 'sendAppend(raft, target);', '', 'transfer'],
-    ['the time of a transfer began before it', 'raft.electionElapsed = 0;', '', 'transfer'],
-    ['asking again extends the time', 'if (previous === target) {', 'if (false) {', 'transfer'],
-    ['a transfer to itself', 'if (target === raft.id) {', 'if (false) {', 'transfer'],
-    ['a request for the leader itself does not end a transfer', 'raft.abortTransfer();', '', 'transfer']
+    ['the target is not sent its missing entries', 'sendAppend(raft, target);', '', 'transfer'],
+    ['a transfer does not reset the timer', 'raft.electionElapsed = 0;', '', 'transfer'],
+    [
+      'repeating a transfer request extends the timeout',
+      'if (previous === target) {',
+      'if (false) {',
+      'transfer'
+    ],
+    ['a leader transfers leadership to itself', 'if (target === raft.id) {', 'if (false) {', 'transfer'],
+    [
+      'a request to transfer to the leader itself does not abort a transfer',
+      'raft.abortTransfer();',
+      '',
+      'transfer'
+    ]
   ]),
   ...mutationsOf('reads', [
     [
-      'a read is confirmed by one answer',
+      'a single response confirms a read',
       'raft.reads.take(confirmedSequence(raft))',
       'raft.reads.take(Number.MAX_SAFE_INTEGER)',
       'reads-confirmation'
     ],
-    ['a read does not wait for a commit of the term', 'if (!raft.hasCommittedInTerm)', 'if (false)', 'reads'],
     [
-      'waiting reads are not limited',
+      'a read does not wait for a commit in the current term',
+      'if (!raft.hasCommittedInTerm)',
+      'if (false)',
+      'reads'
+    ],
+    [
+      'pending reads are not limited',
       '>= raft.options.waitingReadsMax',
       '>= Number.MAX_SAFE_INTEGER',
       'reads'
     ],
     [
-      'only confirmed reads are limited',
+      'postponed reads do not count towards the limit',
       'raft.postponedReads.length + raft.reads.length',
       'raft.reads.length',
       'reads'
     ],
     [
-      'the own confirmation is missing',
+      'the leader does not count itself when confirming a read',
       'id === raft.id ? UNLIMITED : raft.reads.confirmedBy(id)',
       'raft.reads.confirmedBy(id)',
       'reads-confirmation'
@@ -233,50 +258,50 @@ export const LEADING = [
       'raft.reads.add(committed, requester, context);',
       'reads'
     ],
-    ['each read has a round of its own', 'if (raft.reads.isRoundDue)', 'if (true)', 'reads-rounds'],
+    ['every read starts its own round', 'if (raft.reads.isRoundDue)', 'if (true)', 'reads-rounds'],
     [
       'the next round waits for a heartbeat',
       'respondToRead(raft, request);\n    sendRoundIfDue(raft);',
       'respondToRead(raft, request);',
       'reads-rounds'
     ],
-    ['the answer does not say which read', 'response.context = context;', '', 'reads'],
-    ['the answer to another node gives no position', 'response.index = index;', '', 'reads']
+    ['a read response omits the context', 'response.context = context;', '', 'reads'],
+    ['a read response to a peer omits the index', 'response.index = index;', '', 'reads']
   ]),
   ...mutationsOf('read-queue', [
     [
-      'a round under way takes reads along',
+      'a read joins a round that is already in flight',
       'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'Math.max(1, this.#lastSequence)',
       'reads-confirmation'
     ],
     [
-      'reads do not join a round that has not left',
+      'a read does not join a round that is still queued',
       'this.#isRoundQueued ? this.#lastSequence : this.#lastSequence + 1',
       'this.#lastSequence + 1',
       'reads-rounds'
     ],
-    ['a round never leaves', 'this.#isRoundQueued = false;', '', 'reads-confirmation'],
+    ['a round is never marked as sent', 'this.#isRoundQueued = false;', '', 'reads-confirmation'],
     [
-      'a heartbeat without new reads can be joined',
+      'a read joins a heartbeat that started no new round',
       'newest === undefined || newest.sequence <= this.#lastSequence',
       'newest === undefined',
       'reads-rounds'
     ],
     [
-      'an answer confirms the read after the one it saw',
+      'a response also confirms the next round',
       'this.#requests[count].sequence <= sequence',
       'this.#requests[count].sequence <= sequence + 1',
       'reads-confirmation'
     ],
     [
-      'an answer does not confirm the read that it saw',
+      'a response does not confirm its own round',
       'this.#requests[count].sequence <= sequence',
       'this.#requests[count].sequence < sequence',
       'reads-confirmation'
     ],
     [
-      'a delayed answer takes a newer one back',
+      'a delayed response overrides a newer one',
       'sequence > this.confirmedBy(peer)',
       'true',
       'reads-confirmation'

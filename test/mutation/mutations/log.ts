@@ -3,18 +3,18 @@ import { mutationsOf } from '../mutation.js'
 export const LOG = [
   ...mutationsOf('log', [
     [
-      'a shorter log is up to date',
+      'a shorter log counts as up-to-date',
       '(lastTerm === own && lastIndex >= this.lastIndex)',
       'lastTerm === own',
       'elections-votes'
     ],
     [
-      'a longer log of an older term is up to date',
+      'a longer log with an earlier term counts as up-to-date',
       '(lastTerm === own && lastIndex >= this.lastIndex)',
       'lastIndex >= this.lastIndex',
       'elections-votes'
     ],
-    ['a later term is not up to date by itself', 'lastTerm > own || ', '', 'elections-votes'],
+    ['a log with a later term does not count as up-to-date', 'lastTerm > own || ', '', 'elections-votes'],
     [
       'a follower commits beyond the last new entry',
       'Math.min(committed, lastNew)',
@@ -35,48 +35,63 @@ export const LOG = [
     ],
     ['an append leaves a gap', '!this.matches(prev.index, prev.term)', 'false', 'replication-follower'],
     [
-      'a hint passes over the entries of its own term',
+      'a hint skips the entries of its own term',
       'if (own <= term)',
       'if (own < term)',
       'replication-network'
     ],
-    ['a hint does not jump', 'if (own <= term)', 'if (true)', 'replication-network'],
+    ['a hint does not skip any entries', 'if (own <= term)', 'if (true)', 'replication-network'],
     [
-      'the commit index goes back',
+      'the commit index regresses',
       'commitTo(index) {\n        if (index <= this.committed)',
       'commitTo(index) {\n        if (index === this.committed)',
       'replication-follower'
     ],
     [
-      'the commit index goes beyond the log',
+      'the commit index advances beyond the log',
       'invariant(index <= this.lastIndex, () => {\n            return `tocommit',
       'invariant(true, () => {\n            return `tocommit',
       'regressions'
     ],
-    ['changes in the log are not noted', 'this.#noteConfChanges(entries);', '', 'elections-eligibility'],
-    ['truncated changes stay noted', 'this.confIndexes.at(-1) >= first', 'false', 'elections-eligibility'],
-    ['applied changes stay noted', 'this.confIndexes[0] <= index', 'false', 'elections-eligibility'],
     [
-      'a change that is not committed keeps from campaigning',
+      'appended configuration changes are not tracked',
+      'this.#noteConfChanges(entries);',
+      '',
+      'elections-eligibility'
+    ],
+    [
+      'truncated configuration changes are still tracked',
+      'this.confIndexes.at(-1) >= first',
+      'false',
+      'elections-eligibility'
+    ],
+    [
+      'applied configuration changes are still tracked',
+      'this.confIndexes[0] <= index',
+      'false',
+      'elections-eligibility'
+    ],
+    [
+      'an uncommitted configuration change prevents a campaign',
       'first !== undefined && first <= this.committed',
       'first !== undefined',
       'elections-eligibility'
     ],
     [
-      'entries that are not on the own disk are applied',
+      'unstable entries are applied',
       'allowUnstable ? this.committed : Math.min(this.committed, this.stableIndex)',
       'this.committed',
       'log-applying'
     ],
-    ['entries are applied before the snapshot', ' || this.hasPendingSnapshot', '', 'log-applying'],
+    ['entries are applied before a pending snapshot', ' || this.hasPendingSnapshot', '', 'log-applying'],
     [
-      'entries are applied while they are loaded',
+      'entries are applied while they are being loaded',
       'this.#applyPaused || this.#applyLoading ||',
       'this.#applyPaused ||',
       'loading'
     ],
     [
-      'what is being applied is not limited',
+      'the size of the entries being applied is not limited',
       'this.options.applyBytesMax - this.#applyingBytes',
       'Number.MAX_SAFE_INTEGER',
       'flow-control'
@@ -88,75 +103,85 @@ export const LOG = [
       'log-applying'
     ],
     [
-      'applying pauses only at the limit',
+      'applying does not pause after a truncated batch',
       ' || index < this.appliableIndex(allowUnstable)',
       '',
       'log-applying'
     ],
     [
-      'applying pauses for ever',
+      'applying never resumes',
       'this.#applyPaused = this.#applyingBytes >= this.options.applyBytesMax;',
       '',
       'log-applying'
     ],
     [
-      'applied bytes stay counted',
+      'applied bytes are still counted',
       'Math.max(0, this.#applyingBytes - bytes)',
       'this.#applyingBytes',
       'log-applying'
     ],
-    ['a restored log keeps its commit index', 'this.committed = snapshot.index;', '', 'snapshots'],
-    ['a read crosses from disk to memory over a gap', ' || stored.length < offset - from', '', 'loading'],
+    ['a restored log keeps its old commit index', 'this.committed = snapshot.index;', '', 'snapshots'],
     [
-      'the apply cursor stays behind a snapshot',
+      'a slice leaves a gap between stable and unstable entries',
+      ' || stored.length < offset - from',
+      '',
+      'loading'
+    ],
+    [
+      'the applying index stays behind a snapshot',
       'this.applying = Math.max(this.applying, index);',
       '',
       'log-applying'
     ]
   ]),
   ...mutationsOf('unstable', [
-    ['the write of an entry that was replaced counts', 'if (own !== term) {', 'if (false) {', 'unstable'],
+    ['the write of an overwritten entry makes it stable', 'if (own !== term) {', 'if (false) {', 'unstable'],
     [
-      'truncation keeps the in-progress mark',
+      'truncation keeps the in-progress offset',
       'this.offsetInProgress = Math.min(this.offsetInProgress, first);',
       '',
       'unstable'
     ],
     [
-      'entries are handed out again',
+      'entries are released for writing twice',
       'this.offsetInProgress = this.offset + this.entries.length;',
       '',
       'unstable'
     ],
-    ['a snapshot is handed out again', 'this.snapshotInProgress = true;', '', 'unstable'],
-    ['replaced entries keep their place', 'this.offset = first;', '', 'unstable'],
-    ['replaced entries keep their in-progress mark', 'this.offsetInProgress = first;', '', 'unstable'],
+    ['a snapshot is released for writing twice', 'this.snapshotInProgress = true;', '', 'unstable'],
+    ['overwriting all entries keeps the old offset', 'this.offset = first;', '', 'unstable'],
     [
-      'any snapshot that is installed counts',
+      'overwriting all entries keeps the in-progress offset',
+      'this.offsetInProgress = first;',
+      '',
+      'unstable'
+    ],
+    [
+      'any installed snapshot clears the pending one',
       'this.snapshot?.index !== index',
       'this.snapshot === undefined',
       'unstable'
     ],
     [
-      'a restored log keeps entries',
+      'a restored log keeps its unstable entries',
       'this.entries = [];\n        this.snapshot = snapshot;',
       'this.snapshot = snapshot;',
       'unstable'
     ],
     [
-      'a restored log keeps the in-progress mark',
+      'a restored log keeps the snapshot in-progress flag',
       'this.snapshot = snapshot;\n        this.snapshotInProgress = false;',
       'this.snapshot = snapshot;',
       'unstable'
     ],
     [
-      'a confirmed write drops everything',
+      'a completed write drops all unstable entries',
       'this.entries = this.entries.slice(index + 1 - this.offset);',
       'this.entries = [];',
       'unstable'
     ],
     [
-      'the term of the snapshot is not known',
+      'the term of the pending snapshot is unknown',
       'this.snapshot?.index === index ? this.snapshot.term : undefined',
       'undefined',
       'log'
@@ -164,61 +189,61 @@ export const LOG = [
   ]),
   ...mutationsOf('raft-core', [
     [
-      'answers of strangers are heard',
+      'responses from non-members are processed',
       'isResponse(type) && !isFromStorage && !this.raft.tracker.progress.has(from)',
       'false',
       'replication-follower'
     ],
     [
-      'local messages are taken from the network',
+      'local messages are accepted from the network',
       'isLocal(type) && !isFromStorage',
       'false',
       'replication-follower'
     ],
-    ['a write is confirmed in any term', 'response.term = raft.term;', '', 'storage-async'],
+    ['a storage response carries no term', 'response.term = raft.term;', '', 'storage-async'],
     [
-      'a write without entries confirms nothing',
+      'a write without new entries makes nothing stable',
       'snapshot !== undefined || this.raft.log.unstable.entries.length > 0',
       'snapshot !== undefined || this.raft.log.unstable.hasNextEntries',
       'snapshots'
     ],
     [
-      'entries are handed out without being accepted',
+      'entries in a Ready are not marked as in progress',
       'raft.log.unstable.acceptInProgress();',
       '',
       'unstable'
     ],
     [
-      'what is applied is handed out again',
+      'entries being applied are released again',
       'raft.log.acceptApplying(last.index, bytes, !this.options.asyncStorageWrites);',
       '',
       'elections-eligibility'
     ],
     [
-      'a changed vote need not be synced',
+      'a changed vote does not require an fsync',
       'entries.length > 0 || (hard !== undefined && this.#termOrVoteChanged(hard))',
       'entries.length > 0',
       'scenarios'
     ],
     [
-      'a relaxed gate commits nothing by itself',
+      'relaxing the gate does not commit pending entries',
       'this.raft.role !== Role.leader || !maybeCommit(this.raft)',
       'true',
       'gate'
     ],
     [
-      'a relaxed gate tells nobody',
+      'relaxing the gate does not notify the peers',
       'releasePostponedReads(this.raft);\n        broadcastAppend(this.raft);',
       'releasePostponedReads(this.raft);',
       'gate'
     ],
-    ['reads join a round that has left', 'raft.reads.markRoundSent();', '', 'reads-rounds'],
+    ['a read joins a round that has been sent', 'raft.reads.markRoundSent();', '', 'reads-rounds'],
     [
-      'nobody is given a state that could do with the log',
+      'a peer cannot be forced to receive a snapshot',
       'progress.needsSnapshot = isNeeded;',
       '',
       'state-on-join'
     ],
-    ['loaded entries are not looked at', 'this.raft.log.entriesLoaded();', '', 'loading']
+    ['applying does not resume after entries are loaded', 'this.raft.log.entriesLoaded();', '', 'loading']
   ])
 ]

@@ -3,73 +3,93 @@ import { mutationsOf } from '../mutation.js'
 export const MEMBERSHIP = [
   ...mutationsOf('membership', [
     [
-      'a change that a snapshot contains is applied again',
+      'a configuration change covered by a snapshot is applied again',
       'if (index <= raft.confIndex)',
       'if (false)',
       'regressions'
     ],
     [
-      'the index of an applied change is not kept',
+      'the index of an applied configuration change is not recorded',
       'raft.confIndex = index;\n    return switchToConfig(raft);',
       'return switchToConfig(raft);',
       'membership'
     ],
-    ['a change is counted with the gate before it', 'if (computeGate !== undefined)', 'if (false)', 'gate'],
-    ['a smaller quorum does not commit what waits', 'if (maybeCommit(raft)) {', 'if (false) {', 'membership'],
     [
-      'a transfer to a removed node goes on',
+      'a configuration change keeps the previous gate',
+      'if (computeGate !== undefined)',
+      'if (false)',
+      'gate'
+    ],
+    [
+      'a smaller quorum does not commit pending entries',
+      'if (maybeCommit(raft)) {',
+      'if (false) {',
+      'membership'
+    ],
+    [
+      'a transfer to a removed node continues',
       'raft.leadTransferee !== NONE && !tracker.voterIds().includes(raft.leadTransferee)',
       'false',
       'transfer'
     ],
-    ['a removed leader goes on', 'if (raft.options.stepDownOnRemoval)', 'if (false)', 'membership-safety'],
     [
-      'stepping down on removal can not be switched off',
+      'a removed leader does not step down',
+      'if (raft.options.stepDownOnRemoval)',
+      'if (false)',
+      'membership-safety'
+    ],
+    [
+      'stepping down on removal cannot be disabled',
       'if (raft.options.stepDownOnRemoval)',
       'if (true)',
       'conformance'
     ],
     [
-      'a demoted leader goes on',
+      'a demoted leader does not step down',
       'own === undefined || own.isLearner',
       'own === undefined',
       'membership-safety'
     ],
-    ['a smaller quorum does not confirm the reads that wait', 'releaseConfirmedReads(raft);', '', 'reads'],
-    ['a new member is not sent to', 'maybeSendAppend(raft, id, false);', '', 'scenarios'],
-    ['a joint configuration is never left by itself', '!config.autoLeave || ', 'true || ', 'membership'],
-    ['an explicit joint configuration is left by itself', '!config.autoLeave || ', '', 'membership'],
+    ['a smaller quorum does not confirm pending reads', 'releaseConfirmedReads(raft);', '', 'reads'],
+    ['a new member is not sent an append', 'maybeSendAppend(raft, id, false);', '', 'scenarios'],
+    ['a joint configuration is never left automatically', '!config.autoLeave || ', 'true || ', 'membership'],
     [
-      'a snapshot without the receiver is taken',
+      'the leader proposes to leave an explicit joint configuration',
+      '!config.autoLeave || ',
+      '',
+      'membership'
+    ],
+    [
+      'a snapshot that does not include the receiver is installed',
       'if (!isMember(conf, raft.id)) {',
       'if (false) {',
       'snapshots'
     ],
-    ['an old snapshot is taken', 'if (index <= raft.log.committed)', 'if (false)', 'snapshots'],
+    ['an obsolete snapshot is installed', 'if (index <= raft.log.committed)', 'if (false)', 'snapshots'],
     [
-      'a snapshot replaces entries that match it',
+      'a snapshot replaces a log that already contains it',
       'if (raft.log.matches(index, term)) {',
       'if (false) {',
       'snapshots'
     ],
-    ['a matching snapshot does not move the commit index', 'raft.log.commitTo(index);', '', 'snapshots'],
+    ['a matching snapshot does not advance the commit index', 'raft.log.commitTo(index);', '', 'snapshots'],
     [
-      'a snapshot does not bring its configuration',
+      'a snapshot does not restore its configuration',
       'raft.tracker = restoreConfig(conf, raft.log.lastIndex, raft.options);',
       '',
       'snapshots'
     ],
     [
-      'the position of an installed configuration is not kept',
+      'the index of a restored configuration is not recorded',
       'raft.confIndex = index;\n    switchToConfig(raft);',
       'switchToConfig(raft);',
       'regressions'
     ]
   ]),
   ...mutationsOf('changer', [
-    ['a new voter counts as dead', 'progress.recentActive = true;', '', 'check-quorum'],
+    ['a new voter starts out inactive', 'progress.recentActive = true;', '', 'check-quorum'],
     [
-      'a demoted voter is a learner at once',
+      'a demoted voter becomes a learner immediately',
       'if (this.#config.outgoing.has(id)) {',
       'if (false) {',
       'membership'
@@ -81,27 +101,32 @@ export const MEMBERSHIP = [
       'conf-change-limits'
     ],
     [
-      'a removed voter is dropped from the old half',
+      'a removed outgoing voter loses its progress',
       'if (!this.#config.outgoing.has(id))',
       'if (true)',
       'conf-change-limits'
     ],
-    ['demoted voters are dropped', 'this.#config.learnersNext.add(id);', '', 'membership'],
     [
-      'members of the old half are kept',
+      'demoted voters are removed instead of becoming learners',
+      'this.#config.learnersNext.add(id);',
+      '',
+      'membership'
+    ],
+    [
+      'outgoing voters keep their progress after the joint configuration',
       '!config.voters.has(id) && !config.learners.has(id)',
       'false',
       'conf-change-properties'
     ],
     [
-      'a joint configuration is always left by itself',
+      'every joint configuration is auto-leave',
       'this.#config.autoLeave = isAutoLeave({ ...change, context: Buffer.alloc(0) });',
       'this.#config.autoLeave = true;',
       'membership'
     ],
     ['a promoted learner stays a learner', 'progress.isLearner = false;', '', 'conf-change-properties'],
     [
-      'a promoted learner is in both lists',
+      'a promoted learner is both a voter and a learner',
       'this.#config.learners.delete(id);\n        this.#config.learnersNext.delete(id);\n        this.#config.voters.add(id);',
       'this.#config.voters.add(id);',
       'membership'
@@ -120,38 +145,38 @@ export const MEMBERSHIP = [
     ]
   ]),
   ...mutationsOf('conf-change', [
-    ['several steps are simple', ' || changes.length > 1', '', 'membership'],
+    ['a change with several steps is treated as simple', ' || changes.length > 1', '', 'membership'],
     [
-      'an explicit joint configuration leaves itself',
+      'an explicit transition is treated as auto-leave',
       'transition !== Transition.jointExplicit',
       'true',
       'membership'
     ]
   ]),
   ...mutationsOf('restore', [
-    ['a restored learner is a voter', 'add(id, true)', 'add(id, false)', 'snapshots'],
+    ['a restored learner becomes a voter', 'add(id, true)', 'add(id, false)', 'snapshots'],
     [
-      'a restored joint configuration forgets its old half',
+      'a restored joint configuration loses its outgoing voters',
       'config.outgoing = new Set(conf.outgoing);',
       '',
       'conf-change-properties'
     ],
     [
-      'a restored joint configuration is not left by itself',
+      'a restored joint configuration loses its auto-leave flag',
       'config.autoLeave = conf.autoLeave;',
       '',
       'conf-change-properties'
     ]
   ]),
   ...mutationsOf('types', [
-    ['an outgoing voter is no member', ' || outgoing.includes(id)', '', 'snapshots'],
-    ['a learner is no member', ' || learners.includes(id)', '', 'snapshots'],
+    ['an outgoing voter does not count as a member', ' || outgoing.includes(id)', '', 'snapshots'],
+    ['a learner does not count as a member', ' || learners.includes(id)', '', 'snapshots'],
     [
-      'an entry larger than the limit stalls',
+      'an entry larger than the limit stalls the group',
       'bytes > bytesMax && i > 0',
       'bytes > bytesMax',
       'flow-control'
     ],
-    ['the size of an entry is not counted', 'bytes += entrySize(entries[i]);', '', 'flow-control']
+    ['entry sizes are not counted', 'bytes += entrySize(entries[i]);', '', 'flow-control']
   ])
 ]

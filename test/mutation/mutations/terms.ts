@@ -3,65 +3,70 @@ import { mutationsOf } from '../mutation.js'
 export const TERMS = [
   ...mutationsOf('terms', [
     [
-      'a commit position of a lower term is not heard',
+      'the commit index in a stale message is ignored',
       'maybeCommitByVote(raft, message);',
       '',
       'vote-commit'
     ],
     [
-      'votes are heard inside the lease',
+      'vote requests are handled during the lease',
       'isVoteRequest(type) && !message.force && isInLease(raft)',
       'false',
       'stickiness'
     ],
-    ['a forced vote waits for the lease', '!message.force && isInLease(raft)', 'isInLease(raft)', 'transfer'],
-    ['the lease never ends', 'electionElapsed < options.electionTicks', 'true', 'stickiness'],
     [
-      'there is a lease without a known leader',
+      'a forced vote request is blocked by the lease',
+      '!message.force && isInLease(raft)',
+      'isInLease(raft)',
+      'transfer'
+    ],
+    ['the lease never expires', 'electionElapsed < options.electionTicks', 'true', 'stickiness'],
+    [
+      'the lease applies without a known leader',
       'options.checkQuorum && leader !== NONE',
       'options.checkQuorum',
       'stickiness'
     ],
-    ['there is a lease without check-quorum', 'return options.checkQuorum && ', 'return ', 'stickiness'],
+    ['the lease applies without CheckQuorum', 'return options.checkQuorum && ', 'return ', 'stickiness'],
     [
-      'a pre-vote changes the term',
+      'a pre-vote request changes the term',
       'type === MessageType.preVote || (type === MessageType.preVoteResponse && !message.reject)',
       'type === MessageType.preVoteResponse && !message.reject',
       'elections-votes'
     ],
     [
-      'consent to a pre-vote changes the term',
+      'a granted pre-vote changes the term',
       'type === MessageType.preVote || (type === MessageType.preVoteResponse && !message.reject)',
       'type === MessageType.preVote',
       'elections-network'
     ],
     [
-      'the denial of a pre-vote does not change the term',
+      'a rejected pre-vote does not change the term',
       '(type === MessageType.preVoteResponse && !message.reject)',
       'type === MessageType.preVoteResponse',
       'elections-network'
     ],
     [
-      'any sender of a higher term is taken for the leader',
+      'any sender with a higher term is treated as the leader',
       'isFromLeader ? from : NONE',
       'from',
       'elections-roles'
     ],
+    ['a stale leader gets no response', '(checkQuorum || preVote) && (', 'false && (', 'check-quorum'],
     [
-      'a leader of a lower term is not answered',
-      '(checkQuorum || preVote) && (',
-      'false && (',
-      'check-quorum'
-    ],
-    [
-      'a pre-vote of a lower term is not answered',
+      'a stale pre-vote gets no response',
       'else if (type === MessageType.preVote) {',
       'else if (false) {',
       'elections-network'
     ],
-    ['the denial of an old pre-vote does not say so', 'rejection.reject = true;', '', 'elections-network'],
     [
-      'a write of an earlier term counts',
+      'the response to a stale pre-vote is not marked as a rejection',
+      'rejection.reject = true;',
+      '',
+      'elections-network'
+    ],
+    [
+      'a write from an earlier term makes entries stable',
       'if (message.index !== 0) {',
       'raft.log.stableTo(message.index, message.logTerm); if (message.index !== 0) {',
       'storage-async'
@@ -69,30 +74,30 @@ export const TERMS = [
   ]),
   ...mutationsOf('ticks', [
     [
-      'the timeout is always the shortest',
+      'the election timeout is always the minimum',
       'Math.floor(random() * (electionTicksMax - electionTicks + 1))',
       '0',
       'elections-timers'
     ],
     [
-      'the longest timeout is never drawn',
+      'the maximum election timeout is never chosen',
       'electionTicksMax - electionTicks + 1)',
       'electionTicksMax - electionTicks)',
       'elections-timers'
     ],
-    ['a transfer is never given up', 'raft.electionElapsed >= options.electionTicks', 'false', 'transfer'],
+    ['a transfer never times out', 'raft.electionElapsed >= options.electionTicks', 'false', 'transfer'],
     [
       'the quorum is never checked',
       'raft.quorumElapsed >= options.checkQuorumTicks',
       'false',
       'check-quorum'
     ],
-    ['check-quorum can not be switched off', 'if (options.checkQuorum)', 'if (true)', 'check-quorum'],
-    ['heartbeats are never due', 'raft.heartbeatElapsed < options.heartbeatTicks', 'true', 'flow-control']
+    ['CheckQuorum cannot be disabled', 'if (options.checkQuorum)', 'if (true)', 'check-quorum'],
+    ['heartbeats are never sent', 'raft.heartbeatElapsed < options.heartbeatTicks', 'true', 'flow-control']
   ]),
   ...mutationsOf('storage-responses', [
     [
-      'applied bytes stay uncommitted',
+      'applied entries still count as uncommitted bytes',
       'Math.max(0, raft.uncommittedBytes - payloadSize(entries))',
       'raft.uncommittedBytes',
       'flow-control'
@@ -106,7 +111,7 @@ export const TERMS = [
   ]),
   ...mutationsOf('restore', [
     [
-      'a restart forgets what the state contains',
+      'a restart does not raise the commit index to the applied index',
       'Math.max(hard.commit, applied)',
       'hard.commit',
       'storage-async'
@@ -116,19 +121,19 @@ export const TERMS = [
   ]),
   ...mutationsOf('raft', [
     [
-      'messages of lower terms are handled',
+      'messages with a stale term are handled',
       'else if (message.term !== 0 && message.term < this.term) {',
       'else if (false) {',
       'elections-roles'
     ],
     [
-      'the timeout is drawn once',
+      'the election timeout is randomized only once',
       'this.quorumElapsed = 0;\n        this.randomizedElectionTimeout = randomElectionTimeout(this.options);',
       'this.quorumElapsed = 0;',
       'elections-timers'
     ],
     [
-      'a pre-candidate keeps its timeout',
+      'a pre-candidate keeps its election timeout',
       'this.role = Role.preCandidate;\n        this.randomizedElectionTimeout = randomElectionTimeout(this.options);',
       'this.role = Role.preCandidate;',
       'elections-timers'
@@ -140,63 +145,63 @@ export const TERMS = [
       'check-quorum'
     ],
     [
-      'a pre-candidate takes its vote back',
+      'a pre-candidate clears its vote',
       'this.role = Role.preCandidate;',
       'this.role = Role.preCandidate;\n        this.vote = NONE;',
       'regressions'
     ],
     [
-      'a transfer goes on after the step-down',
+      'a transfer continues after the leader steps down',
       'this.abortTransfer();\n        this.tracker.resetVotes();',
       'this.tracker.resetVotes();',
       'transfer'
     ],
     [
-      'the votes of an earlier campaign count',
+      'votes from an earlier campaign count',
       'this.abortTransfer();\n        this.tracker.resetVotes();',
       'this.abortTransfer();',
       'elections-votes'
     ],
     [
-      'the pre-votes of an earlier campaign count',
+      'pre-votes from an earlier campaign count',
       "'invalid transition [leader -> pre-candidate]');\n        this.tracker.resetVotes();",
       "'invalid transition [leader -> pre-candidate]');",
       'elections-network'
     ],
     [
-      'a vote binds in later terms',
+      'a vote carries over to later terms',
       'this.term = term;\n            this.vote = NONE;',
       'this.term = term;',
       'elections-votes'
     ],
     [
-      'progress is kept over terms',
+      'progress carries over to later terms',
       'this.tracker.resetProgress(this.log.lastIndex, this.id);',
       '',
       'check-quorum'
     ],
-    ['waiting reads are kept over terms', 'this.reads = new ReadQueue();', '', 'reads'],
-    ['early reads are kept over terms', 'this.postponedReads = [];', '', 'reads'],
+    ['pending reads carry over to later terms', 'this.reads = new ReadQueue();', '', 'reads'],
+    ['postponed reads carry over to later terms', 'this.postponedReads = [];', '', 'reads'],
     [
-      'a new leader does not wait for the changes in its log',
+      'a new leader does not wait for the configuration changes in its log',
       'this.pendingConfIndex = this.log.lastIndex;',
       '',
       'membership'
     ],
     [
-      'uncommitted bytes of an earlier term count',
+      'uncommitted bytes from an earlier term still count',
       'this.pendingConfIndex = 0;\n        this.uncommittedBytes = 0;',
       'this.pendingConfIndex = 0;',
       'scenarios'
     ],
     [
-      'a new leader adds no entry',
+      'a new leader appends no empty entry',
       "invariant(this.appendEntries([empty]), 'empty entry was dropped');",
       '',
       'replication-leader'
     ],
     [
-      'the own acknowledgement counts before it is on disk',
+      "the leader's own acknowledgement counts before it is durable",
       'this.send(own);',
       'this.tracker.progress.get(this.id).maybeUpdate(index);',
       'progress'
@@ -208,19 +213,19 @@ export const TERMS = [
       'flow-control'
     ],
     [
-      'a large proposal is never taken',
+      'an oversized proposal is never accepted',
       'if (this.uncommittedBytes > 0 && bytes > 0 && isOver)',
       'if (bytes > 0 && isOver)',
       'flow-control'
     ],
     [
-      'empty entries are refused at the limit',
+      'empty entries are dropped at the limit',
       'if (this.uncommittedBytes > 0 && bytes > 0 && isOver)',
       'if (this.uncommittedBytes > 0 && isOver)',
       'flow-control'
     ],
     [
-      'a node that waits for a snapshot campaigns',
+      'a node with a pending snapshot campaigns',
       ' && !this.log.hasPendingSnapshot',
       '',
       'elections-eligibility'
@@ -232,13 +237,13 @@ export const TERMS = [
       'elections-eligibility'
     ],
     [
-      'answers to others leave before the disk has what they promise',
+      'responses to peers are sent before the write is durable',
       'isAfterAppend(type) || (',
       '(isAfterAppend(type) && message.to === this.id) || (',
       'elections-votes'
     ],
     [
-      'votes are asked for before the own one is on disk',
+      "votes are requested before the candidate's own vote is durable",
       'type === MessageType.vote && this.options.votesAfterAppend',
       'false',
       'elections-votes'
@@ -258,55 +263,65 @@ export const TERMS = [
     ['a candidate does not vote for itself', 'this.vote = this.id;', '', 'elections-roles']
   ]),
   ...mutationsOf('quorum', [
-    ['half is a majority', 'Math.floor(voters / 2) + 1', 'Math.ceil(voters / 2)', 'elections-roles'],
     [
-      'an election is lost while it still can be won',
+      'half of the voters count as a majority',
+      'Math.floor(voters / 2) + 1',
+      'Math.ceil(voters / 2)',
+      'elections-roles'
+    ],
+    [
+      'an election is declared lost while it can still be won',
       'granted + missing >= needed',
       'granted + missing > needed',
       'elections-roles'
     ],
     [
-      'an unknown member counts as one that has everything',
+      'a voter without an acknowledgement counts as having every entry',
       'acknowledged(id) ?? 0',
       'acknowledged(id) ?? Number.MAX_SAFE_INTEGER',
       'quorum-properties'
     ],
     [
-      'a joint commit needs only the new half',
+      'a joint commit needs only the incoming majority',
       'majorityCommittedIndex(outgoing, acknowledged)',
       'Number.MAX_SAFE_INTEGER',
       'membership-safety'
     ],
     [
-      'a joint commit needs only the old half',
+      'a joint commit needs only the outgoing majority',
       'majorityCommittedIndex(incoming, acknowledged)',
       '(outgoing.size > 0 ? Number.MAX_SAFE_INTEGER : majorityCommittedIndex(incoming, acknowledged))',
       'membership-safety'
     ],
     [
-      'a joint commit needs either half',
+      'a joint commit needs either majority',
       'Math.min(majorityCommittedIndex(incoming, acknowledged), majorityCommittedIndex(outgoing, acknowledged))',
       '(outgoing.size > 0 ? Math.max(majorityCommittedIndex(incoming, acknowledged), majorityCommittedIndex(outgoing, acknowledged)) : majorityCommittedIndex(incoming, acknowledged))',
       'membership-safety'
     ],
     [
-      'a joint election needs only the new half',
+      'a joint election needs only the incoming majority',
       'majorityVoteResult(outgoing, votes)',
       'first',
       'membership-safety'
     ],
     [
-      'a joint election is lost only by both halves',
+      'a joint election is lost only if both majorities are lost',
       'first === VoteResult.lost || second === VoteResult.lost',
       'first === VoteResult.lost && second === VoteResult.lost',
       'elections-roles'
     ]
   ]),
   ...mutationsOf('tracker', [
-    ['the last answer of a voter counts', '!this.#votes.has(id)', 'true', 'elections-roles'],
+    [
+      "a voter's last response counts instead of its first",
+      '!this.#votes.has(id)',
+      'true',
+      'elections-roles'
+    ],
     ['votes are never cleared', 'this.#votes.clear();', '', 'elections-votes'],
     [
-      'a joint configuration with one new voter is a single voter',
+      'a joint configuration with one incoming voter counts as a sole voter',
       'this.config.voters.size === 1 && !this.config.isJoint',
       'this.config.voters.size === 1',
       'reads'

@@ -5,7 +5,7 @@ import type { Environment } from '../environment.js'
 import { type HistoryItem, InteractionNode } from '../interaction-node.js'
 import type { Command } from './command.js'
 
-/** `add-nodes N ...`: adds nodes with the next ids. All are equal: empty, or with the state in the arguments. */
+/** `add-nodes N ...`: adds nodes with the next available ids. They all start out empty, or with the state given in the arguments. */
 export const addNodes: Command = (environment, { args }) => {
   args.allow(...STATE_ARGUMENTS, ...OPTION_ARGUMENTS)
   const readOnly = args.value('read-only') ?? 'safe'
@@ -28,7 +28,7 @@ const OPTION_ARGUMENTS = [
   'disable-conf-change-validation',
   'read-only',
   'step-down-on-removal',
-  // Our own arguments:
+  // Arguments that etcd does not have:
   'commit-in-votes',
   'forwarding',
   'max-inflight-bytes',
@@ -87,7 +87,7 @@ function readOptions(args: Arguments): RaftDefaults {
   }
 }
 
-/** 0 means no limit. */
+/** Reads a limit, where 0 means unlimited. */
 function limit(args: Arguments, key: string): number {
   return args.integer(key) || UNLIMITED
 }

@@ -4,7 +4,7 @@ import type { Directive } from '../../script/script.js'
 import type { Environment } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
 
-/** Returns the text of an expected error. */
+/** Runs a directive. Returns the message of an expected error, or undefined on success. */
 export type Command = (environment: Environment, directive: Directive) => string | undefined
 
 const STEP_ERRORS: Record<StepError, string> = {
@@ -17,7 +17,7 @@ export function stepErrorText(error: StepError | undefined): string | undefined 
   return error === undefined ? undefined : STEP_ERRORS[error]
 }
 
-/** A command for the node in its first argument. */
+/** Creates a command that acts on the node named by its first argument. */
 export function told(tell: (node: InteractionNode, args: Arguments) => void): Command {
   return (environment, { args }) => {
     tell(environment.node(args.id(0)), args)
@@ -25,7 +25,7 @@ export function told(tell: (node: InteractionNode, args: Arguments) => void): Co
   }
 }
 
-/** The same for a command that may be refused. */
+/** Like `nodeCommand`, for an action that can return an error message. */
 export function asked(ask: (node: InteractionNode, args: Arguments) => string | undefined): Command {
   return (environment, { args }) => ask(environment.node(args.id(0)), args)
 }

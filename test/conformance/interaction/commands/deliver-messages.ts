@@ -12,7 +12,7 @@ interface Recipient {
   readonly isDropping: boolean
 }
 
-/** `deliver-msgs 1 2 drop=(3) type=MsgApp`: delivers or drops messages, in the order of the arguments. */
+/** `deliver-msgs 1 2 drop=(3) type=MsgApp`: delivers or drops messages, in argument order. */
 export const deliverMessages: Command = (environment, { args }) => {
   args.allow('drop', 'type')
   const type = readType(args.value('type'))
@@ -29,7 +29,7 @@ export function deliver(environment: Environment, { id, isDropping }: Recipient,
   const messages = environment.take(id, isWanted)
   for (const message of messages) {
     environment.output.printLine(`${isDropping ? 'dropped: ' : ''}${describeMessage(message)}`)
-    // Messages can be dropped even if their node does not exist yet.
+    // Messages can be dropped even if their recipient does not exist yet.
     if (isDropping) continue
     const error = stepErrorText(environment.node(id).raw.step(message))
     if (error !== undefined) environment.output.printLine(error)

@@ -2,7 +2,7 @@ import type { MemberId } from '../../../../src/consensus/core/types.js'
 import type { Directive } from '../../script/script.js'
 import type { Environment } from '../environment.js'
 
-/** Runs the work for each named node, and prints a header for each if there are several. Stops at the first error. */
+/** Runs `work` for each named node, printing a header for each if there are several. Stops at the first error. */
 export function forEachNode(
   { output }: Environment,
   { args }: Directive,

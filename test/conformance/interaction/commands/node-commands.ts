@@ -5,7 +5,7 @@ import type { Environment } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
 import { asked, type Command, stepErrorText, told } from './command.js'
 
-/** Commands that call a node. */
+/** Commands that act on a single node. */
 export const NODE_COMMANDS: readonly (readonly [string, Command])[] = [
   ['campaign', told(({ raw }) => raw.campaign())],
   ['forget-leader', told(({ raw }) => raw.forgetLeader())],
@@ -40,7 +40,7 @@ function transferLeadership(environment: Environment, { args }: { args: Argument
   environment.node(from).raw.transferLeadership(to.id)
 }
 
-/** Sends the newest state of a node to another one, even if the sender does not lead. */
+/** Sends a node's latest snapshot to another node, even if the sender is not the leader. */
 function sendSnapshot(environment: Environment, { args }: { args: Arguments }): undefined {
   const sender = environment.node(args.id(0))
   const message = new Message(MessageType.snapshot, args.id(1), sender.id)

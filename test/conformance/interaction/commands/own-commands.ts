@@ -4,7 +4,7 @@ import { type Environment, staysLocal } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
 import { asked, type Command, stepErrorText, told } from './command.js'
 
-/** Commands for our own scenarios. Files of other implementations do not use them. */
+/** Commands that only Myelin's own scenarios use. */
 export const OWN_COMMANDS: readonly (readonly [string, Command])[] = [
   ['cache-from', told(cacheFrom)],
   ['log-state', showLogState],
@@ -20,7 +20,7 @@ function setGate({ raw }: InteractionNode, args: Arguments): void {
   raw.setGate({ members: args.ids('members'), required: args.required(args.integer('required'), 'required') })
 }
 
-/** `read-index ID CONTEXT`: the answer appears in the read states of a Ready. */
+/** `read-index ID CONTEXT`: requests a read, whose result appears in the read states of a Ready. */
 function readIndex({ raw }: InteractionNode, args: Arguments): string | undefined {
   return stepErrorText(raw.readIndex(args.id(1)))
 }
@@ -30,7 +30,7 @@ function reportSnapshot({ raw }: InteractionNode, args: Arguments): void {
   raw.reportSnapshot(args.id(1), args.word(2) === 'installed')
 }
 
-/** `offer-snapshot ID newest|INDEX`: chooses the state that the node sends to peers whose entries were removed. */
+/** `offer-snapshot ID newest|INDEX`: selects the snapshot that the node sends to peers that need compacted entries. */
 function offerSnapshot(node: InteractionNode, args: Arguments): string | undefined {
   if (args.word(1) === 'newest') {
     node.offered = undefined
@@ -41,21 +41,21 @@ function offerSnapshot(node: InteractionNode, args: Arguments): string | undefin
   return node.offered === undefined ? `no state at index ${index}` : undefined
 }
 
-/** `cache-from ID INDEX`: entries below the index must be loaded before they can be sent. A lower index means that they were loaded. */
+/** `cache-from ID INDEX`: entries below the index must be loaded before they can be sent. Lowering the index completes the load. */
 function cacheFrom({ storage, raw }: InteractionNode, args: Arguments): void {
   const isLoaded = args.id(1) < storage.cachedFrom
   storage.cachedFrom = args.id(1)
   if (isLoaded) raw.entriesLoaded()
 }
 
-/** `log-state IDS`: shows up to which index the log is committed, applied, being applied, and written. */
+/** `log-state IDS`: prints the committed, applied, applying and unstable positions of the log. */
 function showLogState(environment: Environment, { args }: { args: Arguments }): undefined {
   for (const id of args.bareIds) environment.output.printLine(`${id}: ${environment.node(id).raw.raft.log}`)
 }
 
 /**
- * `restart ID commit=INDEX applied=INDEX`: the node loses its memory and its unfinished writes. The disk may have missed
- * updates of the commit index alone, and the state machine may have an older state.
+ * `restart ID commit=INDEX applied=INDEX`: restarts the node, discarding its memory and its pending writes. The arguments simulate lost
+ * commit-only updates and a state machine that has rolled back.
  */
 function restart(environment: Environment, { args }: { args: Arguments }): string | undefined {
   args.allow('commit', 'applied')
@@ -67,7 +67,7 @@ function restart(environment: Environment, { args }: { args: Arguments }): strin
     node.restart(args.integer('applied'))
     return undefined
   } catch (error) {
-    // The group does not start on this node, which some scenarios show.
+    // Some scenarios expect the node to refuse to start.
     if (error instanceof InvariantError) return error.message
     throw error
   }

@@ -7,7 +7,7 @@ import { forEachNode } from './for-each-node.js'
 export const processReady: Command = (environment, directive) =>
   forEachNode(environment, directive, { header: 'handling Ready', work: id => handleReady(environment, id) })
 
-/** Processes one Ready: does its work at once, or passes it to the storage threads. */
+/** Processes one Ready, either synchronously or by passing its work to the storage threads. */
 export function handleReady(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   const ready = node.raw.ready()

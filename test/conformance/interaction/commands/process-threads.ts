@@ -18,7 +18,7 @@ export const processApplyThread: Command = (environment, directive) =>
     work: id => doApplyWork(environment, id)
   })
 
-/** Does the oldest write. */
+/** Performs the oldest pending write. */
 export function doAppendWork(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   return doWork(environment, node.appendWork.shift(), {
@@ -27,7 +27,7 @@ export function doAppendWork(environment: Environment, id: MemberId): string | u
   })
 }
 
-/** Applies the oldest waiting entries. */
+/** Applies the oldest pending batch of entries. */
 export function doApplyWork(environment: Environment, id: MemberId): string | undefined {
   const node = environment.node(id)
   const perform = ({ entries }: Message) => {

@@ -10,7 +10,10 @@ const TRANSITIONS: Record<string, number> = {
   explicit: Transition.jointExplicit
 }
 
-/** `propose-conf-change ID v1=true transition=explicit` with changes as input. Without changes it leaves the joint configuration. */
+/**
+ * `propose-conf-change ID v1=true transition=explicit`: proposes the changes in the input. No changes means leaving the joint
+ * configuration.
+ */
 export const proposeConfChange: Command = (environment, { args, input }) => {
   const node = environment.node(args.id(0))
   let isV1 = false

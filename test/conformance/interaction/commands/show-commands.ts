@@ -6,7 +6,7 @@ import type { Environment } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
 import type { Command } from './command.js'
 
-/** Commands that print a state. */
+/** Commands that print the state of nodes. */
 export const SHOW_COMMANDS: readonly (readonly [string, Command])[] = [
   ['compact', compact],
   ['raft-log', shown(describeLog)],
@@ -42,7 +42,7 @@ function showStates({ nodes, output }: Environment): undefined {
   }
 }
 
-/** Only a leader knows the progress of the other nodes. */
+/** Formats the progress of the node's peers, which only a leader tracks. */
 function describeStatus({ raw }: InteractionNode): string {
   return raw.softState.role === Role.leader ? describeProgress(raw.raft.tracker) : ''
 }

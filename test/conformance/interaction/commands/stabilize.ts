@@ -5,7 +5,7 @@ import { deliver } from './deliver-messages.js'
 import { handleReady } from './process-ready.js'
 import { doAppendWork, doApplyWork } from './process-threads.js'
 
-/** `stabilize 1 2 log-level=none`: does all work of these nodes, or of all nodes, in rounds until none is left. */
+/** `stabilize 1 2 log-level=none`: runs the pending work of the named nodes, or of all nodes, until there is none left. */
 export const stabilize: Command = (environment, { args }) => {
   args.allow('log-level')
   const named = args.bareIds
@@ -17,7 +17,7 @@ interface Phase {
   readonly header: string
   readonly hasWork: (id: MemberId) => boolean
   readonly work: (id: MemberId) => string | undefined
-  /** Work that is repeated until none is left, with one header. */
+  /** Whether the phase repeats until it has no work left, under a single header. */
   readonly isDrained: boolean
 }
 

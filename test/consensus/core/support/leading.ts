@@ -3,7 +3,7 @@ import { message } from './messages.js'
 import type { NodeOptions } from './node-options.js'
 import { node, type TestNode } from './test-node.js'
 
-/** A leader at term 1 whose first entry is on all nodes. The tests send the answers of the others. */
+/** Creates a leader at term 1 whose first entry is on all nodes. Tests supply the peers' responses. */
 export function leaderOf(size: number, options: NodeOptions = {}): TestNode {
   const voters = Array.from({ length: size }, (_, i) => i + 1)
   const leader = node({ voters, ...options }).becomeLeader()
@@ -12,7 +12,7 @@ export function leaderOf(size: number, options: NodeOptions = {}): TestNode {
   return leader
 }
 
-/** A peer answers this round of heartbeats. */
+/** Delivers a peer's response to a heartbeat round. */
 export function confirmRound(leader: TestNode, from: number, readSequence: number): Message[] {
   return leader.answer(message('heartbeatResponse', { from, to: 1, term: leader.raft.term, readSequence }))
 }

@@ -9,12 +9,12 @@ import {
   type Term
 } from '../../../../src/consensus/core/types.js'
 
-/** The disk of one node: its content is written, and survives a restart. */
+/** The simulated disk of one node. Its content is durable, and survives a restart. */
 export class MemoryLog implements LogView {
   hardState: HardState = { term: 0, vote: 0, commit: 0 }
-  /** The snapshot that is offered to peers that lag behind the first index. */
+  /** The snapshot offered to peers that are behind the first index. */
   offered: SnapshotMeta | undefined
-  /** Reads below this index find nothing in memory until `load()`. */
+  /** Entries below this index are not in memory until `load()` is called. */
   cachedFrom: Index = 0
   loadsAsked = 0
   #compacted: { index: Index; term: Term } = { index: 0, term: 0 }
@@ -52,7 +52,7 @@ export class MemoryLog implements LogView {
     this.cachedFrom = 0
   }
 
-  /** Replaces all entries from the first new index on. */
+  /** Appends entries, overwriting any existing ones from the first new index onward. */
   append(entries: readonly Entry[]): void {
     const first = entries[0]
     if (first === undefined) return
@@ -62,13 +62,13 @@ export class MemoryLog implements LogView {
     this.#entries = [...kept, ...entries.slice(skipped)]
   }
 
-  /** Replaces the log by a snapshot. */
+  /** Replaces the log with a snapshot. */
   install({ index, term }: SnapshotMeta): void {
     this.#compacted = { index, term }
     this.#entries = []
   }
 
-  /** Deletes the entries up to `index`. With `conf`, a snapshot at that position can be offered. */
+  /** Discards the entries up to `index`. If `conf` is given, also offers a snapshot at that position. */
   compact(index: Index, conf?: ConfState): void {
     const term = this.term(index)
     if (term === undefined) throw new Error(`${index} is not in the log`)

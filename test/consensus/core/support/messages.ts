@@ -11,7 +11,7 @@ import {
 
 type Fields = Partial<Omit<Message, 'type'>>
 
-/** A message as another node would send it. */
+/** Creates a message as another node would send it. */
 export function message(type: keyof typeof MessageType, fields: Fields = {}): Message {
   return Object.assign(new Message(MessageType[type]), fields)
 }
@@ -25,12 +25,12 @@ export function entry(
   return { index, term, kind, data: typeof data === 'string' ? Buffer.from(data) : data }
 }
 
-/** Empty entries of these terms at `from`, `from + 1`, ... */
+/** Creates empty entries with these terms at `from`, `from + 1`, and so on. */
 export function entries(from: Index, ...terms: Term[]): Entry[] {
   return terms.map((term, i) => entry(from + i, term))
 }
 
-/** A proposal as it arrives from another node: the leader assigns index and term. */
+/** Creates a forwarded proposal, whose index and term the leader assigns. */
 export function proposal(from: MemberId, ...data: string[]): Message {
   return message('propose', { from, entries: data.map(text => entry(0, 0, text)) })
 }

@@ -6,15 +6,15 @@ import { node, TestNode } from './test-node.js'
 
 const DELIVERIES_MAX = 100_000
 
-/** `silent`: accepts all messages and never answers. */
+/** A node, or the options to create one. A `silent` node accepts all messages and never responds. */
 export type Member = TestNode | NodeOptions | 'silent'
 
-/** Connects nodes. Messages arrive at once, in the order in which they are sent, unless a connection is cut. */
+/** Connects test nodes. Messages arrive immediately and in order, unless the connection is cut. */
 export class Network {
   readonly nodes = new Map<MemberId, TestNode>()
-  /** All messages that were delivered since the last `recover` or `forget`. */
+  /** All messages delivered since the last `recover` or `forget`. */
   delivered: Message[] = []
-  /** Called for messages that no other rule drops. False: the message is lost. */
+  /** Called for every message that no other rule drops. Return false to drop it. */
   filter: ((message: Message) => boolean) | undefined
   readonly #dropped = new Set<string>()
   readonly #ignored = new Set<number>()
@@ -25,16 +25,16 @@ export class Network {
     return found
   }
 
-  /** Delivers the messages and all answers to them, in the order in which they are sent. */
+  /** Delivers the messages, and all messages that they trigger, in order. */
   send(...messages: Message[]): void {
     const queue = [...messages]
     for (let i = 0; i < queue.length; i++) {
-      if (i > DELIVERIES_MAX) throw new Error('the nodes never stop talking')
+      if (i > DELIVERIES_MAX) throw new Error('the network never became idle')
       queue.push(...this.#deliver(queue[i]!))
     }
   }
 
-  /** Lets all nodes do their pending work, and delivers what they send. */
+  /** Runs the pending work of all nodes, and delivers their messages. */
   pump(): void {
     this.send(...[...this.nodes.values()].flatMap(member => member.take()))
   }
@@ -44,7 +44,7 @@ export class Network {
     this.pump()
   }
 
-  /** Makes a leader send a heartbeat now, independent of its timer. */
+  /** Makes a leader send a heartbeat immediately, regardless of its timer. */
   beat(id: MemberId): void {
     this.at(id).stepLocal(message('beat', { from: id }))
     this.pump()
@@ -110,7 +110,7 @@ export class Network {
   }
 }
 
-/** Nodes 1, 2, ...; all are voters unless `shared` says otherwise. */
+/** Creates a network of nodes 1, 2, and so on. All are voters unless `shared` overrides that. */
 export function network(members: readonly (Member | undefined)[], shared: NodeOptions = {}): Network {
   const voters = members.map((_, i) => i + 1)
   const built = new Network()

@@ -16,11 +16,11 @@ export interface NodeOptions extends Partial<RaftDefaults> {
   readonly learners?: MemberId[]
   readonly outgoing?: MemberId[]
   readonly learnersNext?: MemberId[]
-  /** Terms of the stored entries 1, 2, ... */
+  /** Terms of the stored entries, starting at index 1. */
   readonly terms?: Term[]
-  /** Stored entries as they are, instead of `terms`. */
+  /** The stored entries themselves, as an alternative to `terms`. */
   readonly stored?: Entry[]
-  /** The log begins above this snapshot. */
+  /** The snapshot after which the log starts. */
   readonly snapshot?: SnapshotMeta
   readonly term?: Term
   readonly vote?: MemberId
@@ -31,7 +31,7 @@ export interface NodeOptions extends Partial<RaftDefaults> {
   readonly trace?: RaftOptions['trace']
 }
 
-/** As in the papers and in most libraries: every option is off unless a test sets it. Timeouts are in [10, 19] ticks. */
+/** Basic Raft as in the paper, with every optional feature disabled. Election timeouts are in [10, 19] ticks. */
 export const PLAIN: RaftDefaults = {
   ...RAFT_DEFAULTS,
   electionTicks: 10,

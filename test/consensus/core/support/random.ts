@@ -1,4 +1,4 @@
-/** Mulberry32: the same numbers for the same seed, everywhere. */
+/** Returns a Mulberry32 generator, which produces the same sequence for a seed on every platform. */
 export function seeded(seed: number): () => number {
   let state = seed >>> 0
   return () => {

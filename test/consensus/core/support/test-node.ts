@@ -32,7 +32,7 @@ interface Apply {
   readonly responses: readonly Message[]
 }
 
-/** A core with a disk and a state machine in memory. Both work at once, or only when told to (`holdWrites`, `holdApplies`). */
+/** A Raft core with an in-memory disk and state machine. Both complete immediately, unless `holdWrites` or `holdApplies` is set. */
 export class TestNode {
   readonly raw: RaftCore
   readonly applied: Entry[] = []
@@ -65,12 +65,12 @@ export class TestNode {
     return this.raw.step(message)
   }
 
-  /** Steps a message without the check for local messages, which must not come from the network. */
+  /** Steps a message, bypassing the check that rejects local message types. */
   stepLocal(message: Message): StepError | undefined {
     return this.raft.step(message)
   }
 
-  /** Steps a message, does all work that follows, and returns the messages that are sent. */
+  /** Steps a message, runs all resulting work, and returns the outgoing messages. */
   answer(message: Message): Message[] {
     this.raw.step(message)
     return this.take()
@@ -84,10 +84,10 @@ export class TestNode {
     return this.raw.propose(data.map(text => Buffer.from(text)))
   }
 
-  /** Does all pending work (stores, confirms, applies), and returns the messages to other nodes. */
+  /** Runs all pending work (storing, acknowledging and applying), and returns the outgoing messages. */
   take(): Message[] {
     for (let rounds = 0; this.raw.hasReady(); rounds++) {
-      if (rounds > 10_000) throw new Error('the core always has something ready')
+      if (rounds > 10_000) throw new Error('the core never became idle')
       this.#handle(this.raw.ready())
     }
     const sent = this.#outbox
@@ -95,7 +95,7 @@ export class TestNode {
     return sent
   }
 
-  /** The oldest held writes reach the disk, and their responses are delivered. */
+  /** Completes the oldest held writes, and delivers their responses. */
   finishWrites(count = this.writes.length): void {
     for (const write of this.writes.splice(0, count)) this.#store(write)
   }
@@ -104,7 +104,7 @@ export class TestNode {
     for (const apply of this.applies.splice(0, count)) this.#apply(apply)
   }
 
-  /** Changes the role with the core's own transitions, and drops the messages that this causes. */
+  /** Changes the role using the core's own transition, and discards the resulting messages. */
   becomeFollower(term: Term, leader: MemberId = 0): this {
     this.raft.becomeFollower(term, leader)
     return this.settle()
@@ -120,20 +120,20 @@ export class TestNode {
     return this.settle()
   }
 
-  /** Becomes leader at the next term. */
+  /** Becomes leader in the next term. */
   becomeLeader(): this {
     this.raft.becomeCandidate()
     this.raft.becomeLeader()
     return this.settle()
   }
 
-  /** Does all pending work, and drops the messages. */
+  /** Runs all pending work, and discards the outgoing messages. */
   settle(): this {
     this.take()
     return this
   }
 
-  /** The terms of the whole log, unconfirmed entries included, from the first index on. */
+  /** Returns the terms of the whole log from the first index, including unstable entries. */
   terms(): Term[] {
     const { log } = this.raft
     const terms: Term[] = []
@@ -147,14 +147,14 @@ export class TestNode {
     return (log.slice(log.firstIndex, log.lastIndex + 1, UNLIMITED) ?? []).map(({ data }) => data.toString())
   }
 
-  /** Data that the state machine has applied, without the empty entries. */
+  /** Returns the applied payloads, excluding empty entries. */
   appliedData(): string[] {
     return this.applied
       .filter(({ data, kind }) => kind === EntryKind.normal && data.length > 0)
       .map(({ data }) => data.toString())
   }
 
-  /** Restarts the node: it keeps what was written and what the state machine has applied. */
+  /** Restarts the node, keeping its disk and the state machine's applied state. */
   restart(changed: Partial<RaftOptions> = {}): TestNode {
     const applied = this.raft.log.applied
     const confIndexes = this.disk
@@ -221,7 +221,7 @@ export class TestNode {
   }
 }
 
-/** A node as `options` say; id 1 in a group of three unless they say otherwise. */
+/** Creates a test node. By default it has id 1 in a group of three. */
 export function node(options: NodeOptions = {}): TestNode {
   const { voters = [1, 2, 3], outgoing = [], learners = [], learnersNext = [], snapshot } = options
   const { id = 1, seed = id, random = seeded(seed) } = options
