@@ -16,7 +16,7 @@ const PROTOCOL: HandlerProtocol<HandlerStream> = {
   }
 }
 
-/** io.axoniq.axonserver.grpc.command.CommandService */
+/** Implements the gRPC service `io.axoniq.axonserver.grpc.command.CommandService`. */
 export function commandService(
   messaging: Messaging,
   log: Logger,

@@ -7,7 +7,10 @@ import {
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, ServerError } from '../../src/wire/index.js'
 
-/** The one method of ApplicationAdminService that is about connected applications, not about registered ones. */
+/**
+ * Implements `GetConnectedApplicationsByContext`, the only `ApplicationAdminService` rpc that is about connected rather than registered
+ * applications.
+ */
 export function connectedApplicationsService(messaging: Messaging): GrpcService {
   return {
     methods: [
@@ -24,14 +27,14 @@ export function connectedApplicationsService(messaging: Messaging): GrpcService 
   }
 }
 
-/** `nodes` are those of the context that have answered. */
+/** Builds the overview of a context. Its `nodes` field lists only the nodes that responded. */
 async function overviewOf(
   { activity, processors, served }: Messaging,
   context: string
 ): Promise<ConnectedApplicationOverview> {
   const nodes = served.nodesOf(context)
   if (nodes === undefined)
-    throw new ServerError('AXONIQ-1302', `There is no context ${context} for applications`)
+    throw new ServerError('AXONIQ-1302', `Context ${context} does not exist or does not serve applications`)
   const [clients, commandHandlers, queryHandlers, statuses] = await Promise.all([
     activity.list('clients'),
     activity.list('commandHandlers'),

@@ -1,7 +1,7 @@
 import type { Logger } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
-/** Logs each client that connects or disconnects, in the lines that operators search for. */
+/** Logs client connections and disconnections. Operators search for these lines, so their wording must not change. */
 export function logConnections({ clients, platform }: Messaging, log: Logger): void {
   clients.addListener({
     clientConnected: ({ componentName, clientId, streamId, context }) =>

@@ -19,7 +19,7 @@ import { commandMetrics, queryMetrics } from './router-metrics.js'
 
 const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 
-/** Commands, queries, platform streams and event processors: their gRPC services, health checks and metrics. */
+/** Provides the gRPC services, health checks and metrics for commands, queries, platform streams and event processors. */
 export default definePlugin({
   name: 'messaging',
   version: '1.0.0',

@@ -2,22 +2,21 @@ import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import { encodeMessage, ServerError, wrapMessage } from '../../src/wire/index.js'
 
-/** Acks that a client may leave unread. At this number the server stops reading from the client. */
+/** Number of unread acks at which the server stops reading from the client. */
 const UNREAD_ACKS_MAX = 1000
 
-/** Answers the instructions of one stream that carry an id: received, failed, or not known here. */
+/** Acknowledges the instructions on one stream as received, failed or unsupported. Instructions without an id are not acknowledged. */
 export class InstructionAcks {
   #unread = 0
   #isBehind = false
 
   constructor(
     private readonly call: StreamCall,
-    /** Number of the field `ack` in the messages that go to the client. */
+    /** The number of the `ack` field in messages to the client. */
     private readonly ackField: number,
     private readonly nodeName: string
   ) {}
 
-  /** Nothing is sent for an instruction without id. */
   received(instructionId: string): void {
     if (instructionId !== '') this.#send({ instructionId, success: true, error: undefined })
   }
@@ -28,12 +27,12 @@ export class InstructionAcks {
       errorCode: 'AXONIQ-1002',
       message: 'Unsupported instruction',
       location: this.nodeName,
-      details: ['This server does not know the instruction. It may be newer than the server.']
+      details: ['This server does not support the instruction. The client may be newer than the server.']
     }
     this.#send({ instructionId, success: false, error })
   }
 
-  /** Reports the error, so that a client does not rely on a registration that failed. */
+  /** Sends the error to the client, so that it does not rely on a registration that failed. */
   failed(instructionId: string, reason: unknown): void {
     if (instructionId === '') return
     const error = {
@@ -45,7 +44,7 @@ export class InstructionAcks {
     this.#send({ instructionId, success: false, error })
   }
 
-  /** The transport has caught up. */
+  /** Resumes reading, if it was paused, after the transport has drained. */
   resume(): void {
     if (!this.#isBehind) return
     if (this.#unread >= UNREAD_ACKS_MAX) this.call.resume()

@@ -6,21 +6,21 @@ import { InstructionAcks } from './instruction-acks.js'
 import { KeptInstructions } from './kept-instructions.js'
 import { MessageFaults } from './message-faults.js'
 
-/** The object in `src/messaging` that handles one stream of a client. */
+/** The object in `src/messaging` that represents a client's stream. */
 export interface InstructedStream {
   readonly clientId: string
   resume(): void
-  /** The connection is lost. */
+  /** Cleans up after the connection has been lost. */
   close(reason: string): void
-  /** Closes, and ends the call. */
+  /** Closes the stream and ends the call. */
   terminate(reason: string): void
 }
 
-/** Numbers of fields in the messages of one kind of stream. */
+/** The protobuf field numbers of one kind of stream. */
 export interface InstructionFields {
   readonly ack: number
   readonly instructionId: number
-  /** `ack` in the messages that the server sends. */
+  /** The `ack` field in messages from the server. */
   readonly outboundAck: number
 }
 
@@ -30,13 +30,13 @@ export interface InstructionStreamOptions {
   readonly fields: InstructionFields
   readonly nodeName: string
   readonly log: Logger
-  /** Kind of client in log lines, for example `command handler`. */
+  /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
-  /** Processes the member `field` of the `oneof`. False: this server does not know the field. */
+  /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
   readonly process: (field: number, request: Buffer, kept: KeptInstructions) => boolean
 }
 
-/** The common part of command, query and platform streams: receives instructions and acknowledges them. */
+/** Receives and acknowledges the instructions on a command, query or platform stream. */
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
   readonly #kept: KeptInstructions
@@ -46,10 +46,10 @@ export class InstructionStream implements StreamListener {
     const { call, fields, nodeName, log, sender } = options
     this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
     this.#kept = new KeptInstructions(call)
-    this.#faults = new MessageFaults(log, `a message of a ${sender} could not be processed`)
+    this.#faults = new MessageFaults(log, `failed to process a message from a ${sender}`)
   }
 
-  /** An error in one message affects only that message: the stream stays open. */
+  /** Processes one message. An error affects only that message, and the stream stays open. */
   onMessage(message: Buffer): void {
     let id = ''
     try {
@@ -75,7 +75,10 @@ export class InstructionStream implements StreamListener {
     this.options.stream.resume()
   }
 
-  /** Processes an instruction first, then acknowledges it: after the ack of a registration, clients expect to receive messages. */
+  /**
+   * Acknowledges an instruction only after processing it, because clients expect to receive messages as soon as a registration is
+   * acknowledged.
+   */
   #receive(field: number, request: Buffer, instructionId: string): void {
     if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
     if (this.options.process(field, request, this.#kept)) this.#acks.received(instructionId)
@@ -85,6 +88,6 @@ export class InstructionStream implements StreamListener {
   #logAck({ instructionId, error }: InstructionAck): void {
     const { log, sender, stream } = this.options
     if (error?.errorCode !== 'AXONIQ-1002') return
-    log.warn({ clientId: stream.clientId, instructionId }, `a ${sender} does not know an instruction`)
+    log.warn({ clientId: stream.clientId, instructionId }, `a ${sender} does not support an instruction`)
   }
 }

@@ -3,7 +3,10 @@ import { encodeErrorResponse } from '../../src/messaging/index.js'
 import type { StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
 import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../../src/wire/index.js'
 
-/** The command to route. Undefined: it is refused, and the caller has the error in a response, where clients expect it. */
+/**
+ * Runs the interceptors on a `Command` and returns the command to route. If one rejects it, sends the error as a `CommandResponse`, which
+ * is where clients expect it, and returns undefined.
+ */
 export function interceptedCommand(
   command: Buffer,
   call: UnaryCall,
@@ -18,7 +21,7 @@ export function interceptedCommand(
   }
 }
 
-/** Like `interceptedCommand`, for a `QueryRequest`. */
+/** Like `interceptCommand`, for a `QueryRequest`. */
 export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: Intercept): Buffer | undefined {
   try {
     return intercept?.(query, call) ?? query
@@ -30,7 +33,9 @@ export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: In
   }
 }
 
-/** Intercepts the requests of a subscriber. A refusal is thrown, which ends the call and cancels the subscription. */
+/**
+ * Wraps a subscriber's call so that its requests are intercepted. A rejection is thrown, which ends the call and cancels the subscription.
+ */
 export function interceptedSubscription(
   subscription: Required<StreamListener>,
   call: StreamCall,

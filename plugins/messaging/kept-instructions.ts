@@ -1,24 +1,26 @@
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 
-/** Estimated memory of a decoded instruction, as a multiple of its bytes. */
+/** Estimated memory use of a decoded instruction, as a multiple of its encoded size. */
 const DECODED_FACTOR = 4
 const ENTRY_BYTES = 128
 
-/** Counts what a client has registered on a stream towards the memory of its connection, until the stream ends. */
+/** Charges what a client has registered on a stream to its connection's memory budget, until the stream ends. */
 export class KeptInstructions {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 
   constructor(private readonly call: Pick<StreamCall, 'occupy'>) {}
 
-  /** An instruction with the names or tags of the client, which stay. The largest one counts. */
+  /**
+   * Charges for an instruction that carries the client's names or tags, which the server retains. Only the largest such instruction counts.
+   */
   identify({ length }: Buffer): void {
     if (length <= this.#identityBytes) return
     this.call.occupy?.((length - this.#identityBytes) * DECODED_FACTOR)
     this.#identityBytes = length
   }
 
-  /** An instruction that registers something under `name`, beside what is there. */
+  /** Charges for an instruction that registers something under `name`, in addition to earlier charges for that name. */
   add(name: string, instruction: Buffer): void {
     const bytes = ENTRY_BYTES + instruction.length * DECODED_FACTOR
     this.identify(instruction)

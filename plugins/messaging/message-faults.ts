@@ -1,16 +1,18 @@
 import type { Logger } from '../../src/kernel/index.js'
 import { MalformedMessageError, ServerError } from '../../src/wire/index.js'
 
-/** Warnings per stream. The bound keeps a client that sends only invalid messages from filling the disk with log lines. */
+/** Maximum number of warnings per stream, so that a client that sends only invalid messages cannot fill the disk with log lines. */
 const LOGGED_MAX = 10
 
-/** Logs errors in the messages of one stream: the client's errors at most `LOGGED_MAX` times, the server's own always and in full. */
+/**
+ * Logs the errors from processing the messages of one stream: client errors at most `LOGGED_MAX` times, internal errors always and in full.
+ */
 export class MessageFaults {
   #count = 0
 
   constructor(
     private readonly log: Logger,
-    /** Constant text of the line. */
+    /** The log message. */
     private readonly text: string
   ) {}
 
@@ -23,7 +25,7 @@ export class MessageFaults {
     if (this.#count > LOGGED_MAX) return
     this.log.warn({ reason: error.message, context, clientId }, this.text)
     if (this.#count === LOGGED_MAX) {
-      this.log.warn({ context, clientId }, 'further errors in messages of this stream are not logged')
+      this.log.warn({ context, clientId }, 'suppressing further message errors on this stream')
     }
   }
 }

@@ -5,7 +5,10 @@ import { GrpcEndpoint } from '../../src/wire/grpc/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 
-/** The name and addresses that clients get for this node. If the configured gRPC port is 0, the real one is known only after the start. */
+/**
+ * Returns the name and addresses that this node advertises to clients. If the gRPC port is configured as 0, the actual port is known only
+ * once the listener has started.
+ */
 export function messagingNode(settings: Settings, services: Services, log: Logger): MessagingNode {
   const { name, advertisedHost, internalAdvertisedHost, warnings } = nodeIdentity(settings, hostname())
   for (const warning of warnings) log.warn(warning)

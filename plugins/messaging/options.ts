@@ -11,7 +11,7 @@ const PREFIX = 'axoniq.axonserver'
 const GIBIBYTE = 1024 ** 3
 const IN_PROGRESS_PER_GIBIBYTE = 25_000
 
-/** Reads the options of messaging from the properties. */
+/** Reads the messaging options from the properties. */
 export function messagingOptions(settings: Settings): MessagingOptions {
   const scanIntervalMs = settings.number(`${PREFIX}.cache-close-rate`)
   const contextLimit = settings.number(`${PREFIX}.messages.context-buffer-limit`)
@@ -58,14 +58,14 @@ export function messagingOptions(settings: Settings): MessagingOptions {
   }
 }
 
-/** Limit of commands or queries in progress on this node. If 0 is configured, it follows from the heap size of the process. */
+/** Returns the node-wide limit on commands or queries in progress. A configured value of 0 derives the limit from the heap size. */
 function inProgressMax(configured: number): number {
   if (configured > 0) return configured
   const byMemory = Math.floor((IN_PROGRESS_PER_GIBIBYTE * getHeapStatistics().heap_size_limit) / GIBIBYTE)
   return Math.max(IN_PROGRESS_PER_GIBIBYTE, byMemory)
 }
 
-/** Reads the options for messages between nodes, and for balancing clients among them, from the properties. */
+/** Reads the options for routing between nodes and for balancing clients. */
 function peerOptions(settings: Settings): PeerOptions {
   const permits = (kind: 'command' | 'query') => ({
     initial: settings.number(`${PREFIX}.${kind}-flow-control.initial-nr-of-permits`),

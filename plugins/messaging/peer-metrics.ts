@@ -1,7 +1,7 @@
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 
-/** Metrics of messages for handlers on other nodes, and of clients and segments that are moved. */
+/** Returns the metrics of messages that wait for other nodes or reconnecting handlers, and of client and segment balancing. */
 export function peerMetrics({
   balancer,
   commands,
@@ -14,7 +14,7 @@ export function peerMetrics({
       for (const { name, awaited } of commands.contexts()) {
         yield gauge(
           'myelin.commands.awaiting.client',
-          'Commands that wait for a handler that is reconnecting',
+          'Commands waiting for a handler to reconnect',
           awaited.waiting,
           { context: name }
         )
@@ -22,7 +22,7 @@ export function peerMetrics({
       for (const { name: context, awaited } of queries.contexts()) {
         yield gauge(
           'myelin.queries.awaiting.client',
-          'Queries that wait for a handler that is reconnecting',
+          'Queries waiting for a handler to reconnect',
           awaited.waiting,
           { context }
         )
@@ -30,7 +30,7 @@ export function peerMetrics({
       for (const { context, node, waiting } of peers?.links.queues() ?? []) {
         yield gauge(
           'myelin.messages.waiting.for.node',
-          'Commands and queries that wait to be sent to another node',
+          'Commands and queries queued for another node',
           waiting,
           {
             context,
@@ -46,10 +46,14 @@ export function peerMetrics({
       )
       yield counter(
         'myelin.processors.balancing.failures',
-        'Automatic attempts to balance that failed',
+        'Failed automatic attempts to balance an event processor',
         failures
       )
-      yield counter('myelin.clients.moved', 'Clients sent to a node with fewer clients', balancer.moved)
+      yield counter(
+        'myelin.clients.moved',
+        'Clients moved to another node by automatic balancing',
+        balancer.moved
+      )
     }
   }
 }

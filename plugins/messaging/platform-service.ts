@@ -8,7 +8,7 @@ import { InstructionStream } from './instruction-stream.js'
 import type { KeptInstructions } from './kept-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
-/** control.proto, `PlatformInboundInstruction`: what a client sends; `outboundAck` is `PlatformOutboundInstruction.ack`. */
+/** control.proto, `PlatformInboundInstruction` (sent by clients). `outboundAck` is `PlatformOutboundInstruction.ack`. */
 const FIELDS = {
   register: 1,
   eventProcessorInfo: 2,
@@ -21,7 +21,7 @@ const FIELDS = {
   outboundAck: 11
 }
 
-/** io.axoniq.axonserver.grpc.control.PlatformService */
+/** Implements the gRPC service `io.axoniq.axonserver.grpc.control.PlatformService`. */
 export function platformService(messaging: Messaging, log: Logger): GrpcService {
   return {
     leave: timeoutMs => messaging.leave(timeoutMs),
@@ -31,7 +31,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         path: `${SERVICE}/GetPlatformServer`,
         kind: 'unary',
         operation: 'AUTHENTICATED',
-        /** In a cluster, every node can tell clients of any context which node to connect to. */
+        /** In a cluster, any node can direct clients of any context to the right node. */
         get anyContext() {
           return messaging.served.isInCluster
         },
@@ -60,7 +60,7 @@ function placeClient(
   return platformInfo(isHere ? node : best, isHere)
 }
 
-/** The platform stream of one client. */
+/** Opens the platform stream of a client. */
 function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger): StreamListener {
   const session = platform.openStream(call.context, call)
   return new InstructionStream({
@@ -74,7 +74,7 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
   })
 }
 
-/** False: this server does not know the instruction. */
+/** Applies an instruction to the session. Returns false if the instruction is unknown. */
 function receive(session: ClientSession, kept: KeptInstructions, field: number, request: Buffer): boolean {
   switch (field) {
     case FIELDS.heartbeat:

@@ -30,7 +30,7 @@ import { decodeMessage, encodeMessage, type Operation } from '../../src/wire/ind
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.EventProcessorAdminService'
 
-/** io.axoniq.axonserver.grpc.admin.EventProcessorAdminService */
+/** Implements the gRPC service `io.axoniq.axonserver.grpc.admin.EventProcessorAdminService`. */
 export function processorAdminService({ processors, processorBalancer }: Messaging): GrpcService {
   const encode = (status: ProcessorStatus) => toMessage(status, processorBalancer.strategyOf(status))
   return {
@@ -83,7 +83,7 @@ function action(
   )
 }
 
-/** `anyContext`, because the request itself names its context. */
+/** Defines a unary method. It sets `anyContext`, because the request itself names its context. */
 function single(
   method: string,
   operation: Operation,
@@ -110,7 +110,10 @@ function actionResult(outcome: InstructionOutcome): Buffer {
   })
 }
 
-/** The context in the request takes precedence over that of the call. Throws if the caller lacks the right for this operation there. */
+/**
+ * Resolves the event processor that a request refers to. The request's context takes precedence over the call's. Throws if the caller lacks
+ * permission for the operation in that context.
+ */
 function identityOf(identifier: EventProcessorIdentifier | undefined, call: ServerCall): ProcessorIdentity {
   const { processorName = '', tokenStoreIdentifier = '', contextName = '' } = identifier ?? {}
   const context = contextName === '' ? call.context : contextName

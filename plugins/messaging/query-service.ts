@@ -26,7 +26,7 @@ export interface QueryServiceOptions extends ServeOptions {
   readonly queries: Queries
 }
 
-/** io.axoniq.axonserver.grpc.query.QueryService */
+/** Implements the gRPC service `io.axoniq.axonserver.grpc.query.QueryService`. */
 export function queryService(options: QueryServiceOptions, interception: Interception = {}): GrpcService {
   const { queries } = options
   return {
@@ -58,12 +58,14 @@ export function queryService(options: QueryServiceOptions, interception: Interce
   }
 }
 
-/** The Java connector sends the client id with every call since 2026. Before that, only applications could put it into their queries. */
+/**
+ * Since 2026, the Java connector sends the client id with every call. With older versions, a query has one only if the application sets it.
+ */
 function clientIdOf({ metadata }: StreamCall): string {
   return metadata.get('axoniq-clientid') ?? ''
 }
 
-/** One query of a caller. */
+/** A caller's `Query` call. */
 class QueryCall implements StreamListener {
   #query: ActiveQuery | undefined
 

@@ -2,12 +2,12 @@ import { counter, gauge, type Measurement, type Tags } from '../../src/kernel/in
 import type { Queries, SubscriptionCounts } from '../../src/messaging/index.js'
 
 const TEXTS = {
-  total: 'Subscription queries since start',
-  updates: 'Updates passed on to subscribers',
+  total: 'Subscription queries since startup',
+  updates: 'Updates forwarded to subscribers',
   active: 'Subscription queries in progress'
 }
 
-/** Metrics of subscription queries, under their names since 2023.2. */
+/** Returns the subscription query metrics, under the names that Axon Server uses since 2023.2. */
 export function* subscriptionMetrics({ subscriptions }: Queries): Iterable<Measurement> {
   const prefix = 'axon.queries.subscriptionquery'
   yield counter(`${prefix}.throughput.total`, TEXTS.total, subscriptions.total)
@@ -15,7 +15,7 @@ export function* subscriptionMetrics({ subscriptions }: Queries): Iterable<Measu
   yield gauge(`${prefix}.saturation.active`, TEXTS.active, subscriptions.active)
 }
 
-/** The same metrics under their names before 2023.2: in total, by query and by component. */
+/** Returns the same metrics under their names from before 2023.2: in total, by query, and by component. */
 export function* oldSubscriptionMetrics(queries: Queries): Iterable<Measurement> {
   yield* counts('axon.GlobalSubscriptionMetricRegistry', queries.subscriptions, {})
   for (const { name: context, subscriptions } of queries.contexts()) {

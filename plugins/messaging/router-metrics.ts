@@ -81,7 +81,7 @@ function* currentMetrics(router: MessageRouter, terms: Terms): Iterable<Measurem
     errors += count
     yield counter(
       `myelin.${plural}.failures`,
-      `${title} that the server failed with an error of its own`,
+      `${title} failed by the server rather than by a handler`,
       count,
       { code }
     )
@@ -135,7 +135,7 @@ function* queueSizes(name: string, router: MessageRouter, { title }: Terms): Ite
   }
 }
 
-/** In tags, message names have slashes instead of dots. */
+/** Converts a timer to a measurement. In the `request` tag, dots are replaced with slashes. */
 function messageTimer(name: string, description: string, durations: MessageTimer): Measurement {
   const { context, request, source, target } = durations
   return timer(name, description, durations, {
@@ -146,7 +146,7 @@ function messageTimer(name: string, description: string, durations: MessageTimer
   })
 }
 
-/** One timer per handler, for the queries of all callers together. */
+/** Returns one timer per handler and query name, aggregated over all callers. */
 function* responseTimes({ stats }: Queries): Iterable<Measurement> {
   const byHandler = new Map<string, { context: string; request: string; target: string; timer: Totals }>()
   for (const { context, request, target, count, totalMs, durations } of stats.timers.values()) {

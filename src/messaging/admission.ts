@@ -1,18 +1,21 @@
 import { type MetaDataText, ServerError } from '../wire/index.js'
 
-/** The work that a stopping node still completes. */
+/** The work that a stopping node must still complete. */
 export interface BegunWork {
-  /** Whether this work needs a message that this client sends with this metadata. */
+  /** Returns true if a new message with this sender and metadata is needed to complete the work. */
   needs(clientId: string, metaData: () => MetaDataText): boolean
 }
 
-/** Knows the contexts whose clients this node serves. */
+/** Verifies that this node serves the clients of a context. */
 export interface ContextCheck {
   /** Throws if this node does not serve clients of the context. */
   check(context: string): void
 }
 
-/** Decides whether this node accepts new streams and messages. All parts of messaging share one instance. */
+/**
+ * Admission control: decides whether this node accepts new streams and messages. The `check` methods throw AXONIQ-1400 if it does not. All
+ * messaging components share one instance.
+ */
 export class Admission {
   #isLeaving = false
   #isClosed = false
@@ -20,7 +23,7 @@ export class Admission {
 
   constructor(private readonly contexts?: ContextCheck) {}
 
-  /** The node is about to stop, and its clients move to other nodes. */
+  /** Whether the node is about to stop and is moving its clients to other nodes. */
   get isLeaving(): boolean {
     return this.#isLeaving
   }
@@ -29,50 +32,53 @@ export class Admission {
     return this.#isClosed
   }
 
-  /** Refuses new streams from now on. Messages are accepted until `close`, because handlers on other nodes can process them. */
+  /** Starts rejecting new handler streams. Messages are still accepted until `close`, because handlers on other nodes can process them. */
   leave(begun: BegunWork): void {
     this.#isLeaving = true
     this.#begun = begun
   }
 
-  /** Refuses new streams and messages from now on, except messages that `begun` needs. */
+  /** Starts rejecting all new streams and messages, except the messages that `work` needs. */
   close(begun?: BegunWork): void {
     this.#isLeaving = true
     this.#isClosed = true
     this.#begun = begun
   }
 
-  /** For a new stream. */
+  /** Checks whether a new handler stream is accepted. */
   check(context: string): void {
     this.contexts?.check(context)
     if (this.#isLeaving) throw nodeStops()
   }
 
-  /** For a client that connects. A leaving node accepts it and sends it on, because another node may just have sent it here. */
+  /**
+   * Checks whether a new platform stream is accepted. A leaving node accepts the client and then redirects it, because another node may
+   * have only just directed the client here.
+   */
   checkClient(context: string): void {
     this.contexts?.check(context)
     if (this.#isClosed) throw nodeStops()
   }
 
-  /** For a call whose first message has not arrived yet. */
+  /** Checks whether a call is accepted before its first message has arrived. */
   checkCall(context: string): void {
     this.contexts?.check(context)
     if (this.#isClosed && this.#begun === undefined) throw nodeStops()
   }
 
-  /** For a command, a query or a subscription query. */
+  /** Checks whether a command, query or subscription query is accepted. */
   checkMessage(context: string, clientId: string, metaData: () => MetaDataText): void {
     this.contexts?.check(context)
     if (this.#isClosed && !this.isNeeded(clientId, metaData)) throw nodeStops()
   }
 
-  /** True: work that began before the stop needs the message. */
+  /** Returns true if work that started before the shutdown needs this message. */
   isNeeded(clientId: string, metaData: () => MetaDataText): boolean {
     return this.#begun?.needs(clientId, metaData) === true
   }
 }
 
-/** Ends calls with the status UNAVAILABLE, which makes clients connect to another node. */
+/** Returns the error for calls to a stopping node. Its status, UNAVAILABLE, makes clients connect to another node. */
 export function nodeStops(): ServerError {
   return new ServerError('AXONIQ-1400', 'This node is stopping. Connect to another node.')
 }

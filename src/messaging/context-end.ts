@@ -1,22 +1,23 @@
 import { ServerError } from '../wire/index.js'
 
-/** Why this node stops serving a context. */
+/** Describes why this node stops serving a context. */
 export interface ContextEnd {
   readonly reason: string
-  /** For the open calls of the context. */
+  /** The error with which the context's open calls end. */
   readonly error: ServerError
 }
 
+/** Returns the close reason for a context that has been deleted. */
 export function contextRemoved(context: string): ContextEnd {
-  const error = new ServerError('AXONIQ-1302', `The context ${context} has been removed.`)
+  const error = new ServerError('AXONIQ-1302', `Context ${context} has been removed.`)
   return { reason: 'context removed', error }
 }
 
-/** Only other nodes serve the clients of the context now. The status UNAVAILABLE makes clients look for one of them at once. */
+/** Returns the close reason for a context that only other nodes serve now. The status UNAVAILABLE makes clients reconnect immediately. */
 export function contextLeft(context: string): ContextEnd {
-  const message = `This node does not serve clients of ${context} any more. Connect to another node.`
+  const message = `This node no longer serves clients of context ${context}. Connect to another node.`
   return {
-    reason: 'the node serves no clients of the context any more',
+    reason: 'the node no longer serves clients of the context',
     error: new ServerError('AXONIQ-1400', message)
   }
 }

@@ -6,6 +6,7 @@ import type { Platform } from './platform/platform.js'
 import type { Queries } from './query/queries.js'
 import { WorkInProgress } from './work-in-progress.js'
 
+/** The messaging components that take part in draining a node. */
 export interface DepartingNode {
   readonly served: { readonly hasPeers: boolean }
   readonly admission: Admission
@@ -22,22 +23,24 @@ export interface DeparturePorts {
 }
 
 const CUT_SHORT =
-  'the node stops before all messages are answered, and their callers get errors: myelin.grpc.drain-timeout sets how long it waits'
+  'stopping with messages still in progress; their callers will receive errors (increase myelin.grpc.drain-timeout to wait longer)'
 const LOOK_EVERY_MS = 20
-/** How long streaming queries may still send responses. They may never end, and callers can repeat them. */
+/** Grace period for streaming queries. It is short, because they may never end and callers can reissue them. */
 const STREAMS_MS = 1000
-/** Share of the timeout in which clients move to other nodes while this node still accepts all their messages. */
+/** Fraction of the timeout during which clients move to other nodes while this node still accepts all their messages. */
 const HAND_OVER_SHARE = 0.8
 /**
- * How long the node still accepts messages after its last client has left. Another node may have sent a client here just before it
- * learned of the stop, and a client's last call may arrive after the end of its platform stream.
+ * How long the node keeps accepting messages after its last client has left. Another node may have directed a client here just before
+ * learning of the shutdown, and a client's last call can arrive after its platform stream has closed.
  */
 const LINGER_MS = 500
 
 /**
- * Prepares the stop of a node, so that no answer is lost. If there are other nodes, the clients first move there; meanwhile their
- * messages are accepted, but go to handlers on other nodes. After that, or at once on a single node, only work in progress
- * continues, and everything that it does not need is refused.
+ * Drains a node before shutdown, so that no response is lost. Resolves when the node may stop, at the latest after `timeoutMs`.
+ *
+ * If there are other nodes, the clients first move to them; meanwhile their messages are still accepted, but routed to remote handlers.
+ * After that (immediately on a standalone node), the node completes the work in progress and rejects every message that this work does not
+ * need.
  */
 export function depart(messaging: DepartingNode, ports: DeparturePorts, timeoutMs: number): Promise<void> {
   return new Promise(resolve => new Departure(messaging, ports, timeoutMs, resolve).begin())
@@ -46,9 +49,9 @@ export function depart(messaging: DepartingNode, ports: DeparturePorts, timeoutM
 class Departure {
   readonly #beginMs: number
   readonly #work: WorkInProgress
-  /** Ids of streams that were asked to reconnect. By stream, because a client that comes back must be asked again. */
+  /** Ids of the streams that were asked to reconnect. Tracked per stream, because a client that comes back must be asked again. */
   readonly #asked = new Set<string>()
-  /** Since when neither a client nor another node uses this node. */
+  /** The monotonic time since which no client and no other node has been using this node. */
   #unusedSinceMs: number | undefined
 
   constructor(
@@ -75,7 +78,7 @@ class Departure {
     if (this.#look()) timer.cancel()
   }
 
-  /** True: the node may stop. */
+  /** Advances the drain. Returns true once the node may stop. */
   #look(): boolean {
     const { admission, commands, queries, served } = this.node
     const passedMs = this.ports.clock.monotonicMs() - this.#beginMs
@@ -105,7 +108,10 @@ class Departure {
     return nowMs - this.#unusedSinceMs >= LINGER_MS
   }
 
-  /** Asks only clients that are not busy, because the Java connector closes its connection within five seconds after that. */
+  /**
+   * Asks idle clients to reconnect. Busy clients are skipped, because the Java connector closes its connection within five seconds of the
+   * request.
+   */
   #askClients(): void {
     const { clients, platform } = this.node
     for (const { clientId, streamId } of clients.all()) {

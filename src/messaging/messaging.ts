@@ -24,7 +24,7 @@ import { ProcessorInfos } from './processor/processor-infos.js'
 import { Queries } from './query/queries.js'
 import type { QueryOptions } from './query/query-options.js'
 
-/** The name and addresses of this node. Ports may be known only after the start. */
+/** The name and addresses of this node. Port numbers may not be known until the listeners have started. */
 export interface MessagingNode {
   readonly name: string
   readonly hostName: string
@@ -40,9 +40,9 @@ export interface MessagingOptions {
   readonly instructions: InstructionsOptions
   readonly heartbeat: HeartbeatOptions
   readonly peers?: PeerOptions
-  /** Length of the time window of percentiles and maxima. */
+  /** Length of the sliding window for latency percentiles and maxima. */
   readonly metricsWindowMs: number
-  /** Age at which the status of an event processor is forgotten. */
+  /** Age at which an event processor report is discarded. */
   readonly processorInfoTimeoutMs: number
 }
 
@@ -51,14 +51,14 @@ export interface MessagingPorts {
   readonly log: Logger
   readonly randomId: () => string
   readonly node: MessagingNode
-  /** Absent: there are no other nodes. */
+  /** The peer transport. Absent on a standalone node. */
   readonly calls?: NodeCalls | undefined
 }
 
-/** All messaging of a node. Nothing is stored on disk: after a restart, clients register again. */
+/** Creates and connects all messaging components of a node. Nothing is persisted: after a restart, clients register again. */
 export class Messaging {
   readonly node: MessagingNode
-  /** Which nodes serve the clients of which contexts. */
+  /** Tracks which nodes serve the clients of each context. */
   readonly served: ServedContexts
   readonly admission: Admission
   readonly clients: ClientRegistry
@@ -69,13 +69,13 @@ export class Messaging {
   readonly platform: Platform
   readonly processors: EventProcessors
   readonly processorBalancer: ProcessorBalancer
-  /** Undefined on a node that cannot call others. */
+  /** Undefined if this node has no peer transport. */
   readonly peers: PeerMessaging | undefined
   readonly activity: ClusterActivity
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
   readonly #moves: ClientMoves
-  /** Advances the time windows of percentiles, see DurationWindow. */
+  /** Advances the sliding latency windows; see `DurationWindow`. */
   readonly #windows: Timer
 
   constructor(
@@ -135,13 +135,13 @@ export class Messaging {
     this.#windows = clock.every(Math.max(1, options.metricsWindowMs / 3), () => this.#advanceTimers())
   }
 
-  /** This node belongs to a cluster from now on. Set once. */
+  /** Joins messaging to a cluster and starts tracking its nodes. Call at most once. */
   follow(peers: MessagingPeers): void {
     this.served.onChange(() => this.#sendAway())
     this.served.follow(peers)
   }
 
-  /** Asks a client on any node to reconnect, in all contexts or in one. False: no node that answered has this client. */
+  /** Asks a client on any node to reconnect, in one context or in all. Returns false if none of the responding nodes has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
     const isHere = this.platform.requestReconnect(clientId, reason, context)
     const isElsewhere = (await this.peers?.clients.requestReconnect(clientId, reason, context)) === true
@@ -149,8 +149,8 @@ export class Messaging {
   }
 
   /**
-   * For a context that is being removed, or that only other nodes serve from now on (`isElsewhere`): removes its handlers, fails its
-   * pending messages and ends its streams.
+   * Removes the handlers of a context, fails its messages in progress, and ends its streams. `isElsewhere` means that the context still
+   * exists but is now served only by other nodes.
    */
   closeContext(context: string, isElsewhere = false): void {
     const end = isElsewhere ? contextLeft(context) : contextRemoved(context)
@@ -160,12 +160,12 @@ export class Messaging {
     this.platform.closeContext(context, isElsewhere ? end : { reason: end.reason })
   }
 
-  /** Before `stop`: completes work in progress and sends clients to other nodes, for at most `timeoutMs`. See `depart`. */
+  /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */
   leave(timeoutMs: number): Promise<void> {
     return depart(this, this.ports, timeoutMs)
   }
 
-  /** Ends all streams. */
+  /** Ends all streams and cancels all timers. */
   stop(): void {
     this.#windows.cancel()
     this.commands.stop()
@@ -177,11 +177,11 @@ export class Messaging {
     this.peers?.stop()
   }
 
-  /** Asks clients to reconnect if only other nodes serve their context now. */
+  /** Moves the clients of contexts that this node no longer serves to other nodes. */
   #sendAway(): void {
     for (const { clientId, context } of this.clients.all()) {
       if (this.served.serves(context) || this.clients.isMoving(clientId)) continue
-      this.#moves.move(clientId, `this node does not serve clients of ${context} any more`, context)
+      this.#moves.move(clientId, `this node no longer serves clients of context ${context}`, context)
     }
   }
 

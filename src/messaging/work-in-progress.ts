@@ -3,20 +3,21 @@ import type { BegunWork } from './admission.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { Queries } from './query/queries.js'
 
-/** Metadata keys in which Axon Framework names the message that caused this one, or the first message of the chain. */
+/** Metadata keys under which Axon Framework stores the id of the causing message, or of the first message in the chain. */
 const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
 
 /**
- * The work in progress on a stopping node, and the new messages that it needs: a handler may have to send commands and queries
- * before it can answer. A message is needed if its metadata names a message in progress, or if its client still handles a message
- * from before the stop. Later messages do not count here, because a client that handles its own messages would never finish.
+ * Tracks the work in progress on a stopping node, and decides which new messages that work needs: a handler may have to send commands and
+ * queries of its own before it can respond. A message is needed if its metadata refers to a message in progress, or if its sender is still
+ * handling a message from before the shutdown. Handling a later message does not qualify, because a client that handles its own messages
+ * would then never finish.
  */
 export class WorkInProgress implements BegunWork {
-  /** Clients that have to answer a message, or wait for the answer to one that they sent before the stop. */
+  /** Ids of the clients that owe a response, or are waiting for the response to a message sent before the shutdown. */
   busy: ReadonlySet<string> = new Set()
-  /** Number of streaming queries that have got a response. They may never end. */
+  /** Number of streaming queries that have received a response. They may never end. */
   streams = 0
-  /** Clients that have to answer a message from before the stop. */
+  /** Ids of the clients that owe a response to a message from before the shutdown. */
   #handling: ReadonlySet<string> = new Set()
 
   constructor(
@@ -27,7 +28,7 @@ export class WorkInProgress implements BegunWork {
     this.look()
   }
 
-  /** True: only streaming queries are left. */
+  /** Whether nothing but streaming queries is still in progress. */
   get isDone(): boolean {
     return this.commands.inProgress === 0 && this.queries.inProgress === this.streams
   }
@@ -38,7 +39,7 @@ export class WorkInProgress implements BegunWork {
     return ORIGIN_KEYS.some(key => this.#isInProgress(origins.get(key)))
   }
 
-  /** Updates `busy` and `streams` from the messages in progress. */
+  /** Recomputes `busy` and `streams` from the messages in progress. */
   look(): void {
     const busy = new Set<string>()
     const handling = new Set<string>()

@@ -38,8 +38,8 @@ t.test('a stream may register ten thousand commands, and more are refused', asyn
     beyond,
     'registrations above ten thousand are refused, but repeating an existing one is not'
   )
-  await siege.server.waitFor(/are not logged/, 5_000)
-  const complaints = siege.server.output.match(/could not be processed/g)?.length
+  await siege.server.waitFor(/suppressing further message errors/, 5_000)
+  const complaints = siege.server.output.match(/failed to process a message/g)?.length
   t.equal(complaints, 10, 'the log reports it ten times, and then that it will not report it again')
   await siege.othersAreServed(500)
   stream.cancel()

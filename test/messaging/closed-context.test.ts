@@ -15,14 +15,14 @@ function closed(isElsewhere: boolean) {
   return { platform, caller, subscriber }
 }
 
-t.test('callers are told that their context has been removed', async t => {
+t.test('callers receive an error when their context is removed', async t => {
   const { platform, caller, subscriber } = closed(false)
   for (const { error } of [caller, subscriber])
     t.match(error, { code: 'AXONIQ-1302', message: /been removed/ })
   t.equal(platform.ended, 'ended')
 })
 
-t.test('callers are sent to another node when this node no longer serves their context', async t => {
+t.test('callers are redirected when this node no longer serves their context', async t => {
   const { platform, caller, subscriber } = closed(true)
   for (const { error } of [caller, subscriber, platform])
     t.match(error, { code: 'AXONIQ-1400', message: /Connect to another/ })

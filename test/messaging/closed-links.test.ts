@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ClosedLinks } from '../../src/messaging/peers/closed-links.js'
 
-t.test('closed links are tried in turn, a few for each node, until that node accepts one', async t => {
+t.test('closed links are retried a few at a time per node, until the node accepts one', async t => {
   const links = new ClosedLinks()
   const contexts = Array.from({ length: 40 }, (_, i) => `tenant-${i}`)
   const released = (node: string) => contexts.filter(context => !links.has(context, node))

@@ -8,7 +8,7 @@ import { Caller, Handler, queryRequest, Subscriber } from './query/fixtures.js'
 const elsewhere = { code: 'AXONIQ-1400' }
 const toReconnect = [{ request: { $case: 'requestReconnect' } }]
 
-t.test('a node that is stopping', async t => {
+t.test('a stopping node', async t => {
   t.test('accepts no new work, and waits for the work in progress', async t => {
     const { messaging, clock } = messagingWith()
     const { out: platform } = connect(messaging)
@@ -33,7 +33,7 @@ t.test('a node that is stopping', async t => {
     t.same(platform.written, [], 'without another node no client is asked to reconnect')
   })
 
-  t.test('asks each client to reconnect elsewhere after its work and its calls are finished', async t => {
+  t.test('asks each client to reconnect elsewhere once its work and its calls have finished', async t => {
     const { messaging, clock } = messagingWith()
     messaging.follow(withPeer)
     const idle = connect(messaging, { clientId: 'idle' })
@@ -52,7 +52,7 @@ t.test('a node that is stopping', async t => {
     clock.advance(20)
     t.match(other.out.instructions(), toReconnect)
     t.match(commands.out.instructions(), toReconnect)
-    t.same([caller.out.written, queries.out.written], [[], []], 'the caller still waits for its query')
+    t.same([caller.out.written, queries.out.written], [[], []], 'the caller is still waiting for its query')
     asked.stream.complete('q1')
     clock.advance(20)
     t.match(queries.out.instructions(), toReconnect)
@@ -96,7 +96,7 @@ t.test('a node that is stopping', async t => {
   })
 })
 
-/** One command that `worker` handles, on a node that then begins to stop. `finish(index)` answers the command with that index. */
+/** Sets up a node that starts draining while `worker` handles one command. `finish(index)` responds to the command with that index. */
 function atWork() {
   const { messaging, clock } = messagingWith()
   const { commands, queries } = messaging
@@ -159,7 +159,7 @@ t.test('messages that a stopping node still accepts', async t => {
     const caller = new Caller()
     const byQuery = causedBy('correlationId', 'q1')
     messaging.queries.query('default', queryRequest({ id: 'q1', ...causedBy('traceId', 'first') }), caller)
-    send({ clientId: 'stranger', id: 'by query', ...byQuery })
+    send({ clientId: 'unrelated', id: 'by query', ...byQuery })
     for (let index = 0; index < 5; index++) finish(index)
     t.equal(messaging.commands.inProgress, 0)
     await passMs(5000)
@@ -167,7 +167,7 @@ t.test('messages that a stopping node still accepts', async t => {
   })
 
   t.test(
-    'no messages that belong only to later work, so that a client that sends commands to itself can finish',
+    'not messages that only later work needs, so that a client that sends commands to itself can finish',
     async t => {
       const { send, finish, passMs, leaving } = atWork()
       await passMs(1)
@@ -185,7 +185,7 @@ t.test('messages that a stopping node still accepts', async t => {
   )
 })
 
-t.test('an endless streaming query does not keep a node from stopping', async t => {
+t.test('an endless streaming query does not prevent a node from stopping', async t => {
   const { messaging, clock } = messagingWith()
   const { queries, commands } = messaging
   const ticker = new Handler(queries, { clientId: 'ticker' })
@@ -197,7 +197,7 @@ t.test('an endless streaming query does not keep a node from stopping', async t 
   t.throws(
     () => commands.dispatch('default', ofTicker, () => {}),
     elsewhere,
-    'a command of its handler is not work in progress'
+    'a command from the streaming handler is not needed by work in progress'
   )
   clock.advance(980)
   ticker.answer('q1', 'last')
@@ -205,6 +205,10 @@ t.test('an endless streaming query does not keep a node from stopping', async t 
   await leaving
   messaging.stop()
   t.same(caller.results, ['answer', 'last'])
-  t.match(caller.error, elsewhere, 'the query ends after a second, so that the caller can ask another node')
+  t.match(
+    caller.error,
+    elsewhere,
+    'the query ends after one second, so that the caller can retry on another node'
+  )
   t.same(ticker.calls, ['query q1', 'cancel q1'])
 })

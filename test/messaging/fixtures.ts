@@ -12,10 +12,10 @@ import type { MetaDataValue } from '../../src/wire/generated/common.js'
 import { PlatformOutboundInstruction } from '../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 
-/** The client side of a stream. It keeps all messages that it receives. */
+/** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
   readonly written: Buffer[] = []
-  /** From this number of messages on, a write reports that the transport is behind. */
+  /** Number of messages at which writes start to signal backpressure. */
   flowingMax = Number.POSITIVE_INFINITY
   ended: 'open' | 'ended' | 'failed' = 'open'
   error: unknown
@@ -85,7 +85,7 @@ export const testNode = {
   grpcInternalPort: 8224
 }
 
-/** Two nodes serve the clients of `default`: this one and another. */
+/** A cluster view in which this node and one other serve the context `default`. */
 export const withPeer: MessagingPeers = {
   contexts: () =>
     new Map([
@@ -160,7 +160,7 @@ export function commandResponse(requestIdentifier: string, errorCode = ''): Buff
   })
 }
 
-/** Collects the answers to commands. */
+/** Collects command responses. */
 export class Answers {
   readonly bytes: Buffer[] = []
   readonly reply = (response: Buffer): void => {

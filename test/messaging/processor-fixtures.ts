@@ -36,7 +36,7 @@ export function processorInfo(changes: Partial<EventProcessorInfo> = {}): EventP
 
 export const processorIdentity = { context: 'default', name: 'p', tokenStoreIdentifier: 'store' }
 
-/** A client that records each instruction and answers it with success. */
+/** Connects a client that records each instruction and reports success. */
 export function connectProcessor(
   messaging: TestMessaging,
   clientId: string,

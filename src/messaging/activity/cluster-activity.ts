@@ -4,15 +4,15 @@ import type { ServedContexts } from '../peers/served-contexts.js'
 import { type ActivityList, type ActivityRows, type ActivitySources, NODE_ACTIVITY } from './node-activity.js'
 import { OLDER_ACTIVITY, type OlderSources } from './older-activity.js'
 
-/** The nodes whose part of an answer is missing, by name. */
+/** Names of the nodes whose rows are missing from a result. */
 export interface MissingNodes {
-  /** They are not connected, or did not answer in time. */
+  /** Nodes that are disconnected or did not respond in time. */
   readonly silent: readonly string[]
-  /** They run a release that does not know the question. */
+  /** Nodes that run an older release, which does not support the request. */
   readonly older: readonly string[]
 }
 
-/** The rows of all nodes, sorted by the name of the node. */
+/** The rows from all nodes, sorted by node name. */
 export interface ClusterRows<Row> extends MissingNodes {
   readonly rows: readonly (Row & { readonly node: string })[]
 }
@@ -20,20 +20,20 @@ export interface ClusterRows<Row> extends MissingNodes {
 export interface ClusterActivityPorts extends ActivitySources {
   readonly node: string
   readonly served: ServedContexts
-  /** Undefined on a node that cannot call others. */
+  /** Undefined if this node has no peer transport. */
   readonly peers:
     | { rpc: RpcClient; loads: OlderSources['loads']; clients: OlderSources['remoteClients'] }
     | undefined
 }
 
-/** A node that hangs delays a list by this time. */
+/** Timeout for other nodes, and therefore the longest that an unresponsive node can delay a list. */
 const ANSWER_MS = 1500
 
-/** The clients, handlers and counts of the whole cluster. The other nodes are asked only when somebody wants a list. */
+/** Lists the clients, handlers and message counts of the whole cluster. Other nodes are queried on demand. */
 export class ClusterActivity {
   constructor(private readonly ports: ClusterActivityPorts) {}
 
-  /** Never rejects because of another node: the result names those that are missing. */
+  /** Collects one list from all nodes. A failure of another node never rejects the promise; the result names the missing nodes instead. */
   list<List extends ActivityList>(list: List): Promise<ClusterRows<ActivityRows[List]>> {
     const { ports } = this
     const { peers } = ports
@@ -73,7 +73,7 @@ export class ClusterActivity {
   }
 }
 
-/** Answers the questions of `ClusterActivity` on other nodes. */
+/** Returns the rpc methods that serve this node's lists to `ClusterActivity` on other nodes. */
 export function activityMethods(sources: ActivitySources): UnaryMethod[] {
   return Object.entries(NODE_ACTIVITY).map(([list, read]) => rpcHandler(listRpc(list), () => read(sources)))
 }

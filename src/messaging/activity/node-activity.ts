@@ -5,7 +5,7 @@ import type { Queries } from '../query/queries.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
 
-/** An open stream of a client. */
+/** An open client stream, as it appears in a list. */
 export interface ListedStream {
   readonly context: string
   readonly clientId: string
@@ -13,18 +13,19 @@ export interface ListedStream {
   readonly componentName: string
 }
 
+/** A connected client, as it appears in a list. */
 export interface ListedClient extends ListedStream {
   readonly tags: Readonly<Record<string, string>>
-  /** Of the client library; may be empty. */
+  /** The version of the client library; may be empty. */
   readonly version: string
 }
 
 interface ListedHandler extends ListedStream {
-  /** Messages that wait for permits of the handler. Absent: not known. */
+  /** Number of messages waiting for the handler's permits. Absent if unknown. */
   readonly waiting?: number
 }
 
-/** The messages of one name that one handler has answered. */
+/** The count and total latency of the messages of one name that one handler has processed. */
 export interface HandledCount {
   readonly context: string
   readonly name: string
@@ -34,8 +35,8 @@ export interface HandledCount {
 }
 
 /**
- * The rows of each list that a node reports. Nodes exchange them as JSON, so add members and never rename them. A stream is listed by
- * the node that it is connected to, and a message is counted by the node of its caller: the rows of all nodes contain nothing twice.
+ * The row type of each list that a node reports. Nodes exchange rows as JSON, so members may be added but never renamed. A stream is listed
+ * by the node that it is connected to, and a message is counted by the node of its caller, so rows from different nodes never overlap.
  */
 export interface ActivityRows {
   clients: ListedClient
@@ -56,7 +57,7 @@ export interface ActivitySources {
   readonly queries: Queries
 }
 
-/** Reads each list of this node. */
+/** The functions that produce this node's rows for each list. */
 export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {
   clients: ({ clients }) => [...clients.all()].map(listedClient),
   commandHandlers: sources => commandHandlersOf(sources, undefined),
@@ -72,7 +73,7 @@ export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources)
   subscriptionsByComponent: ({ queries }) => subscriptionCounts(queries, 'byComponent')
 }
 
-/** The handlers that are connected to `node`; undefined: to this one. */
+/** Lists the command handlers connected to `node`, or to this node if `node` is undefined. */
 export function commandHandlersOf(
   { commands }: ActivitySources,
   node: string | undefined
@@ -85,7 +86,7 @@ export function commandHandlersOf(
     }))
 }
 
-/** The handlers that are connected to `node`; undefined: to this one. */
+/** Lists the query handlers connected to `node`, or to this node if `node` is undefined. */
 export function queryHandlersOf(
   { queries }: ActivitySources,
   node: string | undefined
@@ -101,6 +102,7 @@ export function queryHandlersOf(
     .map(([stream, queries]) => ({ ...listedHandler(stream), queries }))
 }
 
+/** Converts a client to its JSON-serializable row. */
 export function listedClient(
   client: ListedStream & { tags: ReadonlyMap<string, string>; version?: string }
 ): ListedClient {
@@ -117,7 +119,7 @@ function listedStream({ context, clientId, streamId, componentName }: ListedStre
   return { context, clientId, streamId, componentName }
 }
 
-/** Adds up the timers of all senders. */
+/** Sums the timers over all callers. */
 function handledCounts(timers: TimerTable): HandledCount[] {
   const counts = new Map<string, HandledCount>()
   for (const { context, request: name, target: clientId, count, totalMs } of timers.values()) {

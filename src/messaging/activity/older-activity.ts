@@ -16,8 +16,9 @@ export interface OlderSources extends ActivitySources {
 }
 
 /**
- * Release 0.2.0 reports no lists. These are put together from what it does tell: the handlers that it offers in the contexts that this
- * node serves too, its event processors, and the number of its clients. Its counts of messages stay unknown.
+ * Fallbacks for nodes that run release 0.2.0, which does not report lists. The rows are reconstructed from what such a node does report:
+ * the handlers that it offers in contexts that both nodes serve, its event processors, and its client counts. Its message counts are
+ * unavailable.
  */
 export const OLDER_ACTIVITY: {
   [List in ActivityList]?: (
@@ -26,7 +27,7 @@ export const OLDER_ACTIVITY: {
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>
 } = { clients: clientsOf, commandHandlers: commandHandlersOf, queryHandlers: queryHandlersOf }
 
-/** A client without handlers and processors is only counted there, so it is listed with a name that says so. */
+/** A client with neither handlers nor event processors appears only in the node's counts, so it is listed under a placeholder name. */
 async function clientsOf(
   { commands, queries, loads, remoteClients }: OlderSources,
   node: string

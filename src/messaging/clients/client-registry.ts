@@ -5,15 +5,15 @@ export interface ClientDescription {
   readonly clientId: string
   readonly componentName: string
   readonly tags: ReadonlyMap<string, string>
-  /** Of the client library; may be empty. */
+  /** The version of the client library; may be empty. */
   readonly version: string
 }
 
-/** One registered platform stream. */
+/** A client that has registered on a platform stream. Each stream has its own entry. */
 export interface ConnectedClient extends ClientDescription {
   readonly context: string
   readonly streamId: string
-  /** Name of the node that it is connected to; absent: this one. */
+  /** The node that the client is connected to. Absent for this node. */
   readonly node?: string
 }
 
@@ -22,21 +22,24 @@ export interface ClientListener {
   clientDisconnected?(client: ConnectedClient, reason: string): void
 }
 
-/** How long a client may take to leave after it was asked to reconnect: the Java connector needs up to five seconds. */
+/** How long a client counts as moving after a reconnect request. The Java connector takes up to five seconds to disconnect. */
 const MOVES_MS = 10_000
 const NO_TAGS: ReadonlyMap<string, string> = new Map()
 const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
 
-/** The connected clients. One client id may have several open streams; the tags of the newest one count. */
+/**
+ * Tracks the clients that are connected to this node. One client id may have several open streams, in which case the newest stream's tags
+ * apply.
+ */
 export class ClientRegistry {
   readonly stats = { connects: 0, disconnects: 0, connectedMs: 0, longestMs: 0 }
-  /** With the time of connection on the monotonic clock. */
+  /** Maps each client to the monotonic time at which it connected. */
   readonly #clients = new Map<ConnectedClient, number>()
-  /** By context, then by client id. Each set is in order of arrival. */
+  /** Clients by context and client id, each set in connection order. */
   readonly #byContext = new Map<string, Map<string, Set<ConnectedClient>>>()
-  /** By context: the number of client streams here, and of handlers on other nodes, that have tags. */
+  /** Number of local clients and remote handlers that have tags, by context. */
   readonly #tagged = new Map<string, number>()
-  /** Ids of clients that were asked to reconnect, with the time of the request. */
+  /** Maps the id of each moving client to the monotonic time of the reconnect request. */
   readonly #moving = new Map<string, number>()
   readonly #listeners = new Set<ClientListener>()
 
@@ -84,29 +87,29 @@ export class ClientRegistry {
     for (const listener of this.#listeners) listener.clientDisconnected?.(client, reason)
   }
 
-  /** In order of arrival. */
+  /** Returns all clients in connection order. */
   all(): Iterable<ConnectedClient> {
     return this.#clients.keys()
   }
 
-  /** The open platform streams of a client, in order of arrival. */
+  /** Returns the open platform streams of a client in connection order. */
   streams(context: string, clientId: string): ReadonlySet<ConnectedClient> {
     return this.#byContext.get(context)?.get(clientId) ?? NO_CLIENTS
   }
 
-  /** Tags of the newest stream of this client; none if it has not registered. */
+  /** Returns the tags of a client's newest stream, or an empty map if the client has not registered. */
   tagsOf(context: string, clientId: string): ReadonlyMap<string, string> {
     let tags = NO_TAGS
     for (const client of this.streams(context, clientId)) tags = client.tags
     return tags
   }
 
-  /** False: no client of the context has tags, so they need not be compared. */
+  /** Returns whether any client of the context has tags. If none does, routing can skip tag matching. */
   hasTags(context: string): boolean {
     return this.#tagged.has(context)
   }
 
-  /** Counts the tags of a client that connects (1) or leaves (-1). Also called for handlers on other nodes that this node uses. */
+  /** Updates `hasTags` when a local client or a remote handler is added (1) or removed (-1). */
   countTags({ context, tags }: Pick<ConnectedClient, 'context' | 'tags'>, change: 1 | -1): void {
     if (tags.size === 0) return
     const count = (this.#tagged.get(context) ?? 0) + change
@@ -114,7 +117,7 @@ export class ClientRegistry {
     else this.#tagged.set(context, count)
   }
 
-  /** The client was asked to reconnect. Its handlers will soon register again, here or on another node. */
+  /** Records that a client was asked to reconnect. Its handlers are expected to register again soon, on any node. */
   moves(clientId: string): void {
     const nowMs = this.clock.monotonicMs()
     for (const [id, askedAtMs] of this.#moving) {

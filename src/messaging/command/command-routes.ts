@@ -10,10 +10,10 @@ interface Route {
   handlers: readonly CommandHandler[]
 }
 
-/** Knows the handlers of every command in one context, and chooses one for each command that arrives. */
+/** The command routing table of one context. Selects a handler by tags, then by consistent hashing of the routing key. */
 export class CommandRoutes {
   readonly #routes = new Map<string, Route>()
-  /** Handlers of a node that is about to stop. They get only commands that work in progress needs. */
+  /** Local handlers of a stopping node, by command name. They receive only the commands that work in progress needs. */
   readonly #retired = new Map<string, CommandHandler>()
 
   constructor(
@@ -22,7 +22,7 @@ export class CommandRoutes {
   ) {}
 
   add(command: string, handler: CommandHandler, loadFactor: number): void {
-    // A retired handler that registers again is chosen again. It must not be in both maps, because `remove` deletes it from only one.
+    // A retired handler that registers again becomes active again. It must not be in both maps, because `remove` deletes from only one.
     if (this.#retired.get(command) === handler) this.#retired.delete(command)
     const route = this.#routes.get(command) ?? { ring: new HashRing(), handlers: [] }
     this.#routes.set(command, route)
@@ -31,7 +31,7 @@ export class CommandRoutes {
     if (isNew) route.handlers = [...route.handlers, handler]
   }
 
-  /** True: the command has no handler any more. */
+  /** Removes a handler from the route of a command. Returns true if it was the last one. */
   remove(command: string, handler: CommandHandler): boolean {
     if (this.#retired.get(command) === handler)
       return this.#retired.delete(command) && !this.#routes.has(command)
@@ -41,19 +41,19 @@ export class CommandRoutes {
     return route.handlers.length === 0 && this.#routes.delete(command)
   }
 
-  /** The handler is not chosen any more. True: the command has no other handler. */
+  /** Like `remove`, but keeps the handler available through `retired`. */
   retire(command: string, handler: CommandHandler): boolean {
     const wasLast = this.remove(command, handler)
     this.#retired.set(command, handler)
     return wasLast
   }
 
-  /** The retired handler of the command on this node. It can still take commands. */
+  /** Returns the retired local handler of a command, which is still able to process it. */
   retired(command: string): CommandHandler | undefined {
     return this.#retired.get(command)
   }
 
-  /** The handler for a command; undefined if there is none. */
+  /** Selects the handler for a command, or returns undefined if there is none. */
   select(head: CommandHead, command: Buffer): CommandHandler | undefined {
     const route = this.#routes.get(head.name)
     if (route === undefined) return undefined
@@ -62,7 +62,7 @@ export class CommandRoutes {
     if (preferred.length === 1) return preferred[0]
     const isRestricted = preferred.length < route.handlers.length
     const found = route.ring.find(head.routingKey, isRestricted ? new Set(preferred) : undefined)
-    // Handlers of weight 0 are not on the ring. They are used only if there is no other; all nodes choose the same one.
+    // Handlers with weight 0 are not on the ring and serve only as a fallback. Ordering by stream id makes all nodes pick the same one.
     return found ?? preferred.reduce((one, other) => (one.streamId < other.streamId ? one : other))
   }
 

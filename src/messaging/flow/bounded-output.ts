@@ -1,9 +1,9 @@
 import type { OutboundStream } from './outbound-stream.js'
 
-/** Tracks the unsent bytes of a stream, because its transport accepts messages without a limit. */
+/** Tracks the unsent bytes of a stream against a limit, because the transport itself buffers without bound. */
 export class BoundedOutput {
   #isBehind = false
-  /** Bytes written since the transport fell behind. Used if the transport does not report its unsent bytes. */
+  /** Bytes written since backpressure started. A fallback for transports that do not report their unsent bytes. */
   #unsentBytes = 0
 
   constructor(
@@ -15,24 +15,27 @@ export class BoundedOutput {
     return this.#isBehind
   }
 
-  /** The receiver does not read fast enough: the sender should stop and end the stream. */
+  /** Whether the limit is reached. The receiver is reading too slowly, so the sender should end the stream. */
   get isFull(): boolean {
     return this.exceeds(1)
   }
 
-  /** The unsent bytes reach `factor` times the limit. Being behind is not enough: a busy transport may never catch up, but still work. */
+  /**
+   * Returns true if the unsent bytes have reached `factor` times the limit. Backpressure alone is not a failure: a busy transport may never
+   * drain completely and still make progress.
+   */
   exceeds(factor: number): boolean {
     return this.#isBehind && (this.out.unsentBytes ?? this.#unsentBytes) >= factor * this.unsentBytesMax
   }
 
-  /** False: the transport is behind. */
+  /** Writes a message. Returns false while the transport signals backpressure. */
   write(message: Buffer): boolean {
     if (!this.out.write(message)) this.#isBehind = true
     if (this.#isBehind) this.#unsentBytes += message.length
     return !this.#isBehind
   }
 
-  /** The transport has caught up. */
+  /** Clears the backpressure state after the transport has drained. */
   caughtUp(): void {
     this.#isBehind = false
     this.#unsentBytes = 0

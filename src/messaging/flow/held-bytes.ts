@@ -1,8 +1,10 @@
 const SMALL_BYTES = 16 * 1024
-/** The part of the limit that large messages may fill. The rest is kept for small ones, which most applications depend on. */
+/** Fraction of the budget that large messages may use. The rest is reserved for small messages, which most applications depend on. */
 const LARGE_SHARE = 0.75
 
-/** Limits the bytes of the messages of one kind that are in progress on this node. A limit on their number does not bound memory. */
+/**
+ * Limits the total size of the messages of one kind that are in progress on this node. A limit on their count alone would not bound memory.
+ */
 export class HeldBytes {
   readonly #byHolder = new Map<object, number>()
   #bytes = 0
@@ -13,12 +15,12 @@ export class HeldBytes {
     return this.#bytes
   }
 
-  /** If nothing is held, a message of any size has room. */
+  /** Returns whether a message of this size fits. An empty budget accepts a message of any size. */
   hasRoom(bytes: number): boolean {
     return this.#bytes === 0 || this.#bytes + bytes <= this.bytesMax * (bytes > SMALL_BYTES ? LARGE_SHARE : 1)
   }
 
-  /** Counts these bytes, beside those that `holder` has already, until `release`. */
+  /** Charges `bytes` to `holder`, in addition to any earlier charges, until `release`. */
   hold(holder: object, bytes: number): void {
     this.#byHolder.set(holder, (this.#byHolder.get(holder) ?? 0) + bytes)
     this.#bytes += bytes
@@ -29,8 +31,8 @@ export class HeldBytes {
     this.#byHolder.delete(holder)
   }
 
-  /** The text for the sender of a message that has no room. */
+  /** Returns the error text for a message that does not fit. */
   refusal(name: string): string {
-    return `Messages in progress take ${this.#bytes} bytes on this server, and there is no room for more (myelin.messaging.held-bytes-max). Send ${name} again later.`
+    return `The memory limit for messages in progress is reached (${this.#bytes} bytes in use; see myelin.messaging.held-bytes-max). Retry ${name} later.`
   }
 }

@@ -1,8 +1,8 @@
-/** Sends messages to one client. A gRPC `StreamCall` is an `OutboundStream`. */
+/** The sending side of a stream to one client. A gRPC `StreamCall` implements this interface. */
 export interface OutboundStream {
-  /** Sends one message. False: the transport is behind, but it has accepted the message. */
+  /** Sends one message. Returns false to signal backpressure; the message is accepted either way. */
   write(message: Buffer): boolean
-  /** Bytes that were written but not sent yet; undefined if the transport does not report them. */
+  /** Number of bytes written but not yet sent, or undefined if the transport does not report it. */
   readonly unsentBytes?: number | undefined
   /** Ends the stream normally. */
   end(): void

@@ -1,13 +1,13 @@
 export interface PermitGrantOptions {
-  /** Messages that the other node may send at first. */
+  /** Number of permits granted at the start. */
   readonly initial: number
-  /** How many more it gets each time. */
+  /** Number of permits added by each renewal. */
   readonly renewal: number
-  /** Permits left at which it gets more. */
+  /** Number of remaining permits at which a renewal is sent. */
   readonly threshold: number
 }
 
-/** Grants permits to a `PermitQueue` on another node as its messages arrive here. */
+/** The receiving side of flow control between nodes: grants permits to a remote `PermitQueue` as its messages arrive. */
 export class PermitGrant {
   #left = 0
 
@@ -20,7 +20,7 @@ export class PermitGrant {
     this.#give(this.options.initial)
   }
 
-  /** A message has arrived and is in the queue of its handler. */
+  /** Consumes one permit for a message that has reached its handler's queue, and renews the grant at the threshold. */
   used(): void {
     this.#left--
     if (this.#left <= this.options.threshold) this.#give(this.options.renewal)

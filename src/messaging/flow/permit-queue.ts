@@ -1,23 +1,23 @@
 import { PriorityFifo } from './priority-fifo.js'
 
-/** Result of an offer: the item was sent, waits in the queue, or was refused because too many items wait. */
+/** The result of `PermitQueue.offer`: the item was sent, queued, or rejected because the queue is full. */
 export type OfferOutcome = 'sent' | 'queued' | 'refused'
 
 export interface PermitQueueOptions<T> {
-  /** Items that may wait before those of priority 0 and below are refused; all are refused at 1.1 times as many. */
+  /** Queue length at which items with priority 0 or lower are rejected. At 110% of this length, all items are rejected. */
   readonly waitingMax: number
-  /** Sends one item. False: the transport took it but is behind, nothing more is sent until `resume`. */
+  /** Sends one item. Returns false to signal backpressure, after which nothing is sent until `resume`. */
   send(item: T): boolean
-  /** Called right before an item is sent. True: it is dropped and costs no permit; the code that offered it handles the rest. */
+  /** Called just before an item is sent. Returns true to drop the item without using a permit; any cleanup is up to its owner. */
   isObsolete?(item: T): boolean
-  /** True: the item is never refused. The code that offers such items must limit their number. */
+  /** Returns true if the item must be accepted even when the queue is full. The owner must bound the number of such items. */
   isIndispensable?(item: T): boolean
 }
 
 /**
- * Flow control of one handler stream. Each item costs one permit. Items without a permit wait: higher priority first, and in
- * order of arrival within one priority. Items also wait while the transport is behind, because here they can be counted and
- * taken back.
+ * Permit-based flow control for one handler stream. Each item costs one permit. Without permits, items are queued by descending priority,
+ * FIFO within a priority. Items are also queued during backpressure, because unlike in the transport's buffer they can be counted and taken
+ * back here.
  */
 export class PermitQueue<T> {
   readonly #waiting = new PriorityFifo<T>()
@@ -47,17 +47,17 @@ export class PermitQueue<T> {
     return this.#waiting.items()
   }
 
-  /** Items sent since the start. */
+  /** Total number of items sent. */
   get sent(): number {
     return this.#sent
   }
 
-  /** Items refused since the start. */
+  /** Total number of items rejected. */
   get refused(): number {
     return this.#refused
   }
 
-  /** An item must not be offered again while it waits. */
+  /** Sends an item if possible, and otherwise queues or rejects it. The item must not already be queued. */
   offer(item: T, priority = 0): OfferOutcome {
     if (this.#canDeliver(priority) && this.#waiting.size === 0 && !this.#isDelivering) {
       this.#isDelivering = true
@@ -79,14 +79,14 @@ export class PermitQueue<T> {
     return 'queued'
   }
 
-  /** Adds to the permits that are left. The sum is capped, because clients send the largest 64-bit number to mean "no limit". */
+  /** Adds permits and sends queued items. The total is capped, because clients send the largest 64-bit integer to mean "unlimited". */
   addPermits(permits: number): void {
     if (!(permits > 0)) return
     this.#permits = Math.min(this.#permits + permits, Number.MAX_SAFE_INTEGER)
     this.#deliverWaiting()
   }
 
-  /** The transport has caught up. */
+  /** Resumes sending after the transport has drained. */
   resume(): void {
     this.#isTransportBehind = false
     this.#deliverWaiting()
@@ -96,7 +96,7 @@ export class PermitQueue<T> {
     return this.#isPaused
   }
 
-  /** Until `unpause` only items of infinite priority are sent, because they belong to messages that were sent before. */
+  /** Pauses delivery until `unpause`. Items with infinite priority are still sent, because they refer to messages already delivered. */
   pause(): void {
     this.#isPaused = true
   }
@@ -106,12 +106,12 @@ export class PermitQueue<T> {
     this.#deliverWaiting()
   }
 
-  /** Takes back an item that waits. False: it does not wait (any more). */
+  /** Removes a queued item. Returns false if it is not in the queue. */
   remove(item: T): boolean {
     return this.#waiting.remove(item)
   }
 
-  /** Takes back all waiting items, in the order in which they would have been sent. */
+  /** Removes and returns all queued items, in the order in which they would have been sent. */
   drain(): T[] {
     return this.#waiting.drain()
   }
@@ -121,7 +121,7 @@ export class PermitQueue<T> {
     return this.#permits > 0 && !this.#isTransportBehind
   }
 
-  /** `send` may offer items or add permits before it returns. This loop handles them afterwards, which keeps the order. */
+  /** `send` may re-enter `offer` or `addPermits`. Only the outermost call runs this loop, which preserves the order. */
   #deliverWaiting(): void {
     if (this.#isDelivering) return
     this.#isDelivering = true

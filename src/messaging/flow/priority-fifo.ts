@@ -14,11 +14,11 @@ interface Bucket<T> {
 }
 
 /**
- * Items by priority, highest first, and in order of arrival within one priority. Each priority has a linked list, so that adding
- * and removing cost the same for any number of items; there are only a few priorities at a time.
+ * A priority queue that is FIFO within each priority. Each priority has its own linked list, so the cost of adding or removing an item does
+ * not depend on the queue length. Only a few distinct priorities are expected at a time.
  */
 export class PriorityFifo<T> {
-  /** By descending priority; no bucket is empty. */
+  /** Sorted by descending priority. No bucket is empty. */
   readonly #buckets: Bucket<T>[] = []
   readonly #nodes = new Map<T, Node<T>>()
 
@@ -26,18 +26,18 @@ export class PriorityFifo<T> {
     return this.#nodes.size
   }
 
-  /** Of the item that `shift` would give; -Infinity if there is none. */
+  /** The priority of the item that `shift` would return, or -Infinity if the queue is empty. */
   get highestPriority(): number {
     return this.#buckets[0]?.priority ?? Number.NEGATIVE_INFINITY
   }
 
-  /** In order of arrival. */
+  /** Returns the items in insertion order, regardless of priority. */
   items(): Iterable<T> {
     return this.#nodes.keys()
   }
 
   add(item: T, priority: number): void {
-    assert(!this.#nodes.has(item), 'an item can wait only once')
+    assert(!this.#nodes.has(item), 'the item is already in the queue')
     const bucket = this.#bucket(priority)
     const node: Node<T> = { item, bucket, previous: bucket.last, next: undefined }
     if (bucket.last === undefined) bucket.first = node
@@ -89,7 +89,7 @@ export class PriorityFifo<T> {
     return bucket
   }
 
-  /** Index of the bucket of this priority, or the index where it must be inserted. */
+  /** Returns the index of the bucket for a priority, or the index at which that bucket must be inserted. */
   #indexOf(priority: number): number {
     let low = 0
     let high = this.#buckets.length

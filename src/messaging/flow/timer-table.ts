@@ -1,27 +1,27 @@
 import { DurationWindow } from '../../kernel/index.js'
 
-/** Durations of one message name between one sender and one handler. */
+/** Latency statistics for one message name between one caller and one handler. */
 export interface MessageTimer {
   readonly context: string
   readonly request: string
-  /** Client id of the sender; `target` is that of the handler. */
+  /** The caller's client id. `target` is the handler's. */
   readonly source: string
   readonly target: string
   count: number
-  /** Of `count`, the messages that the handler answered with an error. */
+  /** How many of the `count` messages the handler failed with an error. */
   errors: number
   totalMs: number
-  /** For percentiles and the maximum of the last window. */
+  /** Recent latencies, for percentiles and the maximum. */
   readonly durations: DurationWindow
 }
 
 const TIMERS_MAX = 10_000
-/** Callers choose the names, and the table outlives their messages. Longer keys are not counted. */
+/** Longer keys are not recorded. Callers control the names, and the table retains them after the messages are gone. */
 const KEY_CHARACTERS_MAX = 2048
 
 /**
- * One timer per context, message name, sender and handler. Every new client process has a new client id, so the table is
- * bounded: when it is full, a new timer replaces the oldest one.
+ * Holds one timer per context, message name, caller and handler. Every new client process has a new client id, so the table is bounded:
+ * when it is full, the oldest timer is evicted.
  */
 export class TimerTable {
   readonly #timers = new Map<string, MessageTimer>()
@@ -33,12 +33,12 @@ export class TimerTable {
     return this.#timers.size
   }
 
-  /** Timers that were replaced since the start because the table was full. */
+  /** Total number of timers evicted because the table was full. */
   get evicted(): number {
     return this.#evicted
   }
 
-  /** Returns the timer, so that the caller can count an error; undefined if the names are too long to keep. */
+  /** Records a latency. Returns the timer so that the caller can count an error, or undefined if the key is too long. */
   record(
     context: string,
     request: string,
@@ -55,7 +55,7 @@ export class TimerTable {
     return timer
   }
 
-  /** Called whenever a third of the window has passed, see DurationWindow. */
+  /** Advances the sliding windows. Must be called three times per window; see `DurationWindow`. */
   advance(): void {
     for (const { durations } of this.#timers.values()) durations.advance()
   }
@@ -64,7 +64,7 @@ export class TimerTable {
     for (const [key, timer] of this.#timers) if (timer.context === context) this.#timers.delete(key)
   }
 
-  /** A client has disconnected: removes the timers of messages that it sent or handled. */
+  /** Removes the timers in which a client is the caller or the handler. */
   removeClient(context: string, clientId: string): void {
     for (const [key, timer] of this.#timers) {
       if (timer.context === context && (timer.source === clientId || timer.target === clientId))

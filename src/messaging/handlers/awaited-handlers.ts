@@ -1,10 +1,10 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 
-/** How long a client may take to reconnect: the Java connector needs up to five seconds to close its old connection. */
+/** How long a handler is expected to return. The Java connector takes up to five seconds to close its old connection. */
 const EXPECTED_MS = 10_000
-/** How long one message waits for its handler. */
+/** Maximum time that one message waits for its handler. */
 const WAIT_MS = 5_000
-/** Limit of waiting messages of one kind (commands or queries) in one context. */
+/** Maximum number of waiting commands, and of waiting queries, per context. */
 const WAITING_MAX = 10_000
 const NAMES_MAX = 100_000
 
@@ -15,11 +15,11 @@ interface Waiting<T> {
 }
 
 /**
- * Names of messages that have no handler at this moment, because their only handler is reconnecting, and the messages that wait
- * for it. Callers do not retry after the error "no handler", so a rolling restart would lose these messages.
+ * Holds messages whose only handler is reconnecting, until it registers again. Callers do not retry after a "no handler" error, so without
+ * this a rolling restart would lose these messages.
  */
 export class AwaitedHandlers<T> {
-  /** Name, and the monotonic time until which its handler is expected back; in the order in which the handlers left. */
+  /** Maps each message name to the monotonic deadline for its handler's return, in the order in which the handlers left. */
   readonly #expected = new Map<string, number>()
   readonly #waiting = new Map<T, Waiting<T>>()
   #unsettled = 0
@@ -27,7 +27,7 @@ export class AwaitedHandlers<T> {
 
   constructor(
     private readonly clock: Clock,
-    /** Gets an item whose handler may have registered. `isLate`: the item must not wait any longer. */
+    /** Called when an item stops waiting: because a handler may have registered, or because its time is up (`isLate`). */
     private readonly retry: (item: T, isLate: boolean) => void
   ) {}
 
@@ -35,14 +35,14 @@ export class AwaitedHandlers<T> {
     return this.#waiting.size
   }
 
-  /** The only handler of this name has left, and will be back soon. */
+  /** Records that the last handler for a name has left and is expected to return soon. */
   expect(name: string): void {
     this.#expected.delete(name)
     if (this.#expected.size >= NAMES_MAX) this.#dropOld()
     if (this.#expected.size < NAMES_MAX) this.#expected.set(name, this.clock.monotonicMs() + EXPECTED_MS)
   }
 
-  /** Another node is about to report its handlers. Until `settled`, any name may get a handler. */
+  /** Records that another node has yet to report its handlers. Until the matching `endDiscovery`, a handler is expected for every name. */
   unsettled(): void {
     this.#unsettled++
   }
@@ -52,14 +52,14 @@ export class AwaitedHandlers<T> {
     if (this.#unsettled === 0) this.#release(({ name }) => !this.#isExpected(name))
   }
 
-  /** False: no handler of this name is expected, or too many messages wait. */
+  /** Returns true if a handler is expected for the name and fewer than `WAITING_MAX` items are waiting. */
   canHold(name: string): boolean {
     if (this.#isClosed) return false
     if (this.#unsettled === 0 && (this.#expected.size === 0 || !this.#isExpected(name))) return false
     return this.#waiting.size < WAITING_MAX
   }
 
-  /** False if `canHold` is false: the item does not wait. */
+  /** Holds an item for up to `WAIT_MS`. Returns false, without holding it, if `canHold` is false. */
   hold(name: string, item: T): boolean {
     if (!this.canHold(name)) return false
     const timer = this.clock.after(WAIT_MS, () => {
@@ -69,20 +69,20 @@ export class AwaitedHandlers<T> {
     return true
   }
 
-  /** False: it does not wait (any more). */
+  /** Removes an item without calling `retry`. Returns false if it was not waiting. */
   remove(item: T): boolean {
     this.#waiting.get(item)?.timer.cancel()
     return this.#waiting.delete(item)
   }
 
-  /** The name has a handler again. */
+  /** Retries the items that were waiting for a handler of this name. */
   arrived(name: string): void {
     if (this.#expected.size === 0 && this.#waiting.size === 0) return
     this.#expected.delete(name)
     this.#release(waiting => waiting.name === name)
   }
 
-  /** Passes all waiting items to `retry` as late, and lets no others wait. */
+  /** Passes all waiting items to `retry` as late, and accepts no new ones. */
   close(): void {
     this.#isClosed = true
     for (const [item, { timer }] of [...this.#waiting]) {

@@ -1,11 +1,11 @@
 const PROBES_MAX = 16
 
 /**
- * Links that wait to be opened again. A node that is starting refuses all of them, which would slow its start down. So only a few
- * are tried at a time, until the node accepts one.
+ * Closed links that are waiting to be reopened. A starting node rejects every link, and retrying all of them at once would slow its
+ * startup. Only a few links per node are therefore retried at a time, until the node accepts one.
  */
 export class ClosedLinks {
-  /** The contexts of each node, in the order in which their links were closed. No set is empty. */
+  /** The contexts of the closed links by node, in the order in which they closed. No set is empty. */
   readonly #byNode = new Map<string, Set<string>>()
 
   add(context: string, node: string): void {
@@ -16,7 +16,7 @@ export class ClosedLinks {
     return this.#byNode.get(node)?.has(context) === true
   }
 
-  /** Ends the wait of the oldest links of each node. */
+  /** Releases the `PROBES_MAX` oldest links of each node for another attempt. */
   releaseProbes(): void {
     for (const [node, contexts] of this.#byNode) {
       for (const context of [...contexts].slice(0, PROBES_MAX)) contexts.delete(context)

@@ -7,9 +7,9 @@ import { OfferedHandlers, type OfferedHandlersParts } from './offered-handlers.j
 import { RemoteHandlers, type RemoteHandlersParts } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
-/** How long a node may take to report its handlers. After that, messages without a handler fail. */
+/** How long to wait for a node to report its handlers. After that, messages without a handler fail. */
 const SETTLE_MS = 5_000
-/** Pause before a broken connection is opened again. */
+/** Delay before a closed link is reopened. */
 const RETRY_MS = 250
 
 type RemotePorts = Omit<RemoteHandlersParts, 'ready' | 'closed'>
@@ -20,15 +20,15 @@ export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
   readonly served: ServedContexts
 }
 
-/** The connections by which nodes use each other's handlers: for every context, one to each node and one from it. */
+/** Manages the links over which nodes use each other's handlers. For each context and peer, there is one outbound and one inbound link. */
 export class HandlerLinks {
-  /** By context and node. */
+  /** The outbound links, by context and node. */
   readonly #remote = new Map<string, RemoteHandlers>()
   readonly #waiting = new ClosedLinks()
   readonly #offered = new Set<OfferedHandlers>()
-  /** Nodes that have not reported their handlers yet, by context and node. The timer ends the wait for them. */
+  /** The timeouts for nodes that have not reported their handlers yet, by context and node. */
   readonly #unheard = new Map<string, Timer>()
-  /** All nodes that were ever waited for. A node is waited for only once: handlers that it loses later are awaited by name. */
+  /** Every context and node for which discovery has started. It runs only once; handlers that are lost later are awaited by name. */
   readonly #met = new Set<string>()
   #isWithdrawn = false
   readonly #retry: DelayedTask
@@ -38,12 +38,12 @@ export class HandlerLinks {
     ports.served.onChange(() => this.#adapt())
   }
 
-  /** Number of messages that wait for each node because the node or the connection is slow. */
+  /** Returns, for each outbound link, the number of messages that are queued because the node or the connection is slow. */
   queues(): Iterable<{ context: string; node: string; waiting: number }> {
     return this.#remote.values()
   }
 
-  /** Another node wants to use the handlers here. */
+  /** Accepts an inbound link from a node that wants to use the local handlers. */
   offer(call: StreamCall): StreamListener {
     const offered = new OfferedHandlers(call, {
       closed: closed => this.#offered.delete(closed),
@@ -54,12 +54,12 @@ export class HandlerLinks {
     return offered
   }
 
-  /** No other node sends messages to the handlers here any more. */
+  /** Whether every peer has acknowledged `withdraw`, so that no more messages will arrive for local handlers. */
   get isLeftAlone(): boolean {
     return this.#isWithdrawn && [...this.#offered].every(({ isLeftAlone }) => isLeftAlone)
   }
 
-  /** This node is about to stop: asks other nodes not to use its handlers any more. */
+  /** Asks all other nodes to stop using the local handlers, because this node is about to stop. */
   withdraw(): void {
     if (this.#isWithdrawn) return
     this.#isWithdrawn = true
@@ -79,10 +79,10 @@ export class HandlerLinks {
   stop(): void {
     this.#retry.stop()
     for (const offered of [...this.#offered]) offered.terminate(nodeStops())
-    for (const remote of [...this.#remote.values()]) remote.close('this node stops')
+    for (const remote of [...this.#remote.values()]) remote.close('this node is stopping')
   }
 
-  /** Opens and closes connections, so that they match the nodes that the cluster reports. */
+  /** Opens and closes outbound links to match the nodes that the cluster reports. */
   #adapt(): void {
     if (this.#retry.isStopped) return
     this.#waiting.releaseProbes()
@@ -100,7 +100,7 @@ export class HandlerLinks {
     }
     for (const [key, remote] of [...this.#remote])
       if (!wanted.has(key))
-        remote.close('that node is disconnected, or one of the two nodes does not serve the context any more')
+        remote.close('the peer is disconnected, or one of the two nodes no longer serves the context')
   }
 
   #open(context: string, node: string): void {
@@ -115,7 +115,10 @@ export class HandlerLinks {
     this.#remote.set(keyOf(context, node), remote)
   }
 
-  /** A new node does not know the handlers of other nodes yet. Messages for them wait, even before these nodes are connected. */
+  /**
+   * Starts waiting for a node's handlers, even before the node is connected, because a message without a known handler may be meant for one
+   * of them.
+   */
   #meet(context: string, node: string): void {
     const key = keyOf(context, node)
     if (this.#met.has(key)) return

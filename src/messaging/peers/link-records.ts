@@ -2,49 +2,49 @@ import { isErrorCode } from '../../wire/index.js'
 import type { Failure } from '../handlers/error-response.js'
 import type { MessageKind } from '../handlers/handler.js'
 
-/** The records that two nodes exchange about handlers. The numbers are sent to other nodes, so a number must never change its meaning. */
+/** The kinds of record that are exchanged on a link. The numbers are part of the peer protocol and must never change their meaning. */
 export const RECORD_KINDS = {
-  // Kinds below 32 are sent by the node that has the handlers.
-  /** Describes a stream: sent before all other records about it, and when its tags change. JSON, `HandlerText`. */
+  // Kinds below 32 are sent by the node that hosts the handlers.
+  /** Describes a handler stream. Precedes all other records about it, and is repeated when its tags change. Body: `HandlerJson`. */
   handler: 1,
-  /** JSON, `RegistrationRequest`. */
+  /** A registration was added. Body: `RegistrationRequest` as JSON. */
   added: 2,
-  /** JSON, `RemovalText`. */
+  /** A registration was removed. Body: `RemovalJson`. */
   removed: 3,
-  /** The stream has closed. All that was sent to it is answered or returned. The reason as text. */
+  /** The stream has closed. Every message sent to it is still completed or returned. Body: the reason. */
   gone: 4,
-  /** All handlers that exist at this moment have been reported. */
+  /** All existing handlers have been reported. */
   ready: 5,
-  /** Permits to send more messages. JSON, `PermitsText`. */
+  /** Grants permits for more messages. Body: `PermitsJson`. */
   permits: 6,
-  /** A `CommandResponse`. */
+  /** Body: a `CommandResponse`. */
   commandAnswered: 7,
-  /** A `Command` that its handler did not get. */
+  /** A command could not be delivered to its handler. Body: the `Command`. */
   commandReturned: 8,
-  /** The node answers with an error in place of the handler. JSON, `FailureText`. */
+  /** The node has failed a command. Body: `FailureJson`. */
   commandFailed: 9,
-  /** A `QueryResponse`. */
+  /** Body: a `QueryResponse`. */
   queryAnswered: 10,
-  /** The handler has finished a query. Its id as text. */
+  /** The handler has completed a query. Body: the query id. */
   queryCompleted: 11,
-  /** The handler did not get a query, and will not get it. Its id as text. */
+  /** A query could not be delivered to its handler. Body: the query id. */
   queryReturned: 12,
-  /** The node answers with an error in place of the handler. JSON, `FailureText`. */
+  /** The node has failed a query. Body: `FailureJson`. */
   queryFailed: 13,
-  /** A `SubscriptionQueryResponse`. */
+  /** Body: a `SubscriptionQueryResponse`. */
   subscriptionAnswered: 14,
-  /** A subscription query gets nothing more. JSON, `FailureText`. */
+  /** The node has ended a subscription query. Body: `FailureJson`. */
   subscriptionEnded: 15,
-  /** This node is about to stop. It has reported all its handlers as removed, and offers no new ones. */
+  /** The node is about to stop. It has reported all its registrations as removed and will offer no new ones. */
   withdrawn: 16,
-  // Kinds from 32 on are sent by the node that uses the handlers.
-  /** A `Command`. */
+  // Kinds from 32 up are sent by the node that uses the handlers.
+  /** Body: a `Command`. */
   command: 32,
-  /** A `QueryProviderInbound`. */
+  /** Body: a `QueryProviderInbound`. */
   query: 33,
-  /** The answer to a command is no longer awaited. Its id as text. */
+  /** The caller is no longer waiting for the response to a command. Body: the command id. */
   commandDropped: 34,
-  /** Confirms `withdrawn`: no more messages will be sent. */
+  /** Acknowledges `withdrawn`: no more messages will be sent. */
   leftAlone: 35
 } as const
 
@@ -60,7 +60,7 @@ export interface HandlerText {
 
 export interface RemovalText {
   readonly name: string
-  /** The client was asked to reconnect: it will register again, perhaps on another node. */
+  /** Whether the client was asked to reconnect, and so is expected to register again, possibly on another node. */
   readonly isMoving: boolean
 }
 
@@ -70,23 +70,24 @@ export interface PermitsText {
 }
 
 export interface FailureText {
-  /** Of the command, query or subscription query. */
+  /** The id of the command, query or subscription query. */
   readonly id: string
   readonly code: string
   readonly message: string
-  /** Of a query: it ends for all its handlers. */
+  /** Queries only: whether the query ends for all its handlers. */
   readonly isRefused?: boolean
 }
 
 export interface LinkRecord {
   readonly kind: number
-  /** Number of the handler stream on this connection; 0 if the record is not about one. */
+  /** The number of the handler stream on this link, or 0 if the record does not refer to one. */
   readonly handler: number
   readonly body: Buffer
 }
 
 const HEAD_BYTES = 5
 
+/** Encodes a record: the kind (1 byte), the handler number (uint32, little-endian), then the body. */
 export function encodeRecord(kind: RecordKind, handler: number, body: Buffer): Buffer {
   const bytes = Buffer.allocUnsafe(HEAD_BYTES + body.length)
   bytes[0] = kind
@@ -95,12 +96,12 @@ export function encodeRecord(kind: RecordKind, handler: number, body: Buffer): B
   return bytes
 }
 
-/** Throws RangeError if the record is too short. */
+/** Decodes a record without copying its body. Throws `RangeError` if the header is truncated. */
 export function decodeRecord(bytes: Buffer): LinkRecord {
   return { kind: bytes.readUInt8(0), handler: bytes.readUInt32LE(1), body: bytes.subarray(HEAD_BYTES) }
 }
 
-/** Parses the JSON of a record. Its type is not checked, because another node of the cluster has written it. */
+/** Parses the JSON body of a record. The result is not validated, because it comes from another node of the cluster. */
 export function textOf<T>({ body }: LinkRecord): T {
   return JSON.parse(body.toString('utf8')) as T
 }

@@ -1,19 +1,19 @@
-/** A node that clients of a context may be sent to. */
+/** A node that clients of a context can be directed to. */
 export interface ClientNode {
   readonly name: string
-  /** The address that clients get. */
+  /** The host name advertised to clients. */
   readonly hostName: string
   readonly grpcPort: number
   readonly httpPort: number
-  /** True for this node, and for every node that it has a connection to. */
+  /** Whether the node is reachable from this one. Always true for this node itself. */
   readonly connected: boolean
   readonly tags: Readonly<Record<string, string>>
 }
 
-/** The information about nodes that messaging gets from the cluster. */
+/** The cluster's view of which nodes serve clients, as messaging needs it. */
 export interface MessagingPeers {
-  /** All contexts of the cluster, each with the nodes that serve its clients, which may include this node. */
+  /** Returns every context of the cluster with the nodes that serve its clients, possibly including this node. */
   contexts(): ReadonlyMap<string, readonly ClientNode[]>
-  /** `listener` is called after `contexts` may have changed. */
+  /** Registers a listener that is called whenever the result of `contexts` may have changed. */
   onChange(listener: () => void): void
 }

@@ -20,7 +20,7 @@ export interface OfferedHandlersParts {
   closed(offered: OfferedHandlers): void
 }
 
-/** A call by which another node uses the handlers of one context that are connected here. */
+/** An inbound link, over which another node uses the local handlers of one context. */
 export class OfferedHandlers implements StreamListener, ClientListener {
   readonly #output: RecordOutput
   readonly #handlers: OfferedStreams
@@ -80,12 +80,12 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     if (context === this.context) this.#handlers.describeClient(clientId)
   }
 
-  /** The other node has confirmed that it does not use the handlers here any more. */
+  /** Whether the other node has acknowledged `withdraw` and stopped using the local handlers. */
   get isLeftAlone(): boolean {
     return this.#isLeftAlone
   }
 
-  /** This node is about to stop. */
+  /** Asks the other node to stop using the local handlers, because this node is about to stop. */
   withdraw(): void {
     this.#handlers.withdraw()
     this.#output.send(RECORD_KINDS.withdrawn)

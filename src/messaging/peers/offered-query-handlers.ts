@@ -90,7 +90,7 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
     this.context.active.ended(query)
   }
 
-  /** The connection is closed. The other node answers its callers itself; the handlers here are told to stop. */
+  /** Cancels all queries of the other node after the link has closed. That node sends errors to their callers itself. */
   close(): void {
     this.context.observers.delete(this.#subscriptions)
     this.context.observers.delete(this.handlers)

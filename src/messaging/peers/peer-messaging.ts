@@ -24,11 +24,11 @@ export interface PeerMessagingPorts {
   readonly queries: Queries
   readonly platform: Platform
   readonly processors: ProcessorInfos
-  /** Longer than a client may take to carry out an instruction. */
+  /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number
 }
 
-/** The part of messaging that works with other nodes, and the methods that they call. */
+/** Assembles the messaging components that talk to other nodes, and provides the rpc methods that those nodes call. */
 export class PeerMessaging implements NodeService {
   readonly rpc: RpcClient
   readonly links: HandlerLinks

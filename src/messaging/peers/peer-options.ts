@@ -2,18 +2,18 @@ import { defaultBoolean, defaultNumber } from '../../kernel/index.js'
 import type { PermitGrantOptions } from '../flow/permit-grant.js'
 import type { BalancingOptions } from '../placement/client-balancer.js'
 
-/** How nodes use the handlers of each other, and balance their clients. */
+/** Settings for routing messages between nodes and for balancing clients across them. */
 export interface PeerOptions {
-  /** Permits for commands that another node may send to handlers here. */
+  /** Flow control for the commands that another node sends to local handlers. */
   readonly commandPermits: PermitGrantOptions
   readonly queryPermits: PermitGrantOptions
-  /** Messages of one kind that may wait for a node, see PermitQueue. */
+  /** Maximum number of commands, and of queries, queued for one link; see `PermitQueue`. */
   readonly waitingMax: number
-  /** Unsent bytes in the connection to a node at which subscription queries are ended. */
+  /** Number of unsent bytes on a link at which subscription queries are terminated. */
   readonly unsentBytesMax: number
-  /** Pause before nodes first ask each other for the number of their clients. */
+  /** Delay before this node first polls the other nodes for their client counts. */
   readonly loadDelayMs: number
-  /** How often they ask. */
+  /** Interval between those polls. */
   readonly loadIntervalMs: number
   readonly balancing: BalancingOptions
 }

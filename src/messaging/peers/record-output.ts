@@ -3,10 +3,13 @@ import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeRecord, type RecordKind } from './link-records.js'
 
 const NOTHING = Buffer.alloc(0)
-/** Limit for responses, as a multiple of that for updates. At a factor of 2 the connection ends; the rest is for answers to commands. */
+/**
+ * The limit for query responses, as a multiple of the limit for updates. The connection is closed at twice that limit, so the remainder is
+ * reserved for command responses.
+ */
 const RESPONSES_FACTOR = 1.5
 
-/** Sends records to the other node of a connection. */
+/** Writes records to a link, and tracks its unsent bytes. */
 export class RecordOutput {
   readonly #output: BoundedOutput
 
@@ -14,17 +17,17 @@ export class RecordOutput {
     this.#output = new BoundedOutput(out, unsentBytesMax)
   }
 
-  /** Too many bytes are unsent for further updates of subscription queries. */
+  /** Whether too many bytes are unsent to accept more subscription query messages. */
   get isFull(): boolean {
     return this.#output.isFull
   }
 
-  /** Too many bytes are unsent for further responses to queries. This limit is higher than that for updates. */
+  /** Whether too many bytes are unsent to accept more query responses. This limit is higher than that of `isFull`. */
   get isFullOfResponses(): boolean {
     return this.#output.exceeds(RESPONSES_FACTOR)
   }
 
-  /** False: the transport is behind, but it has accepted the record. */
+  /** Sends a record. Returns false to signal backpressure; the record is accepted either way. */
   send(kind: RecordKind, handler = 0, body: Buffer = NOTHING): boolean {
     return this.#output.write(encodeRecord(kind, handler, body))
   }

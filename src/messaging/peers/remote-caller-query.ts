@@ -6,21 +6,21 @@ import type { QueryHandler } from '../query/query-handler.js'
 import { QueryRegistration } from '../query/query-registration.js'
 import { RunningQuery } from '../query/running-query.js'
 
-/** The node that sent a query to handlers here. It collects the responses and grants the permits for them. */
+/** Another node that has sent a query to local handlers. That node gathers the responses and grants the permits for them. */
 export interface RemoteQueryCaller {
   now(): number
-  /** False: too much data waits for the other node, so the response was not sent. */
+  /** Forwards a `QueryResponse`. Returns false, without sending it, if the link has too many unsent bytes. */
   answered(handler: QueryHandler, response: Buffer): boolean
   completed(handler: QueryHandler, queryId: string): void
-  /** The handler has left before it got the query. */
+  /** Called if the handler left before the query was delivered. */
   returned(handler: QueryHandler, queryId: string): void
-  /** `isRefused`: the query ends for all its handlers, not only for this one. */
+  /** Reports a failure. If `isRefused`, the query ends for all its handlers, not just this one. */
   failed(handler: QueryHandler, queryId: string, failure: Failure, isRefused: boolean): void
-  /** No handler here works on the query any more. */
+  /** Called when no local handler is processing the query any longer. */
   ended(query: RemoteCallerQuery): void
 }
 
-/** A query of another node, until the handlers here have finished it. */
+/** A query from another node, tracked until the local handlers have completed it. */
 export class RemoteCallerQuery extends RunningQuery {
   #hasAnswer = false
   #isEnded = false
@@ -37,7 +37,7 @@ export class RemoteCallerQuery extends RunningQuery {
     return this.isStreaming && this.#hasAnswer
   }
 
-  /** Called once for each handler: several components here may handle the query. */
+  /** Offers the query to a handler. Called once per handler, because several local components may handle the same query. */
   give(handler: QueryHandler): void {
     const target = new HandlerTarget(new QueryRegistration(this.head.query, handler), this)
     this.targets = [...this.targets, target]
@@ -46,7 +46,7 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  /** Lets the handler send more responses. */
+  /** Allows a handler to send `permits` more responses. */
   grant(handler: QueryHandler, permits: number): void {
     this.#targetOf(handler)?.grant(permits)
   }
@@ -72,13 +72,13 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  /** Tells the handlers to stop, because the connection to the other node or the context is closed. */
+  /** Cancels the query at all handlers, because the link or the context has closed. */
   terminate(): void {
     for (const target of this.targets) target.cancel()
     this.#endIfFinished()
   }
 
-  /** The other node enforces the limit for the whole query. Here only the time to wait for a handler is limited. */
+  /** Enforces only the deadline for delivery. The caller's node enforces the timeout of the query as a whole. */
   timeOut(): void {
     this.expireWaiting()
   }
@@ -93,15 +93,15 @@ export class RemoteCallerQuery extends RunningQuery {
     this.#endIfFinished()
   }
 
-  /** Ends the query, because more responses would break the connection that all messages between the two nodes share. */
+  /** Fails a target whose responses would otherwise overflow the connection, which all messages between the two nodes share. */
   #cutOff(target: HandlerTarget): void {
     target.cancel()
     this.targetFailed(target, linkCongested(this.head))
   }
 
   /**
-   * A client that reconnects may answer on its other stream. A handler that has finished the query itself never answers for another
-   * one, because applications with the same configuration may share a client id.
+   * Falls back to matching by client id, because a reconnecting client may respond on its other stream. A handler that has already
+   * completed the query is never matched to another target, because applications with the same configuration can share a client id.
    */
   #targetOf(handler: QueryHandler): HandlerTarget | undefined {
     const own = this.targets.findLast(target => target.handler === handler)

@@ -7,9 +7,9 @@ import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/su
 import { type FailureText, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
-/** Subscription queries of another node that were forwarded to handlers here. */
+/** Tracks the subscription queries that another node has forwarded to local handlers. */
 export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, HandlerObserver {
-  /** By id of the subscription query: the handlers that know it. */
+  /** The handlers to which each subscription query has been announced, by subscription id. */
   readonly #told = new Map<string, Set<QueryHandler>>()
 
   constructor(
@@ -17,7 +17,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
     private readonly handlers: OfferedStreams
   ) {}
 
-  /** Forwards a request of the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
+  /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
   tell(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
     if (request?.$case === 'subscribe' && !this.#begin(id, handler)) return
@@ -25,7 +25,10 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
     if (request?.$case === 'unsubscribe') this.#forget(id, handler)
   }
 
-  /** Updates are not buffered for a node that is too slow. The subscription query ends, and its subscriber may subscribe again. */
+  /**
+   * Forwards a response to the other node. Updates are not buffered for a slow node: the subscription query ends instead, and its
+   * subscriber may subscribe again.
+   */
   responded(handler: QueryHandler, id: string, response: Buffer): void {
     const { output } = this.handlers
     if (!output.isFull) {
@@ -47,7 +50,7 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
   #begin(id: string, handler: QueryHandler): boolean {
     const told = this.#told.get(id)
     if (told === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
-      const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
+      const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       this.#refuse(id, 'AXONIQ-5007', message)
       return false
     }

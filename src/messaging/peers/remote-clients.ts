@@ -25,7 +25,7 @@ interface ReportText {
 }
 
 interface InstructText {
-  /** Ids of platform streams. */
+  /** Ids of the target platform streams. */
   readonly streams: readonly string[]
   readonly request: InstructionRequest
 }
@@ -41,11 +41,11 @@ export interface RemoteClientsPorts {
   readonly served: ServedContexts
   readonly platform: Platform
   readonly processors: ProcessorInfos
-  /** Longer than a client may take to carry out an instruction. */
+  /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number
 }
 
-/** Clients that are connected to other nodes: gets the reports of their event processors, and sends them instructions. */
+/** Collects event processor reports from clients on other nodes, and sends instructions to those clients. */
 export class RemoteClients implements OtherProcessors {
   constructor(private readonly ports: RemoteClientsPorts) {}
 
@@ -71,7 +71,7 @@ export class RemoteClients implements OtherProcessors {
     return this.ports.rpc.call(node, ClientsRpc.instruct, { streams, request }, this.ports.instructMs)
   }
 
-  /** False: no node that answered has this client. */
+  /** Asks the other nodes to make a client reconnect. Returns false if none of the responding nodes has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
     const { rpc, served } = this.ports
     const { responses } = await rpc.broadcast(served.otherNodes, ClientsRpc.reconnect, {
@@ -82,7 +82,7 @@ export class RemoteClients implements OtherProcessors {
     return [...responses.values()].includes(true)
   }
 
-  /** Answers the same questions when other nodes ask them about the clients of this node. */
+  /** Returns the rpc methods that serve the same requests from other nodes for this node's clients. */
   methods(): readonly UnaryMethod[] {
     const { platform, processors } = this.ports
     return [
@@ -93,7 +93,7 @@ export class RemoteClients implements OtherProcessors {
       rpcHandler(ClientsRpc.instruct, ({ streams, request }) => {
         const clients = platform.clientsOf(streams)
         if (clients.length === streams.length) return platform.instruct(clients, request)
-        const message = `A client left before it got the instruction ${request.$case}. Repeat it when the client is connected again.`
+        const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`
         throw new ServerError('AXONIQ-6001', message)
       })
     ]

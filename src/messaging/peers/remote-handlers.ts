@@ -15,7 +15,7 @@ import { RecordOutput } from './record-output.js'
 import { RemoteCommandHandlers } from './remote-command-handlers.js'
 import { RemoteQueryHandlers } from './remote-query-handlers.js'
 
-/** The only method by which nodes send each other commands and queries. */
+/** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
 export const USE_HANDLERS = '/myelin.Handlers/Use'
 
 export interface RemoteHandlersParts {
@@ -23,15 +23,15 @@ export interface RemoteHandlersParts {
   readonly calls: NodeCalls
   readonly commands: CommandRouter
   readonly queries: Queries
-  /** The node is about to stop. */
+  /** Called when the other node announces that it is about to stop. */
   leaves(node: string): void
-  /** All handlers of the other node are known. */
+  /** Called when the other node has reported all its handlers. */
   ready(): void
-  /** The connection is broken, and the handlers of the other node are not used any more. */
+  /** Called when the link has closed and its handlers have been removed. */
   closed(remote: RemoteHandlers): void
 }
 
-/** Uses the handlers of one context that are connected to another node. */
+/** An outbound link, over which this node uses another node's handlers for one context. */
 export class RemoteHandlers implements NodeCallListener {
   readonly #call: OutgoingCall
   readonly #output: RecordOutput
@@ -63,7 +63,7 @@ export class RemoteHandlers implements NodeCallListener {
     this.#queries = new RemoteQueryHandlers(queries.context(context), link)
   }
 
-  /** Number of commands and queries that wait to be sent. */
+  /** Number of commands and queries that are queued for the other node. */
   get waiting(): number {
     return this.#commands.queue.waiting + this.#queries.queue.waiting
   }
@@ -78,7 +78,7 @@ export class RemoteHandlers implements NodeCallListener {
   }
 
   onEnd(): void {
-    this.#closed(`${this.node} has closed it`)
+    this.#closed(`closed by ${this.node}`)
   }
 
   onFail(error: Error): void {
@@ -91,7 +91,7 @@ export class RemoteHandlers implements NodeCallListener {
     this.#queries.queue.resume()
   }
 
-  /** Ends the connection. */
+  /** Closes the link and fails the messages in flight. Idempotent. */
   close(reason: string): void {
     if (this.#isClosed) return
     this.#call.cancel()

@@ -4,17 +4,17 @@ import type { ClientNode, MessagingPeers } from './messaging-peers.js'
 
 const NONE: ReadonlyMap<string, readonly ClientNode[]> = new Map()
 
-/** Which nodes serve the clients of which contexts, as last reported by the cluster. A node without a cluster serves all its contexts. */
+/** Tracks which nodes serve the clients of each context, as last reported by the cluster. A standalone node serves all its contexts. */
 export class ServedContexts {
   #contexts = NONE
   #isInCluster = false
-  /** Contexts whose clients this node serves, with the connected other nodes that do. */
   #peers: ReadonlyMap<string, readonly string[]> = new Map()
   #knownPeers: ReadonlyMap<string, readonly string[]> = new Map()
   readonly #listeners = new Set<() => void>()
 
   constructor(private readonly node: string) {}
 
+  /** Starts tracking the cluster's view, and notifies the listeners immediately. */
   follow(peers: MessagingPeers): void {
     this.#isInCluster = true
     const look = () => {
@@ -33,32 +33,32 @@ export class ServedContexts {
     return this.#isInCluster
   }
 
-  /** Connected nodes that serve clients of the context, this one included. Undefined: there is no such context. */
+  /** Returns the connected nodes that serve clients of a context, including this one, or undefined if the context does not exist. */
   nodesOf(context: string): readonly ClientNode[] | undefined {
     return this.#contexts.get(context)?.filter(({ connected }) => connected)
   }
 
-  /** Contexts whose clients this node serves, with the names of the connected other nodes that do, too. */
+  /** For each context that this node serves, the other connected nodes that also serve it. */
   get peers(): ReadonlyMap<string, readonly string[]> {
     return this.#peers
   }
 
-  /** The same, including nodes that are not connected (yet). */
+  /** Like `peers`, but includes disconnected nodes. */
   get knownPeers(): ReadonlyMap<string, readonly string[]> {
     return this.#knownPeers
   }
 
-  /** Connected other nodes that serve clients of any context. */
+  /** The other nodes that serve clients of any context and are connected. */
   get otherNodes(): readonly string[] {
     return this.#others(true)
   }
 
-  /** The other nodes that serve clients of any context, and are not connected. */
+  /** The other nodes that serve clients of any context but are disconnected. */
   get disconnectedNodes(): readonly string[] {
     return this.#others(false)
   }
 
-  /** Clients of this node can move to another node. */
+  /** Whether there is another node that this node's clients could move to. */
   get hasPeers(): boolean {
     return [...this.#peers.values()].some(nodes => nodes.length > 0)
   }
@@ -67,15 +67,18 @@ export class ServedContexts {
     return !this.#isInCluster || this.#peers.has(context)
   }
 
-  /** Throws if this node does not serve clients of the context. */
+  /** Throws AXONIQ-1400 if this node does not serve clients of the context. */
   check(context: string): void {
     if (this.serves(context)) return
     const [other] = this.nodesOf(context) ?? []
     const advice =
       other === undefined
-        ? 'No node that serves them is connected: try again later.'
+        ? 'No node that does is currently connected; retry later.'
         : `Connect to ${other.name} (${formatAddress(other.hostName, other.grpcPort)}).`
-    throw new ServerError('AXONIQ-1400', `${this.node} does not serve clients of ${context}. ${advice}`)
+    throw new ServerError(
+      'AXONIQ-1400',
+      `${this.node} does not serve clients of context ${context}. ${advice}`
+    )
   }
 
   #others(isConnected: boolean): string[] {

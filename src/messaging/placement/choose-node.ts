@@ -1,10 +1,10 @@
-/** A node that a client may go to. */
+/** A node that a client may be assigned to. */
 export interface Candidate {
   readonly name: string
   readonly tags: Readonly<Record<string, string>>
-  /** Clients of the context that are connected to it. */
+  /** Number of clients of the context that are connected to the node. */
   clients: number
-  /** Those of them that are instances of the same component. */
+  /** How many of those clients are instances of the same component as the client being placed. */
   readonly sameComponent: number
 }
 
@@ -13,8 +13,8 @@ export interface PlacedClient {
 }
 
 /**
- * The best node for a client: most tags in common, then fewest clients, then most instances of the same component, then `current`,
- * because the client is already connected to it. Undefined only without candidates.
+ * Returns the best node for a client, or undefined if there are no candidates. Ranks nodes by most matching tags, then fewest clients, then
+ * most instances of the same component. A remaining tie goes to `current`, because the client is already connected there.
  */
 export function chooseNode<C extends Candidate>(
   client: PlacedClient,
@@ -30,7 +30,7 @@ export function chooseNode<C extends Candidate>(
   )[0]
 }
 
-/** Tags whose name and value are the same. */
+/** Counts the client's tags that the node also has, with the same value. */
 export function commonTags({ tags }: PlacedClient, candidate: Pick<Candidate, 'tags'>): number {
   let count = 0
   for (const [name, value] of tags) if (candidate.tags[name] === value) count++

@@ -5,18 +5,19 @@ import { chooseNode, commonTags } from './choose-node.js'
 import type { ClientMoves } from './client-moves.js'
 import type { ClientPlacement, NodeWithClients } from './client-placement.js'
 
+/** Settings for the automatic rebalancing of clients across nodes. */
 export interface BalancingOptions {
   readonly enabled: boolean
-  /** Pause after the start of the node. */
+  /** Delay between startup and the first check. */
   readonly delayMs: number
   readonly intervalMs: number
-  /** Shortest time between two rounds in which clients are moved. */
+  /** Minimum time between two rounds that move clients. */
   readonly rateMs: number
 }
 
 export interface ClientBalancerPorts {
   readonly clock: Clock
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly clients: ClientRegistry
   readonly served: ServedContexts
@@ -24,12 +25,12 @@ export interface ClientBalancerPorts {
   readonly moves: ClientMoves
 }
 
-/** If a node has more clients than the average, this part of the difference moves in one round. */
+/** Fraction of a node's surplus over the average client count that is moved in one round. */
 const SHARE_OF_SURPLUS = 1 / 4
 
-/** Moves some clients of this node to nodes that have fewer clients or match their tags better. */
+/** Periodically moves some local clients to nodes that have fewer clients or match their tags better. */
 export class ClientBalancer {
-  /** Clients that were asked to move since the start. */
+  /** Number of clients asked to move since startup. */
   moved = 0
   #timer: Timer | undefined
   #movedAtMs = Number.NEGATIVE_INFINITY
@@ -72,7 +73,7 @@ export class ClientBalancer {
     return byContext
   }
 
-  /** Clients that have been connected longest move first, so that no client is moved twice in a row. */
+  /** Selects the clients to move. The longest-connected clients go first, so that no client is moved twice in a row. */
   #toMove(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
     const { clients, node, placement } = this.ports
     const here = connected.filter(client => !clients.isMoving(client.clientId))
@@ -93,7 +94,7 @@ export class ClientBalancer {
   }
 }
 
-/** The balance must be better after the move than before, or the client would be moved back. */
+/** A move must improve the tag match or strictly improve the balance; otherwise the client would be moved back. */
 function isWorthIt(client: ConnectedClient, current: NodeWithClients, best: NodeWithClients): boolean {
   if (commonTags(client, best) > commonTags(client, current)) return true
   return best.name !== current.name && best.clients + 1 < current.clients

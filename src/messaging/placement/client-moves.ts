@@ -4,10 +4,10 @@ import type { CommandRouter } from '../command/command-router.js'
 import type { Platform } from '../platform/platform.js'
 import type { Queries } from '../query/queries.js'
 
-/** How long a client may finish its current work. After that it is asked to reconnect in any case. */
+/** How long a client may take to finish its current work. After that, it is asked to reconnect regardless. */
 const FINISH_MS = 1_000
 const LOOK_EVERY_MS = 20
-/** A client that is still connected after this time stays, and gets messages again. */
+/** If a client is still connected this long after the reconnect request, delivery to it resumes. */
 const GONE_MS = 10_000
 
 export interface ClientMovesPorts {
@@ -25,15 +25,16 @@ interface MovingHandler {
 }
 
 /**
- * Moves clients to other nodes while they handle messages. The Java connector has no connection for a moment when it is asked to
- * reconnect, so a command in progress could not append its events. Therefore a client first gets no new messages and may finish.
+ * Moves clients to other nodes without disrupting the messages that they are handling. The Java connector is briefly disconnected after a
+ * reconnect request, so a command in progress would fail to append its events. The server therefore pauses delivery first and gives the
+ * client time to finish.
  */
 export class ClientMoves {
   readonly #timers = new Set<Timer>()
 
   constructor(private readonly ports: ClientMovesPorts) {}
 
-  /** Moves a client with all its connections, or only with those of one context. */
+  /** Moves all connections of a client, or only those for `context` if it is given. */
   move(clientId: string, reason: string, context?: string): void {
     const { clients, clock, platform } = this.ports
     clients.moves(clientId)

@@ -7,25 +7,29 @@ import { type Candidate, chooseNode } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
 export interface ClientPlacementPorts {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly served: ServedContexts
   readonly clients: ClientRegistry
   readonly admission: Admission
-  /** Undefined on a node that cannot call others. */
+  /** Undefined if this node has no peer transport. */
   readonly loads: NodeLoads | undefined
 }
 
+/** A node that can accept a client, with its address and current load. */
 export type NodeWithClients = ClientNode & Candidate
 
-/** Chooses the node that a client is sent to. */
+/** Decides which node a client should connect to. */
 export class ClientPlacement {
   constructor(private readonly ports: ClientPlacementPorts) {
     const { clients, loads, node } = ports
     clients.addListener({ clientConnected: ({ context }) => loads?.arrived(node, context) })
   }
 
-  /** Undefined: this node is not in a cluster and takes all clients. Throws if the context does not exist or has no available node. */
+  /**
+   * Returns the node that a client should connect to, or undefined if this node is not in a cluster and so accepts every client itself.
+   * Throws AXONIQ-1302 if the context does not exist, and AXONIQ-1400 if no node is available.
+   */
   place(context: string, client: Pick<ClientDescription, 'tags' | 'componentName'>): ClientNode | undefined {
     const { admission, loads, node, served } = this.ports
     if (!served.isInCluster) {
@@ -35,25 +39,25 @@ export class ClientPlacement {
     const best = chooseNode(client, this.candidates(context, client.componentName), node)
     if (best === undefined) {
       if (admission.isLeaving) throw nodeStops()
-      const message = `No node that serves clients of ${context} can be reached from ${node}. Ask another node, or try again later.`
+      const message = `No node that serves clients of context ${context} is reachable from ${node}. Connect to another node, or retry later.`
       throw new ServerError('AXONIQ-1400', message)
     }
     loads?.expect(best.name, context)
     return best
   }
 
-  /** Nodes that accept clients of the context, with the numbers of clients that they have. */
+  /** Returns the nodes that accept clients of the context, with their client counts. Throws AXONIQ-1302 for an unknown context. */
   candidates(context: string, component: string): NodeWithClients[] {
     const { admission, clients, loads, node, served } = this.ports
     const nodes = served.nodesOf(context)
     if (nodes === undefined) {
-      const message = `There is no context "${context}". Create it, or correct the context of the client.`
+      const message = `Context "${context}" does not exist. Create it, or correct the context in the client's configuration.`
       throw new ServerError('AXONIQ-1302', message)
     }
     const others = nodes.filter(({ name }) => name !== node)
     const ready = others.filter(({ name }) => loads?.takesClients(name) === true)
     const here = admission.isLeaving ? [] : nodes.filter(({ name }) => name === node)
-    // If no node is known to be ready, all others are candidates: this node may have just started and not asked them yet.
+    // If no node is known to be ready, consider all other nodes: this one may have just started and not polled them yet.
     const candidates = here.length + ready.length > 0 ? [...here, ...ready] : others
     return candidates.map(candidate => {
       const counts = candidate.name === node ? countClients(clients) : (loads?.countsOf(candidate.name) ?? [])

@@ -3,21 +3,22 @@ import { defineRpc, type RpcClient } from '../../peers/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
 
-/** How many clients of one component a node has in a context. */
+/** The number of clients that one component has on a node, in one context. */
 export interface ClientCount {
   readonly context: string
   readonly component: string
   readonly clients: number
 }
 
+/** A node's response to `LOAD_RPC`. */
 export interface NodeLoad {
   readonly counts: readonly ClientCount[]
-  /** The node is about to stop, and takes no new clients. */
+  /** Whether the node is about to stop and accepts no new clients. */
   readonly isLeaving: boolean
 }
 
 export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
-/** How long a client that was sent to a node is added to its count. After that, the node itself reports the client. */
+/** How long a client that was directed to a node is added to that node's count. By then, the node reports the client itself. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
 
@@ -33,7 +34,7 @@ export interface NodeLoadsPorts {
   readonly served: ServedContexts
 }
 
-/** How many clients the other nodes have. Asks all of them regularly. */
+/** Tracks the client counts of the other nodes by polling them periodically. */
 export class NodeLoads {
   readonly #loads = new Map<string, NodeLoad>()
   #expected: Expected[] = []
@@ -51,12 +52,12 @@ export class NodeLoads {
     })
   }
 
-  /** False also for a node that has not reported its clients yet. */
+  /** Returns true if the node has reported its load and is not about to stop. */
   takesClients(node: string): boolean {
     return this.#loads.get(node)?.isLeaving === false
   }
 
-  /** The node is about to stop. */
+  /** Records that a node is about to stop. */
   leaves(node: string): void {
     this.#loads.set(node, { counts: [], isLeaving: true })
   }
@@ -65,7 +66,7 @@ export class NodeLoads {
     return this.#loads.get(node)?.counts ?? []
   }
 
-  /** Clients that were told to go to the node and may not be counted there yet. */
+  /** Returns the number of clients that were recently directed to a node and may be missing from its reported count. */
   expectedAt(node: string, context: string): number {
     const nowMs = this.ports.clock.monotonicMs()
     return this.#expected.filter(
@@ -73,13 +74,14 @@ export class NodeLoads {
     ).length
   }
 
+  /** Records that a client was directed to a node. */
   expect(node: string, context: string): void {
     const nowMs = this.ports.clock.monotonicMs()
     this.#expected = this.#expected.filter(({ untilMs }) => untilMs > nowMs).slice(1 - EXPECTED_MAX)
     this.#expected.push({ node, context, untilMs: nowMs + EXPECTED_MS })
   }
 
-  /** One of the clients that were sent to the node has connected there, and the node itself counts it now. */
+  /** Records that one of the expected clients has connected to the node, which now counts the client itself. */
   arrived(node: string, context: string): void {
     const index = this.#expected.findIndex(client => client.node === node && client.context === context)
     if (index >= 0) this.#expected.splice(index, 1)
@@ -89,7 +91,7 @@ export class NodeLoads {
     this.#timer.cancel()
   }
 
-  /** Forgets disconnected nodes. A node that returns must report again that it is ready. */
+  /** Discards the loads of disconnected nodes, so that a returning node must report again before it receives clients. */
   #forgetLost(): void {
     const connected = new Set(this.ports.served.otherNodes)
     for (const node of this.#loads.keys()) if (!connected.has(node)) this.#loads.delete(node)
@@ -100,13 +102,13 @@ export class NodeLoads {
     const known = new Map(this.#loads)
     const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {
-      // Ignores an answer that is outdated: while slower nodes answered, the node may have reported its stop or disconnected.
+      // Ignore a stale response: while the broadcast waited for slower nodes, its sender may have announced its shutdown or disconnected.
       if (this.#loads.get(node) === known.get(node)) this.#loads.set(node, load)
     }
   }
 }
 
-/** The answer to the question of another node. */
+/** Counts the local clients by context and component. */
 export function countClients(clients: ClientRegistry): ClientCount[] {
   const counts = new Map<string, { context: string; component: string; clients: number }>()
   for (const { context, componentName: component } of clients.all()) {

@@ -16,7 +16,7 @@ export interface ClientSessionParts {
   closed(session: ClientSession): void
 }
 
-/** One open platform stream. Messages before `register` have no effect. */
+/** One open platform stream. Messages that arrive before `register` are ignored. */
 export class ClientSession {
   #client: ConnectedClient | undefined
   #lastHeartbeatMs: number | undefined
@@ -29,7 +29,7 @@ export class ClientSession {
     private readonly parts: ClientSessionParts
   ) {}
 
-  /** Undefined until it has registered. */
+  /** The registered client, or undefined before registration. */
   get client(): ConnectedClient | undefined {
     return this.#client
   }
@@ -42,17 +42,17 @@ export class ClientSession {
     return this.#client?.version ?? ''
   }
 
-  /** When the client last sent a heartbeat, on the monotonic clock; undefined if it never did. */
+  /** The monotonic time of the client's last heartbeat, or undefined if it has never sent one. */
   get lastHeartbeatMs(): number | undefined {
     return this.#lastHeartbeatMs
   }
 
-  /** The transport has not caught up with what was sent. */
+  /** Whether the transport has signalled backpressure and not drained since. */
   get isBehind(): boolean {
     return this.#isBehind
   }
 
-  /** Only the first registration counts. */
+  /** Registers the client. Repeated registrations are ignored. */
   register(description: ClientDescription): void {
     if (this.#isClosed || this.#client !== undefined) return
     this.#client = this.parts.clients.connect(this.context, description)
@@ -86,7 +86,7 @@ export class ClientSession {
     this.write(message)
   }
 
-  /** False: the transport is behind. */
+  /** Sends a message. Returns false on backpressure, or if the session is closed. */
   write(message: Buffer): boolean {
     if (this.#isClosed) return false
     const isFlowing = this.out.write(message)
@@ -94,13 +94,13 @@ export class ClientSession {
     return isFlowing
   }
 
-  /** The transport has caught up. */
+  /** Resumes sending after the transport has drained. */
   resume(): void {
     this.#isBehind = false
     if (!this.#isClosed) this.parts.topology.resume(this)
   }
 
-  /** The stream has ended. */
+  /** Cleans up after the call has ended, and unregisters the client. */
   close(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true
@@ -112,7 +112,7 @@ export class ClientSession {
     this.parts.instructions.disconnected(this)
   }
 
-  /** Closes, and ends the call: normally, or with an error. */
+  /** Closes the session and ends the call, with `error` if one is given. */
   terminate(reason: string, error?: unknown): void {
     if (this.#isClosed) return
     this.close(reason)

@@ -1,17 +1,19 @@
-/** Clients answer heartbeats from these versions on. */
+/** The first client versions that respond to heartbeats. */
 const HEARTBEAT_VERSIONS = ['4.2.1', '4.3', '5']
-/** Clients report how an instruction ended, rather than only that it arrived, from these versions on. */
+/** The first client versions that report the result of an instruction, rather than only acknowledging it. */
 const RESULT_VERSIONS = ['4.6', '5']
 
+/** Returns whether a client library of this version responds to heartbeats. */
 export function answersHeartbeats(version: string): boolean {
   return matchesAny(version, HEARTBEAT_VERSIONS)
 }
 
+/** Returns whether a client library of this version reports the results of instructions. */
 export function reportsResults(version: string): boolean {
   return matchesAny(version, RESULT_VERSIONS)
 }
 
-/** The last part of a requirement is a minimum, those before it must be equal. */
+/** The last number of a requirement is a minimum; the numbers before it must match exactly. */
 function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)
   if (actual === undefined) return false

@@ -9,13 +9,13 @@ export interface HeartbeatOptions {
   readonly sendInitialDelayMs: number
   readonly checkIntervalMs: number
   readonly checkInitialDelayMs: number
-  /** A client that has sent heartbeats is disconnected when it sends none for this time. */
+  /** How long a client may go without a heartbeat before it is disconnected. Applies only once it has sent its first. */
   readonly timeoutMs: number
 }
 
 const BEAT = outboundInstruction({ $case: 'heartbeat', value: {} })
 
-/** Sends heartbeats to the clients that answer them, and finds clients that stopped answering. Does nothing unless enabled. */
+/** Sends heartbeats to the clients that support them, and detects clients that have stopped responding. Does nothing unless enabled. */
 export class HeartbeatMonitor {
   #timers: Timer[] = []
   #checkedAtMs: number | undefined
@@ -50,7 +50,7 @@ export class HeartbeatMonitor {
     }
   }
 
-  /** A late check means that this process was stalled and may have unread heartbeats, so clients get time until the next check. */
+  /** A late check means that this process was stalled and may have unread heartbeats, so that check is skipped. */
   #check(): void {
     const nowMs = this.clock.monotonicMs()
     const isLate =

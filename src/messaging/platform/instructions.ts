@@ -4,10 +4,10 @@ import { isErrorCode, ServerError } from '../../wire/index.js'
 import { reportsResults } from './client-version.js'
 import { type InstructionRequest, outboundInstruction } from './outbound-instruction.js'
 
-/** `accepted`: an old client has received the instruction, but cannot report its result. */
+/** The outcome of an instruction. `accepted` means that an older client has received it but cannot report the result. */
 export type InstructionOutcome = 'success' | 'accepted'
 
-/** The platform stream that gets an instruction. */
+/** A platform stream that can receive instructions. */
 export interface InstructionTarget {
   readonly clientId: string
   readonly version: string
@@ -17,7 +17,7 @@ export interface InstructionTarget {
 export interface InstructionsOptions {
   readonly timeoutMs: number
   readonly scanIntervalMs: number
-  /** Answers that may be awaited at once. */
+  /** Maximum number of outstanding client responses. */
   readonly awaitedMax: number
 }
 
@@ -32,7 +32,10 @@ interface PendingInstruction {
   failure: ServerError | undefined
 }
 
-/** Instructions whose outcome is awaited. An instruction to several clients has one id and ends when all have answered. */
+/**
+ * Sends instructions to clients and tracks their responses. An instruction for several clients has one id, and completes when all of them
+ * have responded.
+ */
 export class Instructions {
   readonly #pending = new Map<string, PendingInstruction>()
   readonly #scan: Timer
@@ -46,7 +49,7 @@ export class Instructions {
     this.#scan = clock.every(options.scanIntervalMs, () => this.#giveUpOld())
   }
 
-  /** Answers awaited now. */
+  /** Number of outstanding client responses. */
   get awaited(): number {
     return this.#awaited
   }
@@ -54,7 +57,7 @@ export class Instructions {
   send(targets: readonly InstructionTarget[], request: InstructionRequest): Promise<InstructionOutcome> {
     if (targets.length === 0) return Promise.resolve('success')
     if (this.#awaited + targets.length > this.options.awaitedMax) {
-      const message = `${this.#awaited} answers of clients are awaited, which is the limit. Try again later.`
+      const message = `Too many instructions are waiting for a client response (${this.#awaited}). Retry later.`
       return Promise.reject(new ServerError('AXONIQ-1900', message))
     }
     return new Promise((resolve, reject) => {
@@ -80,7 +83,9 @@ export class Instructions {
     this.#answered(instructionId, target, 'success', failure)
   }
 
-  /** Old clients send only an ack. Newer clients send a result as well, so their ack counts only if it reports a failure. */
+  /**
+   * Processes an ack. Older clients send nothing else. Newer clients also send a result, so their ack matters only if it reports a failure.
+   */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
     if (!success)
       this.#answered(instructionId, target, 'success', failureOf(target, error?.errorCode, error?.message))
@@ -90,7 +95,7 @@ export class Instructions {
   disconnected(target: InstructionTarget): void {
     for (const pending of [...this.#pending.values()]) {
       if (!pending.waitingFor.has(target)) continue
-      const message = `${target.clientId} left before it answered ${pending.name}. Repeat it when the client is back.`
+      const message = `${target.clientId} disconnected before it responded to ${pending.name}. Retry when the client has reconnected.`
       this.#answered(pending.id, target, 'success', new ServerError('AXONIQ-6001', message))
     }
   }
@@ -124,7 +129,7 @@ export class Instructions {
     for (const pending of [...this.#pending.values()]) {
       if (pending.sentAtMs > sentUntilMs) continue
       const silent = [...pending.waitingFor].map(({ clientId }) => clientId).join(', ')
-      const message = `No answer to ${pending.name} from ${silent} in ${this.options.timeoutMs} ms. Check whether the client is busy or hangs.`
+      const message = `No response to ${pending.name} from ${silent} within ${this.options.timeoutMs} ms. Check whether the client is overloaded or hung.`
       pending.failure ??= new ServerError('AXONIQ-11000', message)
       this.#awaited -= pending.waitingFor.size
       pending.waitingFor.clear()
@@ -137,6 +142,6 @@ function failureOf({ clientId }: InstructionTarget, code = '', reason = ''): Ser
   const known = isErrorCode(code) ? code : 'AXONIQ-1004'
   return new ServerError(
     known,
-    `${clientId} could not carry out the instruction: ${reason === '' ? code : reason}`
+    `${clientId} failed to execute the instruction: ${reason === '' ? code : reason}`
   )
 }

@@ -3,7 +3,7 @@ import { encodeMessage } from '../../wire/index.js'
 
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
 
-/** An instruction for a client; with an id if an answer is expected. */
+/** Encodes a `PlatformOutboundInstruction`. Pass an id if the client is expected to respond. */
 export function outboundInstruction(request: InstructionRequest, instructionId = ''): Buffer {
   return encodeMessage(PlatformOutboundInstruction, { request, instructionId })
 }

@@ -8,7 +8,7 @@ export interface AdvertisedNode {
   readonly httpPort: number
 }
 
-/** The answer to a client that asks which node to use. `sameConnection`: `node` is the node that the client has asked. */
+/** Encodes the response to `GetPlatformServer`. `sameConnection` means that `node` is the one that the client has called. */
 export function platformInfo(node: AdvertisedNode, sameConnection: boolean): Buffer {
   const { name, hostName, grpcPort, httpPort } = node
   return encodeMessage(PlatformInfo, {

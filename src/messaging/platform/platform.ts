@@ -10,7 +10,7 @@ import type { InstructionOutcome, Instructions } from './instructions.js'
 import { type InstructionRequest, outboundInstruction } from './outbound-instruction.js'
 import type { Topology } from './topology.js'
 
-/** Is notified of events that operators want to see in the log. */
+/** Receives the client events that are logged for operators. */
 export interface PlatformListener {
   clientSilent?(client: ConnectedClient, timeoutMs: number): void
   reconnectRequested?(client: ConnectedClient, reason: string): void
@@ -23,13 +23,13 @@ export interface PlatformPorts {
   readonly instructions: Instructions
   readonly topology: Topology
   readonly admission: Admission
-  /** Ends the command and query streams of a client that sends no heartbeats any more. */
+  /** Terminates the command and query streams of a client whose heartbeat has timed out. */
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }
 
 const RECONNECT = outboundInstruction({ $case: 'requestReconnect', value: {} })
 
-/** The platform streams of all clients of this node, and the instructions for them. */
+/** Manages the platform streams of all local clients, and sends instructions to them. */
 export class Platform {
   readonly #sessions = new Set<ClientSession>()
   readonly #heartbeats: HeartbeatMonitor
@@ -69,26 +69,26 @@ export class Platform {
     return session
   }
 
-  /** The registered clients of those streams that are still open. */
+  /** Returns the registered clients for the given stream ids, omitting streams that have closed. */
   clientsOf(streamIds: readonly string[]): ConnectedClient[] {
     return [...this.#sessions].flatMap(({ client }) =>
       client !== undefined && streamIds.includes(client.streamId) ? [client] : []
     )
   }
 
-  /** Sends an instruction to all these clients, and waits until all have answered. */
+  /** Sends an instruction to the clients and waits for all of them to respond. Rejects with AXONIQ-6001 if one has disconnected. */
   instruct(clients: readonly ConnectedClient[], request: InstructionRequest): Promise<InstructionOutcome> {
     const targets = [...this.#sessions].filter(
       ({ client }) => client !== undefined && clients.includes(client)
     )
     if (targets.length < clients.length) {
-      const message = `A client left before it got the instruction ${request.$case}. Repeat it when the client is connected again.`
+      const message = `A client disconnected before it received the instruction ${request.$case}. Retry when the client has reconnected.`
       return Promise.reject(new ServerError('AXONIQ-6001', message))
     }
     return this.ports.instructions.send(targets, request)
   }
 
-  /** Asks a client to reconnect, on all its streams or on those of one context. False: it is not connected to this node. */
+  /** Asks a client to reconnect, in one context or in all. Returns false if the client is not connected to this node. */
   requestReconnect(clientId: string, reason: string, context?: string): boolean {
     let isConnected = false
     for (const session of this.#sessions) {
@@ -101,7 +101,7 @@ export class Platform {
     return isConnected
   }
 
-  /** Without error the streams end normally. */
+  /** Ends all platform streams of a context, with `error` if one is given. */
   closeContext(context: string, { reason, error }: { reason: string; error?: unknown }): void {
     for (const session of [...this.#sessions])
       if (session.context === context) session.terminate(reason, error)
@@ -114,14 +114,14 @@ export class Platform {
   }
 
   /**
-   * Disconnects a client that sends no heartbeats any more, and its handler streams. If the client has reconnected meanwhile, its
-   * handler streams belong to the new connection and stay open; the old ones end with their transport.
+   * Disconnects a client whose heartbeat has timed out, including its handler streams. If the client has reconnected in the meantime, its
+   * handler streams are left open, because they may belong to the new connection; the old ones end with their transport.
    */
   #silent(session: ClientSession): void {
     const { client } = session
     if (client === undefined) return
     const { timeoutMs } = this.heartbeat
-    const message = `No heartbeat of ${client.clientId} in ${timeoutMs} ms: the server has closed the connection.`
+    const message = `The server closed the connection, because ${client.clientId} sent no heartbeat within ${timeoutMs} ms.`
     const error = new ServerError('AXONIQ-0001', message)
     for (const listener of this.#listeners) listener.clientSilent?.(client, timeoutMs)
     session.terminate('inactivity timeout', error)

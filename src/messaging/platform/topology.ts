@@ -2,22 +2,22 @@ import { UpdateType } from '../../wire/generated/control.js'
 import type { HandlerDirectory, HandlerListener, HandlerRegistration } from '../handlers/handler.js'
 import { outboundInstruction } from './outbound-instruction.js'
 
-/** A client that wants to know the handlers of its context. */
+/** A client that subscribes to the handler topology of its context. */
 export interface TopologySubscriber {
   readonly context: string
-  /** False: the transport is behind; `Topology.resume` is called when it has caught up. */
+  /** Sends a message. Returns false to signal backpressure, in which case `Topology.resume` is called once the transport has drained. */
   write(message: Buffer): boolean
 }
 
 /**
- * Tells clients which handlers exist: first all of them, then every change, in order. Changes are not buffered for a slow client:
- * it gets the whole list again when its transport has caught up.
+ * Publishes the handler topology to subscribers: first a full list, then every change in order. Changes are not buffered for a slow
+ * subscriber; it receives a new full list when its transport has drained.
  */
 export class Topology implements HandlerListener {
   readonly #directories: HandlerDirectory[] = []
-  /** Whether the subscriber's transport is behind. */
+  /** Maps each subscriber to whether its transport has signalled backpressure. */
   readonly #subscribers = new Map<TopologySubscriber, boolean>()
-  /** Subscribers that missed a change because their transport was behind. */
+  /** Subscribers that missed a change because of backpressure. */
   readonly #outdated = new Set<TopologySubscriber>()
 
   addDirectory(directory: HandlerDirectory): void {
@@ -37,7 +37,7 @@ export class Topology implements HandlerListener {
     this.#outdated.delete(subscriber)
   }
 
-  /** The transport of the subscriber has caught up. */
+  /** Resumes publishing after the subscriber's transport has drained. */
   resume(subscriber: TopologySubscriber): void {
     if (!this.#subscribers.has(subscriber)) return
     this.#subscribers.set(subscriber, false)

@@ -12,14 +12,14 @@ import {
 } from './processor-status.js'
 import { movesOf } from './thread-number-balance.js'
 
-/** Sends an instruction to clients and waits until all have answered. */
+/** Sends an instruction to local clients and waits for all of them to respond. */
 export interface ClientInstructor {
   instruct(clients: readonly ConnectedClient[], request: InstructionRequest): Promise<InstructionOutcome>
 }
 
-/** Processors of clients that are connected to other nodes. */
+/** Provides access to the event processors of clients on other nodes. */
 export interface OtherProcessors {
-  /** `silent`: names of the nodes that did not answer. */
+  /** Collects the reports from all other nodes. `silent` lists the nodes that did not respond. */
   reports(): Promise<{ reports: readonly ReportedProcessor[]; silent: readonly string[] }>
   instruct(
     node: string,
@@ -33,37 +33,39 @@ export interface BalancingStrategy {
   readonly label: string
 }
 
+/** Name of the strategy that spreads segments evenly across clients, as far as their threads allow. */
 export const THREAD_NUMBER = 'threadNumber'
 
+/** The load-balancing strategies that the admin APIs list. */
 export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
   { name: 'disabled', label: 'Disabled' },
   { name: THREAD_NUMBER, label: 'Thread Number' }
 ]
 
 /**
- * Event processors as their clients report them, and operations on them. The clients do the work: an operation sends them
- * instructions and ends when they have answered. Failures are ServerErrors.
+ * Lists and controls the event processors that clients report. The clients do the actual work: an operation sends them instructions and
+ * completes when they have responded. Operations reject with a `ServerError`.
  */
 export class EventProcessors {
   constructor(
     private readonly infos: ProcessorInfos,
     private readonly instructor: ClientInstructor,
-    /** Undefined on a node that cannot call others. */
+    /** Undefined if this node has no peer transport. */
     private readonly others?: OtherProcessors
   ) {}
 
-  /** All processors in all contexts, on all nodes. */
+  /** Returns the event processors of all contexts and all nodes. */
   async list(): Promise<ProcessorStatus[]> {
     return (await this.gather()).statuses
   }
 
-  /** The same, with the names of the connected nodes that did not answer. */
+  /** Like `list`, but also returns the names of the connected nodes that did not respond. */
   async gather(): Promise<{ statuses: ProcessorStatus[]; silent: readonly string[] }> {
     const { reports, silent } = (await this.others?.reports()) ?? { reports: [], silent: [] }
     return { statuses: processorStatuses([...this.infos.all(), ...reports], silent), silent }
   }
 
-  /** The processors that this component runs, with all clients that run them. */
+  /** Returns the event processors that a component runs. Each includes all its instances, even those of other components. */
   async ofComponent(component: string): Promise<ProcessorStatus[]> {
     const all = await this.list()
     return all.filter(({ instances }) => instances.some(({ client }) => client.componentName === component))
@@ -81,7 +83,7 @@ export class EventProcessors {
     return this.#tellAll(processor, 'startEventProcessor')
   }
 
-  /** Splits the largest segment; of several the one with the highest number. */
+  /** Splits the largest segment. Ties go to the highest segment id. */
   async split(processor: ProcessorIdentity): Promise<InstructionOutcome> {
     const status = await this.#get(processor)
     const segment = this.#pick(status, (one, other) => one.onePartOf < other.onePartOf)
@@ -91,7 +93,7 @@ export class EventProcessors {
     })
   }
 
-  /** Merges the smallest segment with its other half, which other clients must release first. */
+  /** Merges the smallest segment with its sibling, which all other clients are first asked to release. */
   async merge(processor: ProcessorIdentity): Promise<InstructionOutcome> {
     const status = await this.#get(processor)
     const segment = this.#pick(status, (one, other) => one.onePartOf > other.onePartOf)
@@ -104,7 +106,10 @@ export class EventProcessors {
     return released === 'accepted' ? released : merged
   }
 
-  /** All other clients release the segment, so that the target can claim it. */
+  /**
+   * Asks all other clients to release a segment so that the target client can claim it. Rejects with AXONIQ-2801 if the target does not run
+   * the event processor, and with AXONIQ-2802 if it has no free thread.
+   */
   async move(
     processor: ProcessorIdentity,
     segmentId: number,
@@ -113,18 +118,18 @@ export class EventProcessors {
     const status = await this.#get(processor)
     const targets = status.instances.filter(({ client }) => client.clientId === targetClientId)
     if (targets.length === 0) {
-      throw new ServerError('AXONIQ-2801', `The client ${targetClientId} does not run ${describe(status)}.`)
+      throw new ServerError('AXONIQ-2801', `Client ${targetClientId} does not run ${describe(status)}.`)
     }
     if (targets.some(({ segments }) => segments.some(segment => segment.segmentId === segmentId)))
       return 'success'
     if (targets.every(({ availableThreads }) => availableThreads < 1)) {
-      const message = `The client ${targetClientId} has no free thread for another segment of ${describe(status)}.`
+      const message = `Client ${targetClientId} has no free thread for another segment of ${describe(status)}.`
       throw new ServerError('AXONIQ-2802', message)
     }
     return this.#release(status, segmentId, targetClientId)
   }
 
-  /** Moves segments now, one after the other. A strategy other than `threadNumber` does nothing. */
+  /** Rebalances the segments now, one move at a time. Does nothing unless the strategy is `threadNumber`. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
     if (strategy !== THREAD_NUMBER) return
     for (const { segmentId, targetClientId } of movesOf(await this.#get(processor))) {
@@ -149,7 +154,7 @@ export class EventProcessors {
     })
   }
 
-  /** Each client gets the instruction from the node that it is connected to. */
+  /** Sends an instruction to each client through the node that the client is connected to. */
   async #instruct(
     clients: readonly ConnectedClient[],
     request: InstructionRequest
@@ -167,11 +172,11 @@ export class EventProcessors {
     return (await Promise.all(told)).includes('accepted') ? 'accepted' : 'success'
   }
 
-  /** Throws if a node did not answer, because its clients may run a part of the processor. */
+  /** Returns the status of an event processor. Throws if any node did not respond, because its clients may own some of the segments. */
   async #get(processor: ProcessorIdentity): Promise<ProcessorStatus> {
     const { statuses, silent } = await this.gather()
     if (silent.length > 0) {
-      const message = `${silent.join(', ')} did not answer, and may have clients that run ${describe(processor)}. Nothing was changed; try again.`
+      const message = `No response from ${silent.join(', ')}, which may have clients that run ${describe(processor)}. Nothing was changed; try again.`
       throw new ServerError('AXONIQ-1500', message)
     }
     const status = find(statuses, processor)
@@ -179,7 +184,7 @@ export class EventProcessors {
     throw new ServerError('AXONIQ-2800', `No connected client runs ${describe(processor)}.`)
   }
 
-  /** The preferred segment. Of several equal ones, the one with the highest number. */
+  /** Returns the preferred claimed segment. Ties go to the highest segment id. */
   #pick(
     status: ProcessorStatus,
     isPreferred: (one: ClaimedSegment, other: ClaimedSegment) => boolean
@@ -191,7 +196,7 @@ export class EventProcessors {
     if (picked !== undefined) return picked
     throw new ServerError(
       'AXONIQ-2800',
-      `No client has claimed a segment of ${describe(status)}. Start it first.`
+      `No client has claimed a segment of ${describe(status)}. Start the processor first.`
     )
   }
 }
@@ -209,5 +214,5 @@ function clientsOf({ instances }: ProcessorStatus, clientId: string): ConnectedC
 
 function describe({ name, context, tokenStoreIdentifier }: ProcessorIdentity): string {
   const store = tokenStoreIdentifier === '' ? '' : ` with token store ${tokenStoreIdentifier}`
-  return `the event processor ${name} in ${context}${store}`
+  return `event processor ${name} in context ${context}${store}`
 }

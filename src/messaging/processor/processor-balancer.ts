@@ -5,29 +5,30 @@ import { processorOverview } from './processor-overview.js'
 import { isSameProcessor, type ProcessorIdentity, type ProcessorStatus } from './processor-status.js'
 import { movesOf } from './thread-number-balance.js'
 
-/** Which processors are kept balanced. The cluster stores it. */
+/** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */
 export interface BalancingPlan {
   includes(processor: ProcessorIdentity): boolean
-  /** The processors that this node has to balance. No other node has them. */
+  /** Returns the event processors that this node is responsible for balancing. Each is assigned to exactly one node. */
   ofThisNode(): readonly ProcessorIdentity[]
   set(processor: ProcessorIdentity, isBalanced: boolean): Promise<void>
 }
 
-/** What clients send as a strategy. All but the first switch balancing off. */
+/** The strategy names that clients may send. All except the first disable automatic balancing. */
 export const STRATEGY_NAMES: readonly string[] = [THREAD_NUMBER, 'disabled', 'default', 'DEFAULT']
 
 const ROUND_MS = 5000
 const ROUNDS_BETWEEN_MAX = 128
 
 interface Imbalance {
-  /** The number of segments of each client, as a text. */
+  /** The segment count of each client, serialized for comparison. */
   readonly shares: string
   readonly rounds: number
 }
 
 /**
- * Keeps the segments of processors spread over their clients. A move stops a segment for seconds, so an imbalance must last for two
- * rounds. If the same one returns, as when a client cannot claim segments, the pauses between attempts double.
+ * Keeps the segments of event processors evenly spread across their clients. Moving a segment interrupts it for several seconds, so an
+ * imbalance must persist for two rounds before the balancer acts. If the same imbalance remains, for example because a client cannot claim
+ * segments, the balancer backs off exponentially.
  */
 export class ProcessorBalancer {
   readonly stats = { attempts: 0, failures: 0 }
@@ -45,6 +46,7 @@ export class ProcessorBalancer {
     })
   }
 
+  /** Starts balancing the event processors in `plan`. */
   follow(plan: BalancingPlan): void {
     this.#plan = plan
     this.#nextRound.schedule(ROUND_MS)
@@ -54,17 +56,20 @@ export class ProcessorBalancer {
     return this.#plan?.includes(processor) ? THREAD_NUMBER : 'disabled'
   }
 
-  /** Resolves when the cluster has stored it. The processor need not run yet. */
+  /**
+   * Sets the automatic balancing strategy, and resolves once the cluster has stored it. The event processor does not have to be running.
+   * Rejects with AXONIQ-2311 for an unknown strategy.
+   */
   async setStrategy(processor: ProcessorIdentity, strategy: string): Promise<void> {
     if (this.#plan === undefined)
       throw new ServerError(
         'AXONIQ-0001',
-        'The strategy cannot be stored, because the plugin cluster does not run.'
+        'Cannot store the strategy, because the cluster plugin is not running.'
       )
     if (!STRATEGY_NAMES.includes(strategy))
       throw new ServerError(
         'AXONIQ-2311',
-        `There is no strategy "${strategy}": choose ${THREAD_NUMBER} or disabled.`
+        `Unknown strategy "${strategy}". Use ${THREAD_NUMBER} or disabled.`
       )
     await this.#plan.set(processor, strategy === THREAD_NUMBER)
   }
@@ -83,11 +88,11 @@ export class ProcessorBalancer {
     await Promise.all(due.map(status => this.#balance(status)))
   }
 
-  /** True: the processor is to be balanced now. */
+  /** Records the current imbalance of an event processor. Returns true if it should be rebalanced in this round. */
   #observe(status: ProcessorStatus, before: ReadonlyMap<string, Imbalance>): boolean {
     const key = JSON.stringify([status.context, status.name, status.tokenStoreIdentifier])
     const known = before.get(key)
-    // While segments change hands or a node is silent, the reports do not show the true shares.
+    // The reports are unreliable while segments are changing owners or a node is not responding.
     if (processorOverview(status).warnings.length > 0) {
       if (known !== undefined) this.#imbalances.set(key, known)
       return false
@@ -107,12 +112,12 @@ export class ProcessorBalancer {
     this.stats.attempts++
     try {
       await this.processors.balance(status, THREAD_NUMBER)
-      this.ports.log.info(fields, 'clients were asked to release segments, to balance an event processor')
+      this.ports.log.info(fields, 'asked clients to release segments to balance an event processor')
     } catch (error) {
       this.stats.failures++
       this.ports.log.warn(
         { ...fields, reason: reasonOf(error) },
-        'an event processor was not balanced, and is tried again later'
+        'failed to balance an event processor; will retry'
       )
     }
   }

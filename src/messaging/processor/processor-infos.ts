@@ -7,7 +7,7 @@ interface Entry {
   readonly receivedAtMs: number
 }
 
-/** The latest report of a client about one of its event processors. */
+/** A client's latest report about one of its event processors. */
 export interface ReportedProcessor {
   readonly client: ConnectedClient
   readonly info: EventProcessorInfo
@@ -15,10 +15,10 @@ export interface ReportedProcessor {
 
 const PROCESSORS_PER_CLIENT_MAX = 1000
 
-/** The newest status of every event processor of every client stream; forgotten when it is old or the stream ends. */
+/** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
 export class ProcessorInfos {
   readonly #byClient = new Map<ConnectedClient, Map<string, Entry>>()
-  /** Statuses dropped because the client reports too many processors. */
+  /** Number of reports dropped because a client exceeded `PROCESSORS_PER_CLIENT_MAX`. */
   refused = 0
 
   constructor(
@@ -43,7 +43,7 @@ export class ProcessorInfos {
     this.#byClient.delete(client)
   }
 
-  /** In the order in which the clients first reported. */
+  /** Returns the current reports, ordered by when each client first reported. */
   *all(): Iterable<ReportedProcessor> {
     for (const [client, entries] of this.#byClient) {
       this.#dropOld(entries)

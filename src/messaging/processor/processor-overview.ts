@@ -1,27 +1,29 @@
 import type { ProcessorStatus, SegmentStatus } from './processor-status.js'
 import type { ProcessorWarning } from './processor-warning.js'
 
-/** A streaming processor as an operator sees it, with the operations that are possible. */
+/** An operator's view of a streaming event processor, including which operations are currently available. */
 export interface ProcessorOverview {
-  /** Name and token store. */
+  /** The name, followed by `@` and the token store identifier if there is one. */
   readonly fullName: string
   readonly warnings: readonly string[]
-  /** Clients that could take another segment. */
+  /** Ids of the clients that can claim another segment. */
   readonly freeThreadInstances: readonly string[]
-  /** Claimed segments. */
+  /** Number of claimed segments. */
   readonly activeThreads: number
   readonly canPause: boolean
   readonly canPlay: boolean
   readonly canSplit: boolean
   readonly canMerge: boolean
-  /** Sorted by segment. */
+  /** The claimed segments, sorted by segment id. */
   readonly trackers: readonly ClaimedSegment[]
 }
 
+/** A segment, together with the client that has claimed it. */
 export interface ClaimedSegment extends SegmentStatus {
   readonly clientId: string
 }
 
+/** Summarizes the status of an event processor for operators. */
 export function processorOverview(status: ProcessorStatus): ProcessorOverview {
   const { name, tokenStoreIdentifier, instances } = status
   const trackers = claimedSegments(status)
@@ -41,20 +43,21 @@ export function processorOverview(status: ProcessorStatus): ProcessorOverview {
   }
 }
 
-/** One entry for each client that has claimed a segment, sorted by segment. */
+/** Returns one entry per claim, sorted by segment id. A segment that two clients have claimed appears twice. */
 export function claimedSegments({ instances }: ProcessorStatus): ClaimedSegment[] {
   return instances
     .flatMap(({ client, segments }) => segments.map(segment => ({ ...segment, clientId: client.clientId })))
     .sort((one, other) => one.segmentId - other.segmentId)
 }
 
+/** Returns warnings about unresponsive nodes, segments that are claimed twice, and unclaimed segments. */
 export function processorWarnings(status: ProcessorStatus): ProcessorWarning[] {
   const owners = new Map<number, ClaimedSegment[]>()
   for (const tracker of claimedSegments(status))
     owners.set(tracker.segmentId, [...(owners.get(tracker.segmentId) ?? []), tracker])
   const warnings = status.silentNodes.map<ProcessorWarning>(node => ({
     kind: 'silentNode',
-    message: `${node} did not answer: its clients are missing here`
+    message: `${node} did not respond, so its clients are not listed`
   }))
   let claimed = 0
   for (const [segmentId, claims] of owners) {

@@ -2,36 +2,37 @@ import type { EventProcessorInfo, EventProcessorInfo_SegmentStatus } from '../..
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { ReportedProcessor } from './processor-infos.js'
 
-/** A processor is identified by its context, its name and its token store. */
+/** Identifies an event processor by its context, name and token store. */
 export interface ProcessorIdentity {
   readonly context: string
   readonly name: string
-  /** Empty for processors without token store. */
+  /** Empty if the event processor has no token store. */
   readonly tokenStoreIdentifier: string
 }
 
 export type SegmentStatus = Readonly<EventProcessorInfo_SegmentStatus>
 
-/** The part of a processor that runs in one client. */
+/** The instance of an event processor that runs in one client. */
 export interface ProcessorInstance {
   readonly client: ConnectedClient
   readonly isRunning: boolean
   readonly isInError: boolean
   readonly activeThreads: number
   readonly availableThreads: number
-  /** Segments that it owns. */
+  /** The segments that this instance has claimed. */
   readonly segments: readonly SegmentStatus[]
-  /** Segments that it could own. */
+  /** Maximum number of segments that this instance can claim. */
   readonly capacity: number
 }
 
+/** The status of an event processor, combined from the reports of all its clients. */
 export interface ProcessorStatus extends ProcessorIdentity {
-  /** The mode that all its clients report, or `Unknown` if they report different ones. */
+  /** The mode that all clients report, or `Unknown` if they disagree. */
   readonly mode: string
   readonly isStreaming: boolean
   readonly loadBalancingStrategy: string
   readonly instances: readonly ProcessorInstance[]
-  /** Nodes that did not answer: their clients are missing here. */
+  /** Nodes that did not respond. Their clients are missing from `instances`. */
   readonly silentNodes: readonly string[]
 }
 
@@ -43,7 +44,7 @@ export function isSameProcessor(one: ProcessorIdentity, other: ProcessorIdentity
   )
 }
 
-/** Combines the reports of all clients into one status for each processor. */
+/** Combines client reports into one status per event processor. */
 export function processorStatuses(
   reports: Iterable<ReportedProcessor>,
   silentNodes: readonly string[] = []
@@ -73,7 +74,7 @@ function statusOf(reports: readonly ReportedProcessor[], silentNodes: readonly s
   }
 }
 
-/** Old clients report only the mode. */
+/** Older clients do not set `isStreamingProcessor` and report only the mode. */
 function isStreaming({ isStreamingProcessor, mode }: EventProcessorInfo): boolean {
   return isStreamingProcessor || mode === 'Tracking'
 }

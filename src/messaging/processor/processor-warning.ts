@@ -1,4 +1,4 @@
-/** Something that is wrong with the segments of a streaming processor, or with what is known of them. */
+/** A problem with the segments of a streaming event processor, or a gap in the information about them. */
 export interface ProcessorWarning {
   readonly kind: 'silentNode' | 'claimedTwice' | 'unclaimed'
   readonly message: string

@@ -1,9 +1,9 @@
 import type { ProcessorStatus } from './processor-status.js'
 
-/** One client's share of a processor. */
+/** The segments that one client has claimed. */
 export interface BalanceInstance {
   readonly clientId: string
-  /** Segments that it could own. */
+  /** Maximum number of segments that the client can claim. */
   readonly capacity: number
   readonly segmentIds: readonly number[]
 }
@@ -19,7 +19,7 @@ interface Share {
   readonly segmentIds: number[]
 }
 
-/** The moves that balance a processor. Clients in which it is paused are left out: they would claim nothing. */
+/** Returns the moves that balance an event processor. Skips clients on which it is paused, because they would not claim anything. */
 export function movesOf({ instances }: ProcessorStatus): SegmentMove[] {
   return threadNumberMoves(
     instances
@@ -32,7 +32,7 @@ export function movesOf({ instances }: ProcessorStatus): SegmentMove[] {
   )
 }
 
-/** The moves that spread the segments over the clients as evenly as their threads allow. */
+/** Returns the moves that spread the segments across the clients as evenly as their threads allow. */
 export function threadNumberMoves(instances: readonly BalanceInstance[]): SegmentMove[] {
   const shares: Share[] = instances.map(instance => ({ ...instance, segmentIds: [...instance.segmentIds] }))
   const moves: SegmentMove[] = []
@@ -40,7 +40,7 @@ export function threadNumberMoves(instances: readonly BalanceInstance[]): Segmen
   return moves
 }
 
-/** Moves a segment from the client with most to the one with fewest. Every move reduces the difference, so the moves end. */
+/** Moves one segment from the most loaded client to the least loaded. Each move reduces the imbalance, so the process terminates. */
 function nextMove(shares: Share[]): SegmentMove | undefined {
   shares.sort(
     (one, other) => one.segmentIds.length - other.segmentIds.length || other.capacity - one.capacity

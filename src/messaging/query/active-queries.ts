@@ -19,7 +19,7 @@ import type { QueryRegistration } from './query-registration.js'
 import type { RunningQuery } from './running-query.js'
 import type { SharedQueryState } from './shared-query-state.js'
 
-/** The queries of one context that have not ended, by message id. */
+/** Dispatches the queries of one context, and tracks those in progress by message id. */
 export class ActiveQueries implements QueryOwner {
   readonly #queries = new Map<string, RunningQuery>()
 
@@ -34,10 +34,7 @@ export class ActiveQueries implements QueryOwner {
     return this.#queries.size
   }
 
-  /**
-   * Routes a `QueryRequest`. The caller gets `QueryResponse`s, then its stream is ended. Returns the query, which can be cancelled;
-   * undefined if it was refused and the caller got an error. Throws when the node is stopping and accepts no more queries.
-   */
+  /** Routes a query from a local client; see `QueryRouter.query`. */
   dispatch(request: Buffer, caller: OutboundStream, clientId: string): ActiveQuery | undefined {
     const scanned = scanQueryRequest(request)
     const head = scanned.clientId === '' ? { ...scanned, clientId } : scanned
@@ -52,7 +49,7 @@ export class ActiveQueries implements QueryOwner {
     }
     const { unsentBytesMax, waitMs } = this.shared.options
     const output = new BoundedOutput(caller, unsentBytesMax)
-    // Copied, because these bytes are a slice of a larger receive buffer and would keep all of it in memory during the query.
+    // Copy the request: it is a slice of a larger receive buffer, all of which would otherwise stay in memory for the query's lifetime.
     const query = new ActiveQuery({ head, request: Buffer.from(request), output, owner: this, waitMs })
     this.#add(query)
     if (registrations.length > 0) query.dispatch(registrations)
@@ -60,7 +57,7 @@ export class ActiveQueries implements QueryOwner {
     return query
   }
 
-  /** Adds a query that another node has sent to handlers here. Returns the reason if it is refused. */
+  /** Admits a query that another node has sent to local handlers. Returns the failure if the query is rejected. */
   take(query: RunningQuery): Failure | undefined {
     const refusal = this.#lackOfRoom(query.head, query.request)
     if (refusal === undefined) this.#add(query)
@@ -79,7 +76,7 @@ export class ActiveQueries implements QueryOwner {
     return this.#queries.values()
   }
 
-  /** Takes a `QueryResponse` of a handler. */
+  /** Passes a handler's `QueryResponse` to its query. */
   respond(stream: QueryHandler, response: Buffer): void {
     const { requestIdentifier, isError } = scanResponse(response)
     const isWanted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
@@ -90,13 +87,13 @@ export class ActiveQueries implements QueryOwner {
     this.#queries.get(requestId)?.complete(stream)
   }
 
-  /** A handler on another node has left before it got the query. */
+  /** Reroutes a query whose remote handler left before delivery. */
   returned(handler: QueryHandler, requestId: string): void {
     const query = this.#queries.get(requestId)
     if (query instanceof ActiveQuery) query.returned(handler)
   }
 
-  /** Another node answers with an error in place of its handler. `isRefused`: the query ends for all handlers. */
+  /** Processes an error that another node reports for one of its handlers. If `isRefused`, the query ends for all handlers. */
   fail(handler: QueryHandler, requestId: string, failure: Failure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
     if (!(query instanceof ActiveQuery)) return
@@ -104,7 +101,7 @@ export class ActiveQueries implements QueryOwner {
     else query.fail(handler, failure)
   }
 
-  /** Ends queries that take too long. A streaming query has no time limit once its handler has got it. */
+  /** Fails the queries that have timed out. A streaming query has no time limit once it has been delivered. */
   giveUpOld(): void {
     const { timeoutMs } = this.shared.options
     const receivedUntilMs = this.now() - timeoutMs
@@ -170,7 +167,7 @@ export class ActiveQueries implements QueryOwner {
     if (this.awaited.waiting > 0 && query instanceof ActiveQuery) this.awaited.remove(query)
   }
 
-  /** A query that had no handler may have one now. `isLate`: the query must not wait any longer. */
+  /** Tries again to route a query that had no handler. If `isLate`, the query has waited too long and fails. */
   retry(query: ActiveQuery, isLate: boolean): void {
     const registrations = isLate ? [] : this.handlers.select(query.head.query, query.request)
     if (registrations.length > 0) query.dispatch(registrations)

@@ -7,43 +7,43 @@ import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 import { RunningQuery } from './running-query.js'
 
-/** What a query needs from the table of queries that it belongs to. */
+/** The operations that a query needs from `ActiveQueries`. */
 export interface QueryOwner {
   now(): number
   randomId(): string
-  /** A handler has completed the query. */
+  /** Called when a handler has completed the query. */
   answered(query: ActiveQuery, target: HandlerTarget, durationMs: number): void
-  /** A handler has answered with an error. Returns the response that the query may keep for its caller. */
+  /** Called when a handler has responded with an error. Returns the response that the query may retain for its caller. */
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer
-  /** The server has answered with an error. */
+  /** Called when the server has generated an error response. */
   failed(code: ErrorCode): void
-  /** Another instance of the same component. */
+  /** Selects another instance of the same component, if there is one. */
   substitute(query: ActiveQuery, registration: QueryRegistration): QueryRegistration | undefined
-  /** All handlers have left before they got the query. */
+  /** Called when all selected handlers have left before delivery. */
   unhandled(query: ActiveQuery): void
-  /** The query has ended. */
+  /** Called once, when the query has ended. */
   ended(query: ActiveQuery): void
 }
 
 export interface ActiveQueryOptions {
   readonly head: QueryRequestHead
-  /** The `QueryRequest`. */
+  /** The encoded `QueryRequest`. */
   readonly request: Buffer
   readonly output: BoundedOutput
   readonly owner: QueryOwner
-  /** How long the query may wait for a handler if its request sets no timeout. */
+  /** How long the query may wait in a handler's queue if its request sets no timeout. */
   readonly waitMs: number
 }
 
-/** A query from its arrival until its caller has all responses. */
+/** A query from a local caller. Scatters the request to the selected handlers and gathers their responses. */
 export class ActiveQuery extends RunningQuery {
   readonly #output: BoundedOutput
   readonly #owner: QueryOwner
   #unfinished = 0
   #hasSource = false
-  /** The latest error of a handler; the caller gets it if no success follows. */
+  /** The latest error response from a handler. The caller receives it only if no successful response follows. */
   #heldError: Buffer | undefined
-  /** Responses that were passed on, and not yet replaced by new permits for the handlers. */
+  /** Number of forwarded responses for which the handlers have not been granted new permits yet. */
   #passedOn = 0
   #isEnded = false
 
@@ -90,7 +90,7 @@ export class ActiveQuery extends RunningQuery {
     this.#targetFinished()
   }
 
-  /** The caller has left. */
+  /** Cancels the query because the caller has gone away. */
   cancel(): void {
     this.#conclude()
   }
@@ -99,7 +99,7 @@ export class ActiveQuery extends RunningQuery {
     if (this.#conclude()) this.#output.fail(error)
   }
 
-  /** The caller's transport has caught up. */
+  /** Resumes granting permits after the caller's transport has drained. */
   resume(): void {
     if (this.#isEnded) return
     this.#output.caughtUp()
@@ -110,13 +110,13 @@ export class ActiveQuery extends RunningQuery {
     this.refuse({ code: 'AXONIQ-5006', message: `Query ${this.head.query} timed out after ${limitMs} ms.` })
   }
 
-  /** The server answers with an error in place of all handlers, and the query ends. */
+  /** Sends an error response to the caller and ends the query for all handlers. */
   refuse(failure: Failure): void {
     this.#answerError(failure)
     this.#end()
   }
 
-  /** Another node answers with an error in place of a handler that is connected to it. */
+  /** Fails the query for one remote handler, with the error that its node has reported. */
   fail(handler: QueryHandler, failure: Failure): void {
     const target = this.#targetOf(handler)
     if (target === undefined || target.isFinished) return
@@ -138,7 +138,7 @@ export class ActiveQuery extends RunningQuery {
       this.#offer(next)
       return
     }
-    // A handler that left before it got the query does not count. If no other one is left, the query has no handler.
+    // A handler that left before delivery is simply dropped. If it was the last one, the query needs to be routed again.
     this.targets = others
     if (others.length > 0) this.#targetFinished()
     else this.#owner.unhandled(this)
@@ -149,13 +149,13 @@ export class ActiveQuery extends RunningQuery {
     this.#targetFinished()
   }
 
-  /** If the queue of the handler is full, the whole query ends with an error at once. */
+  /** Offers the query to a handler. If the handler's queue is full, the whole query fails immediately. */
   #offer(target: HandlerTarget): void {
     target.grant(FIRST_GRANT)
     if (!target.offer()) this.refuse(queueFull(this.head.query, target.handler))
   }
 
-  /** The first handler that answers without error becomes the only source; the others are told to stop. */
+  /** The first handler to respond successfully becomes the only source of a streaming query; the others are cancelled. */
   #isFromSource(stream: QueryHandler, isError: boolean): boolean {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return false
@@ -169,7 +169,7 @@ export class ActiveQuery extends RunningQuery {
     return true
   }
 
-  /** A client that reconnects may answer on its other stream. */
+  /** Falls back to matching by client id, because a reconnecting client may respond on its other stream. */
   #targetOf(stream: QueryHandler): HandlerTarget | undefined {
     let ofClient: HandlerTarget | undefined
     for (const target of this.targets) {
@@ -193,7 +193,7 @@ export class ActiveQuery extends RunningQuery {
     else this.#output.write(response)
   }
 
-  /** Grants handlers more responses only as fast as the caller reads them. */
+  /** Propagates backpressure: handlers receive new permits only as fast as the caller reads responses. */
   #grantMore(): void {
     while (this.#passedOn >= LATER_GRANT && !this.#output.isBehind && !this.#isEnded) {
       this.#passedOn -= LATER_GRANT
@@ -208,7 +208,7 @@ export class ActiveQuery extends RunningQuery {
   }
 
   #cutOff(): void {
-    const message = `The caller of ${this.head.query} does not read the responses; the query was cancelled.`
+    const message = `Query ${this.head.query} was cancelled, because the caller is not reading the responses.`
     this.#owner.failed('AXONIQ-1900')
     this.terminate(new ServerError('AXONIQ-1900', message))
   }
@@ -217,7 +217,7 @@ export class ActiveQuery extends RunningQuery {
     if (this.#conclude()) this.#output.end()
   }
 
-  /** False: the query had already ended. */
+  /** Ends the query and cancels its remaining targets. Returns false if it had already ended. */
   #conclude(): boolean {
     if (this.#isEnded) return false
     this.#isEnded = true

@@ -9,16 +9,17 @@ const REQUEST_ID_FIELD = 1
 const QUERY_REFERENCE_FIELD = 1
 
 /**
- * Cancellations and flow control of a query go before everything else that waits. They are offered only after their query was
- * sent, so they cannot overtake it.
+ * The priority of cancellations and flow control instructions, which go ahead of everything else in the queue. They are offered only after
+ * their query has been sent, so they cannot overtake it.
  */
 export const INSTRUCTION_PRIORITY = Number.POSITIVE_INFINITY
 
-/** Responses that every handler may send at first. Later it may send `LATER_GRANT` more whenever that many were passed on. */
+/** Number of responses that each handler may send initially. */
 export const FIRST_GRANT = 32
+/** Number of further responses that a handler is granted each time that many have been forwarded. */
 export const LATER_GRANT = 24
 
-/** A `QueryRequest` as a handler gets it, with the remaining time as its timeout. */
+/** Encodes the `QueryProviderInbound` that delivers a query to a handler, with the timeout set to the remaining time. */
 export function queryMessage(request: Buffer, remainingMs: number, serverSupportsStreaming: boolean): Buffer {
   const timeoutMs = Math.max(1, Math.round(remainingMs))
   return wrapMessage(
@@ -27,6 +28,7 @@ export function queryMessage(request: Buffer, remainingMs: number, serverSupport
   )
 }
 
+/** Tells a handler to stop processing a query. */
 export class CancelInstruction implements QueuedInstruction {
   constructor(
     readonly handler: QueryHandler,
@@ -44,7 +46,7 @@ export class CancelInstruction implements QueuedInstruction {
   sent(): void {}
 }
 
-/** Lets a handler send more responses. Permits that are granted while this instruction waits are added to it. */
+/** Allows a handler to send more responses. Permits granted while this instruction is queued are merged into it. */
 export class FlowControlInstruction implements QueuedInstruction {
   isWaiting = false
   permits = 0
@@ -76,7 +78,7 @@ function reference(requestId: string): Buffer {
   return wrapMessage(REQUEST_ID_FIELD, Buffer.from(requestId))
 }
 
-/** Encoded once, because nearly every query needs only these two numbers. */
+/** Pre-encoded, because almost every query needs only these two values. */
 const ENCODED_PERMITS = new Map([FIRST_GRANT, LATER_GRANT].map(permits => [permits, encodePermits(permits)]))
 
 function permitsOnly(permits: number): Buffer {

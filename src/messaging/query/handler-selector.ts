@@ -1,19 +1,19 @@
 import { RoundRobin } from '../routing/round-robin.js'
 import type { QueryRegistration } from './query-registration.js'
 
-/** Chooses one of the instances of a component. */
+/** Selects one instance of a component to handle a query. */
 export interface HandlerSelector {
-  /** Undefined only if there are no candidates. */
+  /** Returns the selected candidate, or undefined if the list is empty. */
   next(candidates: readonly QueryRegistration[]): QueryRegistration | undefined
 }
 
-/** One of this many queries goes to the next instance in turn. Otherwise a slow instance would never be measured again. */
+/** Every nth query is assigned round-robin. Otherwise a slow instance would never be measured again. */
 const MEASURE_EVERY = 20
-/** Instances that are slower than the best one by at most this much count as equal and take turns. */
+/** Instances within this margin of the fastest one are considered equally fast and are used round-robin. */
 const SLACK_FACTOR = 1.25
 const SLACK_MS = 1
 
-/** Prefers the instances that will probably answer first: those with short durations and few open queries. */
+/** Prefers the instances that are likely to respond first: those with low latency and few outstanding queries. */
 export class MetricsSelector implements HandlerSelector {
   readonly #turns = new RoundRobin()
   #count = 0

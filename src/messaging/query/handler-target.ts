@@ -2,27 +2,27 @@ import { CancelInstruction, FlowControlInstruction, INSTRUCTION_PRIORITY } from 
 import type { HandlerTask, QueryHandler, QueuedInstruction } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
 
-/** What a target needs from its query. */
+/** The operations that a target needs from its query. */
 export interface TargetQuery {
   readonly id: string
   readonly priority: number
-  /** The query has waited for as long as it may. */
+  /** Returns true if the deadline for delivering the query has passed. */
   isExpired(): boolean
-  /** The `QueryProviderInbound` with the query. */
+  /** Returns the `QueryProviderInbound` that delivers the query. */
   toMessage(): Buffer
   targetExpired(target: HandlerTarget): void
   targetLost(target: HandlerTarget, reason: string): void
-  /** The handler has left before it got the query. */
+  /** Called if the handler left before the query was delivered. */
   targetReturned(target: HandlerTarget): void
-  /** The handler's queue is too full for a flow control instruction. */
+  /** Called if the handler's queue is too full to accept a flow control instruction. */
   targetOverrun(target: HandlerTarget): void
 }
 
 type TargetState = 'waiting' | 'delivered' | 'finished'
 
-/** One query for one handler, from the offer until the handler has finished it. */
+/** Tracks one query at one handler, from when it is offered until the handler has completed it. */
 export class HandlerTarget implements QueuedInstruction, HandlerTask {
-  /** The handler has answered with an error. */
+  /** Whether the handler has responded with an error. */
   hasFailed = false
   #state: TargetState = 'waiting'
   #isOffering = false
@@ -47,7 +47,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     return this.#state === 'waiting'
   }
 
-  /** False: the queue of this handler is full. */
+  /** Offers the query to the handler's queue. Returns false if the queue is full. */
   offer(): boolean {
     const { tasks, queue } = this.registration.stream
     tasks.add(this)
@@ -62,14 +62,14 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     return true
   }
 
-  /** Lets the handler send `permits` more responses. The handler gets these permits only after the query. */
+  /** Allows the handler to send `permits` more responses. The permits are not sent until the query itself has been. */
   grant(permits: number): void {
     if (this.#state === 'finished') return
     this.#flowControl.permits += permits
     this.#sendFlowControl()
   }
 
-  /** The query expects nothing more from this handler. */
+  /** Marks the target as finished: the query expects nothing more from this handler. */
   finish(): void {
     if (this.#state === 'finished') return
     this.#state = 'finished'
@@ -78,7 +78,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     if (this.#flowControl.isWaiting) queue.remove(this.#flowControl)
   }
 
-  /** Finishes, and removes the query from the queue or tells the handler to stop. */
+  /** Finishes the target, and either removes the query from the queue or sends a cancellation to the handler. */
   cancel(): void {
     if (this.#state === 'finished') return
     const wasDelivered = this.#state === 'delivered'

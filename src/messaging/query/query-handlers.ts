@@ -5,18 +5,18 @@ import type { HandlerSelector } from './handler-selector.js'
 import type { QueryHandler } from './query-handler.js'
 import { QueryRegistration } from './query-registration.js'
 
-/** The instances of one application that handle a query. */
+/** The instances of one component that handle a query. */
 interface QueryComponent {
   readonly name: string
   readonly registrations: QueryRegistration[]
   readonly selector: HandlerSelector
 }
 
-/** Which streams of a context handle which queries. */
+/** The query routing table of one context. Selects one handler per component. */
 export class QueryHandlers {
-  /** Query name, then component name. */
+  /** Components by query name and component name. */
   readonly #queries = new Map<string, Map<string, QueryComponent>>()
-  /** The same for handlers of a node that is about to stop. They get only queries that work in progress needs. */
+  /** Local handlers of a stopping node, with the same keys. They receive only the queries that work in progress needs. */
   readonly #retired = new Map<string, Map<string, QueryRegistration>>()
 
   constructor(
@@ -25,9 +25,9 @@ export class QueryHandlers {
     private readonly createSelector: () => HandlerSelector
   ) {}
 
-  /** True: the stream did not handle this query before. */
+  /** Adds a handler or a result name. Returns true if the handler was not in the route of this query before. */
   add(query: string, resultName: string, stream: QueryHandler): boolean {
-    // A retired handler that registers again is chosen again. It must not be in both maps, because `remove` deletes it from only one.
+    // A retired handler that registers again becomes active again. It must not be in both maps, because `remove` deletes from only one.
     const retired = this.#retired.get(query)
     if (retired?.get(stream.componentName)?.stream === stream) retired.delete(stream.componentName)
     const { registrations } = this.#component(query, stream.componentName)
@@ -39,7 +39,7 @@ export class QueryHandlers {
     return true
   }
 
-  /** True: the query has no handler any more. */
+  /** Removes a handler from the route of a query. Returns true if it was the last one. */
   remove(query: string, stream: QueryHandler): boolean {
     const retired = this.#retired.get(query)
     if (retired?.get(stream.componentName)?.stream === stream) {
@@ -56,7 +56,7 @@ export class QueryHandlers {
     return components.size === 0 && this.#queries.delete(query)
   }
 
-  /** The handler is not chosen any more. True: the query has no other handler. */
+  /** Like `remove`, but keeps the handler available through `retired`. */
   retire(query: string, stream: QueryHandler): boolean {
     const wasLast = this.remove(query, stream)
     const retired = this.#retired.get(query) ?? new Map<string, QueryRegistration>()
@@ -64,12 +64,15 @@ export class QueryHandlers {
     return wasLast
   }
 
-  /** The retired handlers of the query on this node. They can still take queries. */
+  /** Returns the retired local handlers of a query, which are still able to process it. */
   retired(query: string): QueryRegistration[] {
     return [...(this.#retired.get(query)?.values() ?? [])]
   }
 
-  /** One instance of every component that handles the query. Prefers matching tags, then this node; the selector chooses among the rest. */
+  /**
+   * Selects one instance of every component that handles the query. Prefers instances with matching tags, then local ones; the component's
+   * `HandlerSelector` decides among the rest.
+   */
   select(query: string, request: Buffer): QueryRegistration[] {
     const selected: QueryRegistration[] = []
     const components = this.#queries.get(query)
@@ -82,7 +85,7 @@ export class QueryHandlers {
     return selected
   }
 
-  /** All registrations, of one query or of all. */
+  /** Returns the registrations for one query name, or for all. Omits retired handlers. */
   *registrations(query?: string): Iterable<QueryRegistration> {
     const chosen = query === undefined ? this.#queries.values() : [this.#queries.get(query)]
     for (const components of chosen) {

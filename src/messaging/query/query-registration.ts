@@ -1,15 +1,15 @@
 import type { QueryHandler } from './query-handler.js'
 
 const RESULT_NAMES_MAX = 100
-/** Weight of the latest duration in the moving average. */
+/** Weight of the latest sample in the exponential moving average. */
 const WEIGHT = 0.1
 
-/** States that a stream handles a query, and measures how fast. */
+/** A handler's entry in the route of a query, with its measured latency. */
 export class QueryRegistration {
   readonly resultNames = new Set<string>()
-  /** Queries finished. */
+  /** Number of completed queries. */
   answered = 0
-  /** Moving average. */
+  /** Exponential moving average of the latency. */
   averageMs = 0
 
   constructor(
@@ -17,7 +17,7 @@ export class QueryRegistration {
     readonly stream: QueryHandler
   ) {}
 
-  /** Result names are only shown to people, so those beyond the first hundred are left out. */
+  /** Records a result name. The names are only for display, so any beyond `RESULT_NAMES_MAX` are ignored. */
   addResultName(resultName: string): void {
     if (this.resultNames.size < RESULT_NAMES_MAX) this.resultNames.add(resultName)
   }

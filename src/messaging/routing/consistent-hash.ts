@@ -10,17 +10,20 @@ interface Share {
   readonly virtualNodes: number
 }
 
-/** Limits the memory for one member, because a client may choose any load factor. More would not make weights noticeably finer. */
+/**
+ * Maximum number of virtual nodes per member. Bounds memory, because clients may choose any load factor; more virtual nodes would not
+ * noticeably improve the weighting.
+ */
 export const VIRTUAL_NODES_MAX = 10_000
 
 /**
- * Consistent hashing: a key belongs to the first virtual node at or after its hash. Every member has as many virtual nodes as
- * its weight, at the hashes of `<id> #0`, `<id> #1` and so on. Changes are collected until the next `find`, because clients
- * register for hundreds of names at once.
+ * A consistent hash ring: a key belongs to the first virtual node at or after its hash. Each member has as many virtual nodes as its
+ * weight, at the hashes of `<id> #0`, `<id> #1` and so on. The ring is rebuilt lazily by the next `find`, because clients register hundreds
+ * of names at once.
  */
 export class HashRing<M> {
   readonly #shares = new Map<M, Share>()
-  /** By hash. */
+  /** Sorted by hash. */
   #ring: VirtualNode<M>[] = []
   readonly #added = new Set<M>()
   readonly #removed = new Set<M>()
@@ -37,7 +40,7 @@ export class HashRing<M> {
     return this.#shares.keys()
   }
 
-  /** Adds a member, or changes its weight. A weight of 0 or less makes it a member that no key belongs to. */
+  /** Adds a member or changes its weight. A member with a weight of 0 or less owns no keys. */
   set(member: M, id: string, weight: number): void {
     const virtualNodes = Math.max(0, Math.min(weight, VIRTUAL_NODES_MAX))
     if (this.#shares.get(member)?.virtualNodes === virtualNodes) return
@@ -52,7 +55,9 @@ export class HashRing<M> {
     return true
   }
 
-  /** The member that the key belongs to, among all or among some. */
+  /**
+   * Returns the member that owns a key, optionally considering only `candidates`. Returns undefined if no eligible member is on the ring.
+   */
   find(key: string, candidates?: ReadonlySet<M>): M | undefined {
     if (this.#added.size > 0 || this.#removed.size > 0) this.#rebuild()
     const ring = this.#ring
@@ -84,7 +89,7 @@ function hashOf(text: string): string {
   return hash('md5', text, 'hex')
 }
 
-/** Index of the first virtual node at or after `hash`; the length if there is none. */
+/** Returns the index of the first virtual node at or after `hash`, or the ring's length if there is none. */
 function indexOf(ring: readonly VirtualNode<unknown>[], hash: string): number {
   let low = 0
   let high = ring.length
@@ -96,7 +101,7 @@ function indexOf(ring: readonly VirtualNode<unknown>[], hash: string): number {
   return low
 }
 
-/** Of equal hashes the one in `first` comes first. */
+/** Merges two sorted lists. For equal hashes, the node from `first` comes first. */
 function merge<M>(first: readonly VirtualNode<M>[], second: VirtualNode<M>[]): VirtualNode<M>[] {
   if (first.length === 0) return second
   const merged: VirtualNode<M>[] = []

@@ -1,8 +1,8 @@
-/** Takes turns among candidates, which may change between calls. */
+/** Round-robin selection from a list of candidates that may change between calls. */
 export class RoundRobin {
   #turn = 0
 
-  /** Undefined only if there are no candidates. */
+  /** Returns the next candidate, or undefined if the list is empty. */
   next<C>(candidates: readonly C[]): C | undefined {
     if (candidates.length === 0) return undefined
     this.#turn = (this.#turn + 1) % Number.MAX_SAFE_INTEGER

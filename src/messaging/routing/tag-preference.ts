@@ -1,8 +1,8 @@
 import type { MetaDataText } from '../../wire/index.js'
 
 /**
- * The candidates whose tags fit the metadata of a message best. Every tag whose key the metadata has counts +1 if the values
- * are equal and -1 if not; the best score may be negative.
+ * Returns the candidates whose tags best match a message's metadata. Each tag whose key occurs in the metadata scores +1 if the values are
+ * equal and -1 otherwise. The best score may be negative.
  */
 export function preferredByTags<C>(
   candidates: readonly C[],

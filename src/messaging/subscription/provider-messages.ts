@@ -6,17 +6,17 @@ const REQUEST_FIELD = 3
 /** query.proto, `SubscriptionQueryRequest.unsubscribe`. */
 const UNSUBSCRIBE_FIELD = 2
 
-/** A `SubscriptionQueryRequest` of the subscriber, as a handler gets it. */
+/** Wraps a subscriber's `SubscriptionQueryRequest` in the `QueryProviderInbound` that a handler receives. */
 export function providerRequest(request: Buffer): Buffer {
   return wrapMessage(REQUEST_FIELD, request)
 }
 
-/** Ends a subscription query, given the `SubscriptionQuery` that began it. */
+/** Encodes the unsubscribe message for a handler, from the original `SubscriptionQuery`. */
 export function providerUnsubscribe(subscriptionQuery: Buffer): Buffer {
   return providerRequest(wrapMessage(UNSUBSCRIBE_FIELD, subscriptionQuery))
 }
 
-/** Ends a subscription query of which the server knows nothing but the identifier. */
+/** Encodes the unsubscribe message for a subscription query of which only the id is known. */
 export function unknownUnsubscribe(subscriptionIdentifier: string): Buffer {
   const value = {
     subscriptionIdentifier,
@@ -29,7 +29,7 @@ export function unknownUnsubscribe(subscriptionIdentifier: string): Buffer {
   )
 }
 
-/** The `QueryRequest` in a `SubscriptionQuery`. */
+/** Extracts the encoded `QueryRequest` from a `SubscriptionQuery`. Returns an empty buffer if there is none. */
 export function queryOf(subscriptionQuery: Buffer): Buffer {
   const { queryRequest } = decodeMessage(SubscriptionQuery, subscriptionQuery)
   return queryRequest === undefined ? Buffer.alloc(0) : encodeMessage(QueryRequest, queryRequest)

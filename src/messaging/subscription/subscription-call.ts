@@ -18,19 +18,19 @@ import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './s
 /** query.proto, `SubscriptionQueryRequest`, which has no instruction id. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, getInitialResult: 3, flowControl: 4, instructionId: 0 }
 
-/** What a subscriber's call needs from its context. */
+/** The operations that a subscriber's call needs from `Subscriptions`. */
 export interface SubscriptionHost {
   randomId(): string
-  /** Throws if there is no handler or a limit is reached. */
+  /** Starts a subscription query. Throws if it has no handler or a limit is reached. */
   open(description: SubscriptionDescription): SubscriptionQuery
   close(subscription: SubscriptionQuery): void
   /** Sends a `SubscriptionQueryRequest` for the initial result to one instance of every component. */
   askInitialResult(subscription: SubscriptionQuery, request: Buffer): void
-  /** The call has ended. */
+  /** Called when the call has ended. */
   left(call: SubscriptionCall): void
 }
 
-/** A subscriber's call. Every response that is sent costs a permit, which the subscriber has granted before. */
+/** A subscriber's `Subscription` call. Each response uses up one of the permits that the subscriber has granted. */
 export class SubscriptionCall implements Subscriber {
   #permits = 0
   #subscription: SubscriptionQuery | undefined
@@ -46,7 +46,7 @@ export class SubscriptionCall implements Subscriber {
     return this.#permits
   }
 
-  /** Takes a `SubscriptionQueryRequest`. An invalid request ends the call. */
+  /** Processes a `SubscriptionQueryRequest`. An invalid request ends the call. */
   onMessage(request: Buffer): void {
     if (this.#isEnded) return
     try {
@@ -68,15 +68,15 @@ export class SubscriptionCall implements Subscriber {
     this.output.caughtUp()
   }
 
-  /** Ends the call if the subscriber has not granted a permit in time or does not read. */
+  /** Forwards a response. Ends the call and returns false if the subscriber has run out of permits or is not reading. */
   deliver(response: Buffer): boolean {
     if (this.#isEnded) return false
     if (this.#permits === 0) {
-      this.#cutOff('it has granted no permits for more responses. Grant more, or read faster.')
+      this.#cutOff('it has run out of permits. Grant more permits, or consume updates faster.')
       return false
     }
     if (this.output.isFull) {
-      this.#cutOff('it does not read its responses.')
+      this.#cutOff('it is not reading its responses.')
       return false
     }
     this.#permits--
@@ -120,11 +120,12 @@ export class SubscriptionCall implements Subscriber {
     }
   }
 
-  /** Ignores the request while the call already has a subscription query. */
+  /** Starts a subscription query, unless the call already has one. */
   #subscribe(received: Buffer, start: number, end: number): void {
     if (this.#subscription !== undefined) return
     checkRequest(received)
-    // Copied, because these bytes are a slice of a larger receive buffer and would keep all of it in memory during the subscription.
+    // Copy the request: it is a slice of a larger receive buffer, all of which would otherwise stay in memory for the subscription's
+    // lifetime.
     const request = Buffer.from(received)
     const subscriptionQuery = request.subarray(start, end)
     const message = decodeMessage(SubscriptionQueryMessage, subscriptionQuery)
@@ -138,7 +139,7 @@ export class SubscriptionCall implements Subscriber {
       subscriptionQuery,
       subscriber: this
     })
-    // During `open` a handler may have sent more responses than there were permits, which ended the call.
+    // A handler may have exhausted the permits during `open`, which ends the call.
     if (this.#isEnded) this.host.close(subscription)
     else this.#subscription = subscription
   }
@@ -146,7 +147,7 @@ export class SubscriptionCall implements Subscriber {
   #askInitialResult(request: Buffer): void {
     checkRequest(request)
     if (this.#subscription === undefined) {
-      const message = 'The initial result was requested before the subscription. Send subscribe first.'
+      const message = 'The initial result was requested before subscribing. Send a subscribe request first.'
       throw new ServerError('AXONIQ-0001', message)
     }
     this.host.askInitialResult(this.#subscription, request)
@@ -164,11 +165,11 @@ export class SubscriptionCall implements Subscriber {
 
   #cutOff(reason: string): void {
     const query = this.#subscription?.query ?? ''
-    const message = `The subscription query ${query} was cancelled, because the subscriber is too slow: ${reason}`
+    const message = `Subscription query ${query} was cancelled, because the subscriber is too slow: ${reason}`
     this.terminated(new ServerError('AXONIQ-0001', message, { status: GrpcStatus.CANCELLED }))
   }
 
-  /** False: the call had already ended. */
+  /** Unsubscribes and marks the call as ended. Returns false if it had already ended. */
   #leave(): boolean {
     if (this.#isEnded) return false
     this.#isEnded = true
@@ -178,7 +179,7 @@ export class SubscriptionCall implements Subscriber {
   }
 }
 
-/** Throws if the request is malformed, because handlers and other nodes get it unchanged. */
+/** Throws if the request is malformed. It must be validated here, because it is forwarded to handlers and other nodes unchanged. */
 function checkRequest(request: Buffer): void {
   decodeMessage(SubscriptionQueryRequest, request)
 }

@@ -2,45 +2,46 @@ import type { ErrorCode, SubscriptionQueryResponseKind } from '../../wire/index.
 import type { QueryHandler } from '../query/query-handler.js'
 import type { SubscriptionCounts } from './subscription-stats.js'
 
-/** Gets the responses to a subscription query. */
+/** Receives the responses to a subscription query. */
 export interface Subscriber {
-  /** Takes a `SubscriptionQueryResponse`. False: the call of the subscriber has ended. */
+  /** Forwards a `SubscriptionQueryResponse`. Returns false if the subscriber's call has ended. */
   deliver(response: Buffer): boolean
   terminated(error: unknown): void
-  /** No handler sends the initial result. Updates may still come. */
+  /** Reports that no handler will send the initial result. Updates may still arrive. */
   initialResultFailed(code: ErrorCode, message: string): void
 }
 
+/** The parameters of a new subscription query. */
 export interface SubscriptionDescription {
   readonly id: string
   readonly query: string
-  /** Of the subscriber. */
+  /** The subscriber's client id. */
   readonly clientId: string
   readonly componentName: string
-  /** The `SubscriptionQueryRequest` that began it. */
+  /** The encoded `SubscriptionQueryRequest` that started the subscription query. */
   readonly request: Buffer
-  /** The `SubscriptionQuery` in it. */
+  /** The encoded `SubscriptionQuery` within `request`. */
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
 }
 
-/** A subscription query from `subscribe` until its subscriber has left. */
+/** The state of one subscription query, from the subscribe request until its subscriber leaves. */
 export class SubscriptionQuery {
   readonly id: string
   readonly query: string
   readonly componentName: string
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
-  /** Open handler streams that were told of this subscription query. */
+  /** The open handlers to which this subscription query has been announced. */
   readonly providers = new Set<QueryHandler>()
-  /** The request for the initial result, as long as it waits for a handler. */
+  /** The request for the initial result, while it is waiting for a handler. */
   waitingRequest: Buffer | undefined
-  /** Streams that were asked for the initial result and have not answered. */
+  /** The handlers from which the initial result is still outstanding. */
   readonly #asked = new Set<QueryHandler>()
 
   constructor(
     description: SubscriptionDescription,
-    /** The `QueryProviderInbound` that tells a handler of this subscription query. */
+    /** The `QueryProviderInbound` that announces this subscription query to a handler. */
     readonly subscribeMessage: Buffer,
     private readonly counts: readonly SubscriptionCounts[]
   ) {
@@ -74,7 +75,7 @@ export class SubscriptionQuery {
   providerClosed(provider: QueryHandler, reason: string): void {
     this.providers.delete(provider)
     if (!this.#asked.delete(provider) || this.#asked.size > 0) return
-    const message = `The connection to the handler was lost (${reason}) before it had sent the initial result.`
+    const message = `The connection to the handler was lost (${reason}) before it sent the initial result.`
     this.subscriber.initialResultFailed('AXONIQ-4001', message)
   }
 

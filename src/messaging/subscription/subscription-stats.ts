@@ -1,18 +1,18 @@
-/** Counts of the subscription queries of one query name, of one component, or of all. */
+/** Subscription query counters for one query name, one component, or the whole node. */
 export interface SubscriptionCounts {
-  /** Since the start. */
+  /** Number of subscription queries since startup. */
   total: number
   active: number
   updates: number
 }
 
 const KEYS_MAX = 10_000
-/** Callers choose the names, and the table outlives their messages. Longer keys are not counted. */
+/** Longer keys are not counted. Callers control the names, and the table retains them after the messages are gone. */
 const KEY_CHARACTERS_MAX = 2048
 
 /**
- * Counts by key. Callers choose the keys, so the table is bounded: a new key replaces the oldest one that has no active
- * subscription query. If all keys have one, new keys are not counted.
+ * Subscription query counters by key. Callers control the keys, so the table is bounded: when it is full, a new key evicts the oldest key
+ * without an active subscription query. If there is no such key, the new one is not counted.
  */
 export class SubscriptionCountTable {
   readonly #counts = new Map<string, SubscriptionCounts>()
@@ -28,7 +28,7 @@ export class SubscriptionCountTable {
     return created
   }
 
-  /** Zero for a key that was never counted. */
+  /** Returns the counters for a key without creating an entry. They are all zero for an unknown key. */
   read(key: string): Readonly<SubscriptionCounts> {
     return this.#counts.get(key) ?? noSubscriptions()
   }

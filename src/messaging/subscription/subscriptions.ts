@@ -17,22 +17,24 @@ import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
 
-/** A subscription query keeps its request as it came, as the message for handlers, and perhaps to ask for the initial result. */
+/**
+ * A subscription query retains its request up to three times: as received, wrapped for handlers, and as a waiting initial-result request.
+ */
 const REQUEST_COPIES = 3
 
-/** Another node, whose subscription queries were forwarded to handlers here. */
+/** Another node that has forwarded subscription queries to local handlers. */
 export interface RemoteSubscriptionCaller {
-  /** With a `SubscriptionQueryResponse`. */
+  /** Forwards a `SubscriptionQueryResponse` to that node. */
   responded(provider: QueryHandler, subscriptionId: string, response: Buffer): void
 }
 
-/** The subscription queries of one context. */
+/** Manages the subscription queries of one context: announces them to handlers, and forwards the responses to subscribers. */
 export class Subscriptions implements SubscriptionHost {
   readonly byQuery = new SubscriptionCountTable()
   readonly byComponent = new SubscriptionCountTable()
   readonly #calls = new Set<SubscriptionCall>()
   readonly #subscriptions = new Map<string, SubscriptionQuery>()
-  /** Subscription queries of other nodes, by id. */
+  /** The node that each forwarded subscription query came from, by subscription id. */
   readonly #remoteCallers = new Map<string, RemoteSubscriptionCaller>()
   readonly #ofQuery = new Map<string, Set<SubscriptionQuery>>()
   readonly #ofProvider = new Map<QueryHandler, Set<SubscriptionQuery>>()
@@ -48,7 +50,7 @@ export class Subscriptions implements SubscriptionHost {
     return this.#subscriptions.size
   }
 
-  /** Number of stored pairs of a handler stream and a subscription query, counted in both maps. Shows leaks in tests. */
+  /** Number of (handler, subscription query) pairs, summed over both indexes. Tests use it to detect leaks. */
   get entries(): number {
     let entries = 0
     for (const { providers } of this.#subscriptions.values()) entries += providers.size
@@ -63,7 +65,10 @@ export class Subscriptions implements SubscriptionHost {
     return call
   }
 
-  /** Begins a subscription query and tells all its handlers. Throws if no handler exists or is expected, or a limit is reached. */
+  /**
+   * Starts a subscription query and announces it to all its handlers. Throws AXONIQ-5000 if no handler exists or is expected, AXONIQ-5007
+   * if the id is in use, and AXONIQ-1900 if a limit is reached.
+   */
   open(description: SubscriptionDescription): SubscriptionQuery {
     const { clientId, subscriptionQuery } = description
     this.shared.admission.checkMessage(this.context, clientId, () =>
@@ -76,7 +81,7 @@ export class Subscriptions implements SubscriptionHost {
     return subscription
   }
 
-  /** The subscriber has left: the handlers are told to stop. */
+  /** Ends a subscription query and unsubscribes it at its handlers. Idempotent. */
   close(subscription: SubscriptionQuery): void {
     if (this.#subscriptions.get(subscription.id) !== subscription) return
     this.#subscriptions.delete(subscription.id)
@@ -105,7 +110,7 @@ export class Subscriptions implements SubscriptionHost {
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
 
-  /** A handler for the initial result may have registered. `isLate`: the subscription query must not wait any longer. */
+  /** Tries again to request an initial result that had no handler. If `isLate`, the request has waited too long and fails. */
   retry(subscription: SubscriptionQuery, isLate: boolean): void {
     const { query, subscriber, waitingRequest } = subscription
     if (waitingRequest === undefined) return
@@ -114,7 +119,7 @@ export class Subscriptions implements SubscriptionHost {
     else subscriber.initialResultFailed('AXONIQ-5000', `No handler for query: ${query}`)
   }
 
-  /** Passes a `SubscriptionQueryResponse` on to its subscriber. */
+  /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, unsubscribes it at the handler. */
   respond(provider: QueryHandler, response: Buffer): void {
     const { subscriptionIdentifier, kind } = scanSubscriptionQueryResponse(response)
     const subscription = this.#subscriptions.get(subscriptionIdentifier)
@@ -127,7 +132,7 @@ export class Subscriptions implements SubscriptionHost {
     else remoteCaller.responded(provider, subscriptionIdentifier, response)
   }
 
-  /** False: the id is already in use. */
+  /** Registers a subscription query from another node. Returns false if the id is already in use. */
   addRemoteCaller(id: string, remoteCaller: RemoteSubscriptionCaller): boolean {
     if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) return false
     this.#remoteCallers.set(id, remoteCaller)
@@ -138,19 +143,22 @@ export class Subscriptions implements SubscriptionHost {
     this.#remoteCallers.delete(id)
   }
 
-  /** Another node has ended a subscription query. */
+  /** Terminates a subscription query that another node has ended. */
   end(id: string, code: ErrorCode, reason: string): void {
     const subscription = this.#subscriptions.get(id)
-    const message = `The subscription query ${subscription?.query} was cancelled: ${reason}`
+    const message = `Subscription query ${subscription?.query} was cancelled: ${reason}`
     subscription?.subscriber.terminated(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
   }
 
-  /** Tells a new handler of the active subscription queries. */
+  /** Announces the active subscription queries of one name to a new handler. */
   replay(provider: QueryHandler, query: string): void {
     for (const subscription of [...(this.#ofQuery.get(query) ?? [])]) this.#tell(subscription, provider)
   }
 
-  /** Updates go on from other handlers, or when this one is back. So subscribers get an error only if the initial result is missing. */
+  /**
+   * Removes a closed handler. Updates continue from other handlers, or from this one once it reconnects, so a subscriber receives an error
+   * only if its initial result is lost.
+   */
   providerClosed(provider: QueryHandler, reason: string): void {
     const subscriptions = this.#ofProvider.get(provider)
     this.#ofProvider.delete(provider)
@@ -169,12 +177,12 @@ export class Subscriptions implements SubscriptionHost {
     return this.shared.randomId()
   }
 
-  /** False: there is no handler. */
+  /** Requests the initial result from one instance of every component. Returns false if there is no handler. */
   #ask(subscription: SubscriptionQuery, request: Buffer): boolean {
     const chosen = this.handlers.select(subscription.query, queryOf(subscription.subscriptionQuery))
     const message = providerRequest(request)
     for (const { stream } of chosen) {
-      // A handler that answers must know the subscription query, so that it is also told of its end.
+      // Announce the subscription query first, so that the handler is also notified when it ends.
       this.#tell(subscription, stream)
       subscription.askInitialResult(stream, message)
     }
@@ -184,21 +192,21 @@ export class Subscriptions implements SubscriptionHost {
   #check({ id, query, request }: SubscriptionDescription, providers: number): void {
     const { subscriptionsMax } = this.shared.options
     if (providers === 0 && !this.awaited.canHold(query)) {
-      // Clients recognise this error by its description and by the status CANCELLED, which differs from the usual status of the code.
+      // Clients recognize this error by its description and by the status CANCELLED, which is not the usual status for this code.
       throw new ServerError('AXONIQ-5000', `No handler for query: ${query}`, {
         status: GrpcStatus.CANCELLED,
         description: 'AXONIQ-5000'
       })
     }
     if (this.#subscriptions.has(id) || this.#remoteCallers.has(id)) {
-      const message = `A subscription query with the id ${id} is still active. Give every one an id of its own.`
+      const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       throw new ServerError('AXONIQ-5007', message)
     }
     const held = this.shared.heldBySubscriptions
     if (!held.hasRoom(request.length * REQUEST_COPIES))
       throw new ServerError('AXONIQ-1900', held.refusal(query))
     if (this.shared.subscriptions.active >= subscriptionsMax) {
-      const message = `${subscriptionsMax} subscription queries are in progress on this server, which is the limit. Send ${query} again later.`
+      const message = `Too many subscription queries are in progress on this server (the limit is ${subscriptionsMax}). Retry ${query} later.`
       throw new ServerError('AXONIQ-1900', message)
     }
   }
@@ -213,7 +221,7 @@ export class Subscriptions implements SubscriptionHost {
     return subscription
   }
 
-  /** Tells each stream only once. */
+  /** Announces a subscription query to a handler, at most once. */
   #tell(subscription: SubscriptionQuery, provider: QueryHandler): void {
     if (provider.isClosed || subscription.providers.has(provider)) return
     put(this.#ofProvider, provider, subscription)

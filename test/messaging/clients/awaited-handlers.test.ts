@@ -40,7 +40,7 @@ t.test('messages for a handler that is expected to connect', async t => {
     t.notOk(awaited.hold('order', '3'), 'after 10 s the handler is no longer expected')
   })
 
-  t.test('wait for any handler while another node has not yet listed its handlers', async t => {
+  t.test('wait for any handler while another node has not reported its handlers yet', async t => {
     const { awaited, retried } = awaitedWith()
     awaited.unsettled()
     awaited.expect('known')

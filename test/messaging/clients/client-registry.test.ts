@@ -25,7 +25,7 @@ t.test('a stream id contains the client id, and one client may have two streams'
   t.equal(clients.tagsOf('default', 'a').get('region'), 'us')
 })
 
-t.test('clients of different contexts are kept apart', async t => {
+t.test('clients of different contexts are isolated', async t => {
   const { clients } = registry()
   clients.connect('default', client('a', [['region', 'eu']]))
   t.equal(clients.tagsOf('other', 'a').size, 0)
@@ -45,7 +45,7 @@ t.test('a context has tags only while a connected client has some', async t => {
   t.equal(clients.hasTags('default'), false)
 })
 
-t.test('listeners are told once about each connected and disconnected client', async t => {
+t.test('listeners are notified once of each connect and disconnect', async t => {
   const { clients, clock } = registry()
   const heard: string[] = []
   clients.addListener({

@@ -2,7 +2,7 @@ import t from 'tap'
 import { dispatchMany, handler } from '../command-fixtures.js'
 import { Answers, command, commandResponse, defaultOptions, messagingWith } from '../fixtures.js'
 
-t.test('registrations of command handlers', async t => {
+t.test('command handler registrations', async t => {
   t.test('a stream keeps the client id and component name of its first registration', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands, { clientId: 'first' })
@@ -97,8 +97,8 @@ t.test('registrations of command handlers', async t => {
   })
 })
 
-t.test('the end of a handler stream', async t => {
-  t.test('queued commands go to other handlers in order, delivered ones fail', async t => {
+t.test('when a handler stream closes', async t => {
+  t.test('queued commands are rerouted in order, and delivered ones fail', async t => {
     const { messaging } = messagingWith()
     const leaving = handler(messaging.commands, { clientId: 'leaving', permits: 2 })
     const answers = new Answers()
@@ -124,7 +124,7 @@ t.test('the end of a handler stream', async t => {
     t.equal(messaging.commands.stats.rerouted, 4)
   })
 
-  t.test('queued commands are answered with AXONIQ-4000 when no handler is left', async t => {
+  t.test('queued commands fail with AXONIQ-4000 if no handler is left', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands, { permits: 0 })
     const answers = new Answers()
@@ -133,7 +133,7 @@ t.test('the end of a handler stream', async t => {
     t.same(answers.codes, ['AXONIQ-4000', 'AXONIQ-4000', 'AXONIQ-4000'])
   })
 
-  t.test('queued commands are answered with AXONIQ-1900 if other handlers have full queues', async t => {
+  t.test("queued commands fail with AXONIQ-1900 if the other handlers' queues are full", async t => {
     const { messaging } = messagingWith({ commands: { ...defaultOptions.commands, waitingMax: 3 } })
     const leaving = handler(messaging.commands, { clientId: 'leaving', permits: 0 })
     const answers = new Answers()

@@ -4,7 +4,7 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { dispatchMany, handler } from '../command-fixtures.js'
 import { Answers, command, commandResponse, messagingWith } from '../fixtures.js'
 
-t.test('delivery of commands and answers', async t => {
+t.test('delivery of commands and responses', async t => {
   t.test('a command reaches its handler unchanged, including unknown fields', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands)
@@ -12,7 +12,7 @@ t.test('delivery of commands and answers', async t => {
     const sent = Buffer.concat([command({ id: 'c1' }), Buffer.from([0xa2, 0x06, 3, 1, 2, 3])])
     messaging.commands.dispatch('default', sent, answers.reply)
     const [received] = out.written
-    t.ok(received?.includes(sent), 'the bytes are copied, not encoded again')
+    t.ok(received?.includes(sent), 'the bytes are copied, not re-encoded')
     const envelope = decodeMessage(CommandProviderInbound, received!)
     t.equal(envelope.instructionId, '', 'the envelope has no instruction id')
     t.same(answers.bytes, [])
@@ -22,7 +22,7 @@ t.test('delivery of commands and answers', async t => {
     t.equal(messaging.commands.inProgress, 0)
   })
 
-  t.test('an error of the handler reaches the caller unchanged', async t => {
+  t.test("a handler's error response reaches the caller unchanged", async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
     const answers = new Answers()
@@ -33,7 +33,7 @@ t.test('delivery of commands and answers', async t => {
     t.equal(messaging.commands.stats.handlerErrors, 1)
   })
 
-  t.test('an answer to an unknown or already answered command is dropped', async t => {
+  t.test('a response to an unknown or completed command is dropped', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
     const answers = new Answers()
@@ -45,20 +45,23 @@ t.test('delivery of commands and answers', async t => {
     t.equal(messaging.commands.stats.lateResponses, 2)
   })
 
-  t.test('a command may be answered over any stream of its context, but of no other context', async t => {
-    const { messaging } = messagingWith()
-    handler(messaging.commands)
-    const foreign = handler(messaging.commands, { context: 'other' })
-    const second = handler(messaging.commands, { names: ['something else'] })
-    const answers = new Answers()
-    messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
-    foreign.stream.respond(commandResponse('c1'))
-    t.equal(answers.bytes.length, 0)
-    second.stream.respond(commandResponse('c1'))
-    t.equal(answers.bytes.length, 1)
-  })
+  t.test(
+    "a response is accepted on any stream of the command's context, but not from another context",
+    async t => {
+      const { messaging } = messagingWith()
+      handler(messaging.commands)
+      const foreign = handler(messaging.commands, { context: 'other' })
+      const second = handler(messaging.commands, { names: ['something else'] })
+      const answers = new Answers()
+      messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+      foreign.stream.respond(commandResponse('c1'))
+      t.equal(answers.bytes.length, 0)
+      second.stream.respond(commandResponse('c1'))
+      t.equal(answers.bytes.length, 1)
+    }
+  )
 
-  t.test('a command is delivered only after permits were granted, and permits add up', async t => {
+  t.test('a command is delivered only once there are permits, and permits accumulate', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands, { permits: 0 })
     dispatchMany(messaging.commands, 5, new Answers())
@@ -71,7 +74,7 @@ t.test('delivery of commands and answers', async t => {
   })
 
   t.test(
-    'commands are delivered by priority, including negative ones, and then in order of dispatch',
+    'commands are delivered by priority, including negative priorities, and then in dispatch order',
     async t => {
       const { messaging } = messagingWith()
       const { out, stream } = handler(messaging.commands, { permits: 0 })
@@ -94,7 +97,7 @@ t.test('delivery of commands and answers', async t => {
     }
   )
 
-  t.test('delivery pauses while the transport is behind, even if there are permits', async t => {
+  t.test('backpressure pauses delivery even if there are permits', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands)
     out.flowingMax = 3
@@ -107,7 +110,7 @@ t.test('delivery of commands and answers', async t => {
   })
 })
 
-t.test('a caller that disconnects', async t => {
+t.test('abandons the commands of a caller that disconnects', async t => {
   const { messaging } = messagingWith()
   const { out, stream } = handler(messaging.commands, { permits: 1 })
   const answers = new Answers()
@@ -120,10 +123,10 @@ t.test('a caller that disconnects', async t => {
   t.same(out.commandIds(), ['delivered'], 'the waiting command is removed')
   stream.respond(commandResponse('delivered'))
   t.equal(messaging.commands.inProgress, 0)
-  t.same(answers.bytes, [], 'the caller gets no answer')
+  t.same(answers.bytes, [], 'the caller receives no response')
 })
 
-t.test('a context that is removed', async t => {
+t.test('removing a context fails its commands and ends its streams', async t => {
   const { messaging } = messagingWith()
   const one = handler(messaging.commands, { permits: 1 })
   const two = handler(messaging.commands, { clientId: 'two', permits: 0 })
@@ -131,7 +134,7 @@ t.test('a context that is removed', async t => {
   const answers = new Answers()
   dispatchMany(messaging.commands, 20, answers)
   messaging.closeContext('default')
-  t.equal(answers.bytes.length, 20, 'every pending command is answered')
+  t.equal(answers.bytes.length, 20, 'every pending command receives a response')
   t.same(new Set(answers.codes), new Set(['AXONIQ-4000', 'AXONIQ-4001']))
   t.equal(one.out.written.length, 1, 'nothing is sent to a stream that is about to end')
   t.equal(two.out.written.length, 0)
@@ -142,7 +145,7 @@ t.test('a context that is removed', async t => {
   t.equal(answers.bytes.length, 20, 'a new context with the same name has no old commands')
 })
 
-t.test('a node that stops ends all streams and accepts no more commands', async t => {
+t.test('a stopped node ends all streams and accepts no more commands', async t => {
   const { messaging } = messagingWith()
   const { out } = handler(messaging.commands)
   const answers = new Answers()
@@ -180,7 +183,7 @@ t.test('commands are counted and timed', async t => {
   t.same([...stats.failures], [['AXONIQ-4000', 1]])
 })
 
-t.test('a command of the largest allowed size is delivered', async t => {
+t.test('a command of the maximum size is delivered', async t => {
   const { messaging } = messagingWith()
   const { out } = handler(messaging.commands)
   const data = Buffer.alloc(4 * 1024 * 1024, 7)

@@ -2,27 +2,30 @@ import t from 'tap'
 import { dispatchMany, handler } from '../command-fixtures.js'
 import { Answers, command, commandResponse, messagingWith } from '../fixtures.js'
 
-t.test('choice of the handler for a command', async t => {
-  t.test('a routing key keeps its handler while no handler changes, and keys are spread', async t => {
-    const { messaging } = messagingWith()
-    const handlers = ['one', 'two', 'three'].map(clientId => handler(messaging.commands, { clientId }))
-    for (let round = 0; round < 4; round++) {
-      for (let key = 0; key < 100; key++) {
-        messaging.commands.dispatch('default', command({ routingKey: `key ${key}` }), () => {})
+t.test('command handler selection', async t => {
+  t.test(
+    'a routing key sticks to its handler while the handlers are unchanged, and keys are spread evenly',
+    async t => {
+      const { messaging } = messagingWith()
+      const handlers = ['one', 'two', 'three'].map(clientId => handler(messaging.commands, { clientId }))
+      for (let round = 0; round < 4; round++) {
+        for (let key = 0; key < 100; key++) {
+          messaging.commands.dispatch('default', command({ routingKey: `key ${key}` }), () => {})
+        }
+      }
+      const seen = new Map<string, number>()
+      for (const [index, { out }] of handlers.entries()) {
+        t.ok(out.written.length >= 60, `a fair share: ${out.written.length} of 400`)
+        for (const { processingInstructions } of out.commands()) {
+          const key = JSON.stringify(processingInstructions[0]?.value)
+          t.equal(seen.get(key) ?? index, index) || t.bailout()
+          seen.set(key, index)
+        }
       }
     }
-    const seen = new Map<string, number>()
-    for (const [index, { out }] of handlers.entries()) {
-      t.ok(out.written.length >= 60, `a fair share: ${out.written.length} of 400`)
-      for (const { processingInstructions } of out.commands()) {
-        const key = JSON.stringify(processingInstructions[0]?.value)
-        t.equal(seen.get(key) ?? index, index) || t.bailout()
-        seen.set(key, index)
-      }
-    }
-  })
+  )
 
-  t.test('without a routing key, the message id chooses the handler', async t => {
+  t.test('without a routing key, the message id determines the handler', async t => {
     const { messaging } = messagingWith()
     const handlers = ['one', 'two'].map(clientId => handler(messaging.commands, { clientId }))
     const answers = new Answers()
@@ -33,7 +36,7 @@ t.test('choice of the handler for a command', async t => {
     t.same(handlers.map(({ out }) => out.written.length).sort(), [0, 3])
   })
 
-  t.test('a handler whose tags match the metadata is preferred, whatever the routing key', async t => {
+  t.test('a handler whose tags match the metadata is preferred, regardless of the routing key', async t => {
     const { messaging } = messagingWith()
     const connect = (clientId: string, tags: [string, string][], context = 'default') =>
       messaging.clients.connect(context, {

@@ -8,19 +8,22 @@ import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query
 const LARGE = 'x'.repeat(100_000)
 const LIMITS = { heldBytesMax: 450_000 }
 
-t.test('large commands fill their memory, and small ones still pass', async t => {
-  const { commands } = messagingWith({ commands: { ...defaultOptions.commands, ...LIMITS } }).messaging
-  const { stream } = handler(commands, { permits: 0 })
-  const answers = new Answers()
-  dispatchMany(commands, 4, answers, { routingKey: LARGE })
-  dispatchMany(commands, 100, answers)
-  t.same(answers.codes, ['AXONIQ-1900'])
-  t.match(answers.all[0]?.errorMessage?.message, /held-bytes-max/)
-  stream.close('gone')
-  t.equal(commands.heldBytes, 0)
-})
+t.test(
+  'small commands are still accepted when large ones have exhausted their share of the budget',
+  async t => {
+    const { commands } = messagingWith({ commands: { ...defaultOptions.commands, ...LIMITS } }).messaging
+    const { stream } = handler(commands, { permits: 0 })
+    const answers = new Answers()
+    dispatchMany(commands, 4, answers, { routingKey: LARGE })
+    dispatchMany(commands, 100, answers)
+    t.same(answers.codes, ['AXONIQ-1900'])
+    t.match(answers.all[0]?.errorMessage?.message, /held-bytes-max/)
+    stream.close('gone')
+    t.equal(commands.heldBytes, 0)
+  }
+)
 
-t.test('queries, and the errors that they keep for their callers, are limited in bytes', async t => {
+t.test('queries and their retained error responses count against the byte budget', async t => {
   const { queries } = queriesWith(LIMITS)
   const answering = new Handler(queries)
   const callers = ['a', 'b', 'c', 'd'].map(id => {
@@ -40,7 +43,7 @@ t.test('queries, and the errors that they keep for their callers, are limited in
   t.equal(queries.heldBytes, 0)
 })
 
-t.test('subscription queries are limited in bytes', async t => {
+t.test('subscription queries count against a byte budget', async t => {
   const { queries } = queriesWith(LIMITS)
   new Handler(queries)
   const [first, second] = [new Subscriber(queries), new Subscriber(queries)]
@@ -52,7 +55,7 @@ t.test('subscription queries are limited in bytes', async t => {
   t.equal(queries.heldBytes, 0)
 })
 
-t.test('statistics do not keep huge names', async t => {
+t.test('statistics do not retain huge names', async t => {
   const [timers, counts] = [new TimerTable(), new SubscriptionCountTable()]
   timers.record('default', 'order', LARGE, 'handler', 1)
   counts.get(LARGE)

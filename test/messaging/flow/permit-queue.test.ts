@@ -30,7 +30,7 @@ t.test('nothing is sent without permits, and each item costs one permit', async 
   t.equal(queue.sent, 3)
 })
 
-t.test('items are sent by priority, and then in order of arrival', async t => {
+t.test('items are sent by priority, and then in arrival order', async t => {
   const { queue, sent } = queueOf()
   queue.offer('0a', 0)
   queue.offer('-1', -1)
@@ -42,7 +42,7 @@ t.test('items are sent by priority, and then in order of arrival', async t => {
   t.same(sent, ['9', '5a', '5b', '0a', '0b', '-1'])
 })
 
-t.test('10,000 items may wait; those with a higher priority are accepted up to 11,000', async t => {
+t.test('the queue accepts 10,000 items, or 11,000 if they have a positive priority', async t => {
   const { queue } = queueOf()
   for (let item = 0; item < 10_000; item++) t.equal(queue.offer(`${item}`), 'queued') || t.bailout()
   t.equal(queue.offer('soft', 0), 'refused')
@@ -62,7 +62,7 @@ t.test('the hard limit is rounded up', async t => {
   t.equal(queue.offer('one too many', 1), 'refused')
 })
 
-t.test('permits add up without a limit, including the largest 64-bit number', async t => {
+t.test('permits accumulate without overflow, even with the largest 64-bit integer', async t => {
   const { queue } = queueOf()
   queue.addPermits(Number.MAX_SAFE_INTEGER)
   queue.addPermits(Number.MAX_SAFE_INTEGER)
@@ -73,7 +73,7 @@ t.test('permits add up without a limit, including the largest 64-bit number', as
   t.equal(queue.permits, Number.MAX_SAFE_INTEGER - 1)
 })
 
-t.test('nothing is sent while the transport is behind, even if there are permits', async t => {
+t.test('nothing is sent during backpressure, even if there are permits', async t => {
   const { queue, sent, flow } = queueOf()
   queue.addPermits(100)
   flow(false)
@@ -82,14 +82,14 @@ t.test('nothing is sent while the transport is behind, even if there are permits
   queue.addPermits(1)
   t.same(sent, ['a'])
   queue.resume()
-  t.same(sent, ['a', 'b'], 'the transport is still behind, so only one more item is sent')
+  t.same(sent, ['a', 'b'], 'backpressure persists, so only one more item is sent')
   queue.offer('c')
   flow(true)
   queue.resume()
   t.same(sent, ['a', 'b', 'c'])
 })
 
-t.test('a paused queue sends only messages that belong to earlier items', async t => {
+t.test('a paused queue sends only items with infinite priority', async t => {
   const { queue, sent } = queueOf()
   queue.addPermits(10)
   queue.pause()
@@ -100,7 +100,7 @@ t.test('a paused queue sends only messages that belong to earlier items', async 
   t.same(sent, ['more of an old one', 'new'])
 })
 
-t.test('a waiting item can be removed', async t => {
+t.test('a queued item can be removed', async t => {
   const { queue, sent } = queueOf()
   for (const item of ['a', 'b', 'c', 'd']) queue.offer(item)
   queue.offer('high', 7)
@@ -114,7 +114,7 @@ t.test('a waiting item can be removed', async t => {
   t.same(sent, ['high'])
 })
 
-t.test('an item that became obsolete while it waited costs no permit', async t => {
+t.test('an item that becomes obsolete in the queue costs no permit', async t => {
   const sent: string[] = []
   const queue = new PermitQueue<string>({
     waitingMax: 10,
@@ -127,7 +127,7 @@ t.test('an item that became obsolete while it waited costs no permit', async t =
   t.equal(queue.permits, 0)
 })
 
-t.test('an item that is offered during a send waits for its turn', async t => {
+t.test('an item offered during a send is sent afterwards, in order', async t => {
   const sent: string[] = []
   const queue = new PermitQueue<string>({
     waitingMax: 10,
@@ -143,7 +143,7 @@ t.test('an item that is offered during a send waits for its turn', async t => {
   t.same(sent, ['a', 'from a', 'b'])
 })
 
-t.test('a send that throws does not stop the queue', async t => {
+t.test('an exception from send does not stall the queue', async t => {
   const sent: string[] = []
   const queue = new PermitQueue<string>({
     waitingMax: 10,
@@ -157,7 +157,7 @@ t.test('a send that throws does not stop the queue', async t => {
   t.equal(queue.offer('good'), 'sent')
 })
 
-t.test('after any series of operations the queue agrees with a sorted list', async () => {
+t.test('the queue matches a sorted-list model after any sequence of operations', async () => {
   const step = fc.oneof(
     fc.record({ kind: fc.constant('offer' as const), value: fc.integer({ min: -3, max: 3 }) }),
     fc.record({ kind: fc.constant('permits' as const), value: fc.integer({ min: 0, max: 4 }) }),

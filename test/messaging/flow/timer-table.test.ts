@@ -1,7 +1,7 @@
 import t from 'tap'
 import { TimerTable } from '../../../src/messaging/flow/timer-table.js'
 
-t.test('a timer keeps the count, the total and the longest recent duration', async t => {
+t.test('a timer tracks the count, the total and the recent maximum', async t => {
   const table = new TimerTable()
   table.record('default', 'order', 'caller', 'handler', 5)
   table.record('default', 'order', 'caller', 'handler', 3)
@@ -17,13 +17,13 @@ t.test('a timer keeps the count, the total and the longest recent duration', asy
   t.match(
     [...table.values()],
     [{ count: 2, totalMs: 8, durations: { maxMs: 0 } }, {}],
-    'the longest recent duration has expired'
+    'the recent maximum has expired'
   )
   table.removeContext('default')
   t.equal(table.size, 1)
 })
 
-t.test('the table of timers is bounded: a new timer replaces the oldest', async t => {
+t.test('a full timer table evicts its oldest timer', async t => {
   const table = new TimerTable(3)
   for (const source of ['a', 'b', 'c', 'd']) table.record('default', 'order', source, 'handler', 1)
   t.same(
@@ -33,7 +33,7 @@ t.test('the table of timers is bounded: a new timer replaces the oldest', async 
   t.equal(table.evicted, 1)
 })
 
-t.test('the timers of a client are removed with the client', async t => {
+t.test('removing a client removes its timers', async t => {
   const table = new TimerTable()
   table.record('default', 'order', 'a', 'h', 1)
   table.record('default', 'order', 'b', 'h', 1)

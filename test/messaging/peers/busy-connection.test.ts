@@ -5,7 +5,7 @@ import { Answers, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
-t.test('a subscription query continues over a busy connection that is not falling behind', async t => {
+t.test('a subscription query survives on a busy link that keeps making progress', async t => {
   const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const handler = new Handler(cluster.get('a').queries)
@@ -25,7 +25,7 @@ t.test('a subscription query continues over a busy connection that is not fallin
   t.equal(subscriber.written.length, 51)
 })
 
-t.test('a query with too many unsent responses between two nodes fails, others continue', async t => {
+t.test('a query whose responses congest a link fails, and other messages are unaffected', async t => {
   const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
   const cluster = new TestCluster(['a', 'b'], { peers })
   const asked = new Handler(cluster.get('a').queries)
@@ -40,7 +40,7 @@ t.test('a query with too many unsent responses between two nodes fails, others c
   for (let n = 0; n < 30; n++) asked.answer('q1', 'x'.repeat(100))
   stream.respond(commandResponse('c1'))
   cluster.network.settle()
-  t.same(answers.codes, [''], 'the command is answered')
+  t.same(answers.codes, [''], 'the command succeeds')
   t.equal(caller.results.at(-1), 'AXONIQ-1900')
   t.equal(caller.outcome, 'ended')
   t.equal(asked.calls.at(-1), 'cancel q1')
@@ -48,7 +48,7 @@ t.test('a query with too many unsent responses between two nodes fails, others c
 })
 
 t.test(
-  'a handler that leaves while it receives subscription queries grants the other node no extra permits',
+  'subscription query messages for a departed handler do not earn the other node extra permits',
   async t => {
     const queryPermits = { initial: 10, renewal: 5, threshold: 5 }
     const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, queryPermits } })

@@ -29,7 +29,7 @@ t.test('event processors', async t => {
     t.same(a.told.slice(2), ['releaseSegment 0'])
   })
 
-  t.test('are refused an operation while a node does not answer, and the list names that node', async t => {
+  t.test('reject operations while a node is unresponsive, and the list names that node', async t => {
     const cluster = new TestCluster(['a', 'b'])
     const b = connectProcessor(cluster.get('b'), 'on b')
     const late = <T>(promise: Promise<T>) => {
@@ -40,12 +40,12 @@ t.test('event processors', async t => {
     t.same(status?.silentNodes, ['a'])
     await t.rejects(late(cluster.get('b').processors.pause(processorIdentity)), {
       code: 'AXONIQ-1500',
-      message: /a did not answer/
+      message: /No response from a,/
     })
     t.same(b.told, [])
   })
 
-  t.test('report the error of their client to the node that asked', async t => {
+  t.test("report a client's error to the requesting node", async t => {
     const cluster = new TestCluster(['a', 'b'])
     connectProcessor(cluster.get('a'), 'on a').answer('failure')
     const pausing = cluster.get('b').processors.pause(processorIdentity)
@@ -61,7 +61,7 @@ t.test('any node can ask a client to reconnect', async t => {
   t.equal(await cluster.finish(cluster.get('b').requestReconnect('nobody', 'test')), false)
 })
 
-t.test('a topology subscriber is told when handlers on other nodes come and go', async t => {
+t.test('a topology subscriber is notified when handlers on other nodes come and go', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const known = handler(cluster.get('a').commands, { clientId: 'known' })
   cluster.network.settle()

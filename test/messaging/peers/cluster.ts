@@ -8,7 +8,7 @@ export interface TestNode {
   readonly messaging: Messaging
 }
 
-/** Nodes that serve clients of `default` and are connected in memory. They share one clock. */
+/** An in-memory cluster whose nodes all serve the context `default` and share one clock. */
 export class TestCluster {
   readonly clock = new ManualClock()
   readonly network = new Network()
@@ -44,7 +44,7 @@ export class TestCluster {
     return node
   }
 
-  /** Ends the node without closing its connections, as a killed process does. */
+  /** Stops a node without closing its connections, like a killed process. */
   kill(name: string): void {
     this.#nodes.delete(name)
     this.network.serve(name, [])
@@ -56,7 +56,7 @@ export class TestCluster {
     return this.#nodes.get(name)!.messaging
   }
 
-  /** Delivers all messages between the nodes until the promise is settled. */
+  /** Delivers messages between the nodes until the promise settles. */
   async finish<T>(promise: Promise<T>): Promise<T> {
     let isOver = false
     const end = () => {
@@ -70,7 +70,7 @@ export class TestCluster {
     return promise
   }
 
-  /** Only running nodes are connected. */
+  /** Returns the cluster view, in which only running nodes are connected. */
   #peers(): MessagingPeers {
     return {
       contexts: () => {

@@ -6,7 +6,7 @@ import { Answers, command, commandResponse } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { TestCluster } from './cluster.js'
 
-t.test('a command reaches its handler on another node, and the caller gets the answer', async t => {
+t.test('a command reaches its handler on another node, and the caller receives the response', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()
@@ -21,7 +21,7 @@ t.test('a command reaches its handler on another node, and the caller gets the a
   t.equal(cluster.get('a').commands.inProgress + cluster.get('b').commands.inProgress, 0)
 })
 
-t.test('all nodes choose the same handler for a routing key, whatever the load factors', async t => {
+t.test('all nodes select the same handler for a routing key, regardless of the load factors', async t => {
   const names = ['a', 'b', 'c']
   const cluster = new TestCluster(names)
   const handlers = names.flatMap((name, index) =>
@@ -42,10 +42,10 @@ t.test('all nodes choose the same handler for a routing key, whatever the load f
       owners.set(`${key}`, owner)
     }
   }
-  t.ok(new Set(owners.values()).size > 4, 'all nodes have a share')
+  t.ok(new Set(owners.values()).size > 4, 'every node receives a share')
 })
 
-t.test('nodes tell each other the tags of their handlers', async t => {
+t.test('nodes exchange the tags of their handlers', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const a = cluster.get('a')
   const tagged = { clientId: 'eu', componentName: 'orders', version: '', tags: new Map([['region', 'eu']]) }
@@ -63,10 +63,10 @@ t.test('nodes tell each other the tags of their handlers', async t => {
     return [eu, us, late].map(({ out }) => out.written.splice(0).length)
   }
   t.same(send('eu'), [10, 0, 0])
-  t.same(send('asia'), [0, 0, 10], 'tags that another node learned after the handler are used too')
+  t.same(send('asia'), [0, 0, 10], 'tags that arrive after the handler has registered also apply')
 })
 
-t.test('permits and priorities of a handler apply to the commands of all nodes together', async t => {
+t.test("a handler's permits and priorities apply across the commands from all nodes", async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   const { out, stream } = handler(cluster.get('a').commands, { permits: 1 })
   cluster.network.settle()
@@ -113,11 +113,11 @@ t.test('callers on another node get the same error codes as callers on the same 
   t.equal(answers.codes.at(-1), 'AXONIQ-4000')
   stream.close('left')
   cluster.network.settle()
-  t.same(answers.codes.slice(3), ['AXONIQ-4000', 'AXONIQ-4000'], 'waiting commands have no other handler')
+  t.same(answers.codes.slice(3), ['AXONIQ-4000', 'AXONIQ-4000'], 'the queued commands have no other handler')
   t.equal(cluster.get('b').commands.inProgress, 0)
 })
 
-t.test('commands for a slow node wait up to a limit and do not delay other handlers', async t => {
+t.test('commands for a slow node are queued up to a limit and do not delay other handlers', async t => {
   const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, waitingMax: 2 } })
   const { out } = handler(cluster.get('a').commands)
   const near = handler(cluster.get('b').commands, { clientId: 'near', names: ['other'] })
@@ -162,7 +162,7 @@ t.test('when a handler leaves, delivered commands fail and the others go to anot
   )
 })
 
-t.test('when a connection between nodes breaks, sent commands fail and the others go elsewhere', async t => {
+t.test('when a link breaks, sent commands fail and queued ones are rerouted', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const answers = new Answers()
   const { out } = handler(cluster.get('a').commands, { permits: 1 })
@@ -182,7 +182,7 @@ t.test('when a connection between nodes breaks, sent commands fail and the other
   cluster.network.settle()
   cluster.get('b').commands.dispatch('default', command({ id: 'again' }), answers.reply)
   cluster.network.settle()
-  t.same(out.commandIds(), ['again'], 'the connection is opened again')
+  t.same(out.commandIds(), ['again'], 'the link is reopened')
 })
 
 t.test('commands of a caller that disconnects are no longer delivered', async t => {
@@ -238,10 +238,10 @@ t.test('a node that has just started waits a limited time for the handlers of ot
   cluster.network.settle()
   t.same([out.commandIds(), answers.codes], [['c1'], ['AXONIQ-4000']])
   messaging.commands.dispatch('default', command({ name: 'unknown' }), answers.reply)
-  t.equal(answers.codes.length, 2, 'later a missing handler is reported at once')
+  t.equal(answers.codes.length, 2, 'afterwards, a missing handler is reported immediately')
 })
 
-t.test('connections of a context close when it is removed, and open again when it returns', async t => {
+t.test('the links of a context close when it is removed, and reopen when it is recreated', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()

@@ -6,7 +6,7 @@ import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
-t.test('a node that stops loses no command and no query, even if it had the only handlers', async t => {
+t.test('a stopping node loses no commands or queries, even if it hosted the only handlers', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   const answers = new Answers()
   const callers: Caller[] = []
@@ -19,7 +19,7 @@ t.test('a node that stops loses no command and no query, even if it had the only
       cluster.get(node).queries.query('default', queryRequest({ id: `q${sent}` }), caller)
     }
   }
-  /** A client that answers its messages after a delay, and reconnects to `b` when it is asked to. */
+  /** Connects a client that responds after a delay, and reconnects to `b` on request. */
   const work = (node: string) => {
     const { out: platform, session } = connect(cluster.get(node), { clientId: 'worker' })
     const { out, stream } = handler(cluster.get(node).commands, { clientId: 'worker' })
@@ -96,7 +96,7 @@ t.test('after a node was killed, commands for its handlers wait until their clie
   t.same(
     answers.codes,
     ['AXONIQ-4001', 'AXONIQ-4000'],
-    'the same as on one node if no client was asked to reconnect'
+    'as on a single node, if no client was asked to reconnect'
   )
 })
 
@@ -105,7 +105,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   const a = cluster.get('a')
   const worker = handler(a.commands)
   const asked = new Handler(a.queries)
-  // The node cannot stop before this command is answered.
+  // The node cannot stop until this command has completed.
   const busy = handler(a.commands, { clientId: 'busy', names: ['slow'] })
   a.commands.dispatch('default', command({ name: 'slow' }), () => {})
   t.equal(busy.out.written.length, 1)
@@ -124,7 +124,7 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   t.same([answers.codes, caller.results], [['AXONIQ-4000'], ['AXONIQ-5000']])
 })
 
-t.test('a node that stops answers at once all commands that wait for another node', async t => {
+t.test('a stopped node immediately fails all commands that are queued for another node', async t => {
   const permits = { initial: 1, renewal: 1, threshold: 0 }
   const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, commandPermits: permits } })
   handler(cluster.get('a').commands)
@@ -155,7 +155,7 @@ t.test('messages that a moving client did not receive wait until it registers on
     t.equal(awaited.waiting, 1, 'the message waits until the client registers again')
 })
 
-t.test('a node that stops still serves a client that was on its way there', async t => {
+t.test('a stopping node still serves a client that had already been directed to it', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const a = cluster.get('a')
   const worker = handler(cluster.get('b').commands, { clientId: 'worker' })

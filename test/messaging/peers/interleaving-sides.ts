@@ -4,22 +4,22 @@ import { Answers, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import type { TestCluster } from './cluster.js'
 
-/** A command or query handler, as the test uses it. */
+/** A command or query handler under test. */
 export interface Worker {
   granted: number
   answered: number
-  /** One handler of each component gets a query. */
+  /** Each query goes to one handler per component. */
   readonly component: string
   readonly queue: { pause(): void; unpause(): void }
-  /** Ids of the messages that the handler received, in order. */
+  /** Returns the ids of the messages that the handler has received, in order. */
   readonly got: () => string[]
-  /** Number of messages that used a permit. */
+  /** Returns the number of permits used. */
   readonly used: () => number
   permit(permits: number): void
   answer(id: string): void
   subscribe(): void
   unsubscribe(): void
-  /** Asks the client of this handler to reconnect. */
+  /** Asks the handler's client to reconnect. */
   move(): void
   leave(): void
 }

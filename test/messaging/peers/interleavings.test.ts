@@ -13,7 +13,7 @@ const ofWorker = (kind: string, weight: number) => ({
   arbitrary: fc.record({ kind: fc.constant(kind), index })
 })
 
-/** All actions of clients and the network that may occur in any order. */
+/** The client and network actions, which may occur in any order. */
 const action = fc.oneof(
   {
     weight: 4,
@@ -42,11 +42,11 @@ interface Action {
   readonly count?: number
 }
 
-/** So few permits that messages nearly always wait between the nodes. */
+/** With so few permits, messages are almost always queued between the nodes. */
 const permits = { initial: 1, renewal: 1, threshold: 0 }
 const narrow = { commandPermits: permits, queryPermits: permits }
 
-/** Runs the script, lets all messages arrive, and returns a description of the first error. */
+/** Runs the script, delivers all messages, and returns a description of the first violation, if any. */
 function play(side: Side, script: readonly Action[], isNarrow: boolean): string | undefined {
   const cluster = new TestCluster(names, {
     peers: { ...DEFAULT_PEER_OPTIONS, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
@@ -85,7 +85,8 @@ function play(side: Side, script: readonly Action[], isNarrow: boolean): string 
     } else if (kind === 'break' && node !== other) cluster.network.break(node, other)
     else if (kind === 'pass') cluster.clock.advance(count)
     for (const worker of workers)
-      if (worker.used() > worker.granted) return 'a handler got more messages than it has permits'
+      if (worker.used() > worker.granted)
+        return 'a handler received more messages than it granted permits for'
   }
   for (const worker of workers) worker.queue.unpause()
   for (let round = 0; round < 30; round++) {
@@ -111,7 +112,7 @@ function permit(worker: Worker | undefined, count: number): void {
   worker.permit(count)
 }
 
-/** Returns false if the handler has answered all its messages. */
+/** Responds to the handler's next message. Returns false if there is none. */
 function answerNext(worker: Worker | undefined): boolean {
   const id = worker?.got()[worker.answered]
   if (worker === undefined || id === undefined) return false
@@ -134,19 +135,19 @@ function problemOf(side: Side, workers: readonly Worker[], sent: readonly Sent[]
   for (const { id, answers, isOver, isAbandoned } of sent) {
     if (isAbandoned) continue
     const got = answers()
-    // A query may be answered by each component.
+    // A query may receive one response per component.
     if (!isOver() || got.length === 0 || (got.length > 1 && side === commands))
-      return `${id} was answered ${got.length} times: ${got}`
+      return `${id} received ${got.length} responses: ${got}`
     for (const one of got)
       if (one !== `${id}: answer to ${id}` && !/^AXONIQ-(4000|4001|5000)$/.test(one))
         return `${id} got ${got}`
     if (got[0]?.endsWith('000') === true && delivered.some(entry => entry.startsWith(`${id} `)))
-      return `${id} was delivered, but its answer says that it has no handler`
+      return `${id} was delivered, but failed with "no handler"`
   }
   return undefined
 }
 
-/** Describes what a node still stores after all clients have disconnected. */
+/** Describes any state that a node has leaked after all clients disconnected. */
 function remainderOf(cluster: TestCluster): string | undefined {
   for (const name of names) {
     const node = cluster.get(name)
@@ -160,7 +161,8 @@ function remainderOf(cluster: TestCluster): string | undefined {
       registrations: [...commands.registrations(), ...queries.registrations()].length,
       subscriptions: queries.subscriptions.size + queries.subscriptions.entries
     }
-    if (Object.values(counts).some(count => count !== 0)) return `left on ${name}: ${JSON.stringify(counts)}`
+    if (Object.values(counts).some(count => count !== 0))
+      return `leaked on ${name}: ${JSON.stringify(counts)}`
     // Each of the two other nodes has one observer for commands, and two for queries (handlers and subscription queries).
     if (commands.observers.size !== 2 || queries.observers.size !== 4)
       return `${name} has ${commands.observers.size} command observers and ${queries.observers.size} query observers, expected 2 and 4`
@@ -169,13 +171,16 @@ function remainderOf(cluster: TestCluster): string | undefined {
 }
 
 for (const [what, side] of Object.entries({ commands, queries })) {
-  t.test(`${what} are delivered once, within permits, and answered, in any order of events`, async () => {
-    fc.assert(
-      fc.property(fc.array(action, { minLength: 10, maxLength: 100 }), fc.boolean(), (script, isNarrow) => {
-        const problem = play(side, script, isNarrow)
-        if (problem !== undefined) throw new Error(problem)
-      }),
-      { numRuns: Number(process.env.RUNS ?? 150) }
-    )
-  })
+  t.test(
+    `${what} are delivered once, within their permits, and completed under any interleaving`,
+    async () => {
+      fc.assert(
+        fc.property(fc.array(action, { minLength: 10, maxLength: 100 }), fc.boolean(), (script, isNarrow) => {
+          const problem = play(side, script, isNarrow)
+          if (problem !== undefined) throw new Error(problem)
+        }),
+        { numRuns: Number(process.env.RUNS ?? 150) }
+      )
+    }
+  )
 }

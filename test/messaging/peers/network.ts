@@ -2,14 +2,14 @@ import type { NodeCallListener, NodeCallRequest, NodeCalls, OutgoingCall } from 
 import type { GrpcMethod, StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, ServerError } from '../../../src/wire/index.js'
 
-/** One direction of a call, with the messages that were sent but have not arrived. */
+/** One direction of a call, with its messages in flight. */
 class Lane {
   readonly events: { readonly tell: () => void; readonly bytes: number }[] = []
   #isBehind = false
 
   constructor(private readonly network: Network) {}
 
-  /** Returns false if the messages under way fill the window. */
+  /** Enqueues a message. Returns false if the messages in flight fill the window. */
   send(tell: () => void, bytes = 0): boolean {
     this.events.push({ tell, bytes })
     if (this.events.length >= this.network.windowMax) this.#isBehind = true
@@ -20,7 +20,7 @@ class Lane {
     return this.events.reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
-  /** Returns true if the writer had to wait and may now continue. */
+  /** Records an arrival. Returns true if the writer was blocked and may now continue. */
   arrived(): boolean {
     const hasCaughtUp = this.#isBehind && this.events.length === 0
     if (hasCaughtUp) this.#isBehind = false
@@ -32,7 +32,7 @@ class Call implements OutgoingCall {
   readonly toServer: Lane
   readonly toCaller: Lane
   isOver = false
-  /** Drops all messages under way and all later ones. */
+  /** Whether the connection is cut, which drops all current and future messages. */
   #isCut = false
   #server: StreamListener | undefined
 
@@ -67,7 +67,7 @@ class Call implements OutgoingCall {
   pause(): void {}
   resume(): void {}
 
-  /** Breaks the connection. Each side is told when its event is delivered. */
+  /** Breaks the connection. Each side learns of it when its event is delivered. */
   break(): void {
     if (this.#isCut) return
     this.#isCut = true
@@ -143,11 +143,11 @@ class Call implements OutgoingCall {
   }
 }
 
-/** Calls between nodes in memory. A message arrives only when a test delivers it, and in order within one direction of a call. */
+/** An in-memory network between nodes. A message arrives only when the test delivers it, and in order within each direction of a call. */
 export class Network {
-  /** Messages that may be under way in one direction of a call before the writer has to wait. */
+  /** Number of messages in flight in one direction of a call at which the writer sees backpressure. */
   windowMax = Number.POSITIVE_INFINITY
-  /** Bytes of answers that may be under way to a caller before its call is ended. */
+  /** Number of response bytes in flight to a caller at which its call is terminated. */
   unsentBytesMax = Number.POSITIVE_INFINITY
   readonly #calls = new Set<Call>()
   readonly #methods = new Map<string, readonly GrpcMethod[]>()
@@ -170,7 +170,7 @@ export class Network {
     }
   }
 
-  /** Delivers one message or event. Returns false if none is under way. */
+  /** Delivers one message or event. Returns false if none is in flight. */
   step(choose: (count: number) => number = () => 0): boolean {
     const ready: [Call, Lane][] = []
     for (const call of this.#calls) {
@@ -187,10 +187,10 @@ export class Network {
   /** Delivers all messages. */
   settle(): void {
     for (let step = 0; step < 1_000_000; step++) if (!this.step()) return
-    throw new Error('the nodes do not stop sending messages')
+    throw new Error('the nodes never stop sending messages')
   }
 
-  /** Delivers everything that one node has sent to others, and no other messages. */
+  /** Delivers all messages sent by one node, and no others. */
   arrive(from: string): void {
     for (const call of this.#calls) {
       const lane = call.from === from ? call.toServer : call.to === from ? call.toCaller : undefined

@@ -4,7 +4,7 @@ import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
-t.test('a query reaches its handler on another node, and the caller gets all responses', async t => {
+t.test('a query reaches its handler on another node, and the caller receives all responses', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const handler = new Handler(cluster.get('a').queries)
   cluster.network.settle()
@@ -21,7 +21,7 @@ t.test('a query reaches its handler on another node, and the caller gets all res
   t.equal(cluster.get('a').queries.inProgress + cluster.get('b').queries.inProgress, 0)
 })
 
-t.test('one instance of each component gets the query, preferably one on the same node', async t => {
+t.test('one instance of each component receives the query, preferably a local one', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   const near = new Handler(cluster.get('b').queries, { clientId: 'near', component: 'one' })
   const far = new Handler(cluster.get('a').queries, { clientId: 'far', component: 'one' })
@@ -42,10 +42,10 @@ t.test('one instance of each component gets the query, preferably one on the sam
   cluster.get('c').queries.query('default', queryRequest({ id: 'q3' }), new Caller())
   cluster.network.settle()
   t.equal(near.calls.length + far.calls.length, 3)
-  t.equal(far.calls.length, 1, 'handlers on other nodes take turns')
+  t.equal(far.calls.length, 1, 'remote handlers are used round-robin')
 })
 
-t.test('a handler of a streaming query sends only as fast as its caller on another node reads', async t => {
+t.test('a streaming handler sends only as fast as its caller on another node reads', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const handler = new Handler(cluster.get('a').queries)
   cluster.network.settle()
@@ -55,7 +55,7 @@ t.test('a handler of a streaming query sends only as fast as its caller on anoth
   caller.isBehind = true
   for (let n = 0; n < 32; n++) handler.answer('q1')
   cluster.network.settle()
-  t.same(handler.log, ['query q1', 'flow q1 32'], 'a caller that is behind grants nothing more')
+  t.same(handler.log, ['query q1', 'flow q1 32'], 'no more permits are granted during backpressure')
   caller.isBehind = false
   query?.resume()
   cluster.network.settle()
@@ -84,7 +84,7 @@ t.test('a streaming query has one source, even if its handlers are on different 
   t.equal(caller.outcome, 'ended')
 })
 
-t.test('two applications with the same client id are two handlers on other nodes too', async t => {
+t.test('two applications with the same client id remain separate handlers on other nodes', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const one = new Handler(cluster.get('a').queries, { clientId: 'same', component: 'one' })
   const two = new Handler(cluster.get('a').queries, { clientId: 'same', component: 'two' })
@@ -154,7 +154,7 @@ t.test('a query that was not delivered goes to another instance, or waits for on
   t.same(back.calls, ['query q2'])
 })
 
-t.test('when a connection between nodes breaks, the query fails and is cancelled', async t => {
+t.test('when a link breaks, the query fails and is cancelled', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const handler = new Handler(cluster.get('a').queries)
   cluster.network.settle()
@@ -164,7 +164,7 @@ t.test('when a connection between nodes breaks, the query fails and is cancelled
   cluster.network.break('a', 'b')
   cluster.network.settle()
   t.same([caller.results, caller.outcome], [['AXONIQ-4001'], 'ended'])
-  t.same(handler.calls, ['query q1', 'cancel q1'], 'the handler is told to cancel')
+  t.same(handler.calls, ['query q1', 'cancel q1'], 'the handler receives a cancellation')
   t.equal(cluster.get('a').queries.inProgress, 0)
 })
 
@@ -193,11 +193,11 @@ t.test('a subscription query', async t => {
     t.same(
       one.calls.slice(-2),
       ['unsubscribe s1', 'unsubscribe s1'],
-      'an unknown subscription is answered with an unsubscribe'
+      'an update for an unknown subscription triggers an unsubscribe'
     )
   })
 
-  t.test('continues after a broken connection between nodes is restored', async t => {
+  t.test('continues after a broken link is restored', async t => {
     const cluster = new TestCluster(['a', 'b'])
     const handler = new Handler(cluster.get('a').queries)
     cluster.network.settle()
@@ -215,7 +215,7 @@ t.test('a subscription query', async t => {
     t.same(subscriber.results, ['again'])
   })
 
-  t.test('fails alone when its subscriber or the connection cannot take its updates', async t => {
+  t.test('fails in isolation when its subscriber or the link cannot keep up with its updates', async t => {
     const peers = { ...DEFAULT_PEER_OPTIONS, unsentBytesMax: 1000 }
     const cluster = new TestCluster(['a', 'b'], { peers })
     const handler = new Handler(cluster.get('a').queries)
@@ -230,7 +230,7 @@ t.test('a subscription query', async t => {
     handler.update('s2')
     handler.update('s2')
     cluster.network.settle()
-    t.match(slow.error, { code: 'AXONIQ-0001' }, 'a subscriber without permits fails, as on one node')
+    t.match(slow.error, { code: 'AXONIQ-0001' }, 'a subscriber without permits fails, as on a single node')
     cluster.network.windowMax = 1
     for (let n = 0; n < 20; n++) handler.update('s1', 'x'.repeat(100))
     cluster.network.settle()
@@ -242,7 +242,7 @@ t.test('a subscription query', async t => {
     cluster.network.settle()
     t.equal(handler.calls.at(-1), 'query q1', 'the connection stays open')
   })
-  t.test('fails alone when its request for an initial result cannot be decoded', async t => {
+  t.test('fails in isolation when its initial-result request is malformed', async t => {
     const cluster = new TestCluster(['a', 'b'])
     const handler = new Handler(cluster.get('a').queries)
     cluster.network.settle()

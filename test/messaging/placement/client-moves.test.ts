@@ -6,7 +6,7 @@ import { Answers, command, commandResponse, messagingWith } from '../fixtures.js
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queriesWith, queryRequest } from '../query/fixtures.js'
 
-/** A client that is to move while it handles one command, and another command that waits for it. */
+/** Sets up a client that starts moving while it handles one command and has another queued. */
 function moving() {
   const { messaging, clock } = messagingWith()
   const { clients, commands, queries, platform } = messaging
@@ -20,7 +20,7 @@ function moving() {
   return { messaging, clock, asked, out, stream, answers }
 }
 
-t.test('a client that is to move first answers its current commands and gets no new ones', async t => {
+t.test('a moving client first completes its current commands and receives no new ones', async t => {
   const { messaging, clock, asked, out, stream, answers } = moving()
   t.same([out.commandIds(), asked.written.length], [['first'], 0])
   stream.respond(commandResponse('first'))
@@ -31,20 +31,23 @@ t.test('a client that is to move first answers its current commands and gets no 
   t.same(
     next.commandIds(),
     ['second'],
-    'the waiting command goes to the new stream of the client, before the old stream ends'
+    "the queued command goes to the client's new stream before the old stream closes"
   )
   elsewhere.respond(commandResponse('second'))
   t.same(answers.codes, ['', ''])
 })
 
-t.test('a client is asked to move after a time limit, and gets commands again if it stays', async t => {
-  const { clock, asked, out } = moving()
-  clock.advance(1000)
-  t.equal(asked.written.length, 1)
-  t.same(out.commandIds(), ['first'])
-  clock.advance(10_000)
-  t.same(out.commandIds(), ['first', 'second'])
-})
+t.test(
+  'a busy client is asked to reconnect after a timeout, and receives commands again if it stays',
+  async t => {
+    const { clock, asked, out } = moving()
+    clock.advance(1000)
+    t.equal(asked.written.length, 1)
+    t.same(out.commandIds(), ['first'])
+    clock.advance(10_000)
+    t.same(out.commandIds(), ['first', 'second'])
+  }
+)
 
 function ask(queries: Queries, id: string): Caller {
   const caller = new Caller()
@@ -52,7 +55,7 @@ function ask(queries: Queries, id: string): Caller {
   return caller
 }
 
-t.test('queries in progress continue before their handler moves, and new ones wait', async t => {
+t.test('queries in progress continue while their handler prepares to move, and new ones wait', async t => {
   const { queries, clients, clock } = queriesWith()
   const commands = { handlers: () => [] } as unknown as CommandRouter
   const asked: string[] = []

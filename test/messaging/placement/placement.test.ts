@@ -9,29 +9,40 @@ const client = (tags: Record<string, string> = {}) => ({
   tags: new Map(Object.entries(tags))
 })
 
-t.test('the best node for a client', async t => {
-  const node = (name: string, clients: number, sameComponent = 0, tags: Record<string, string> = {}) => ({
-    name,
-    clients,
-    sameComponent,
-    tags
-  })
-  const eu = { region: 'eu', zone: '1' }
-  const nodes = [node('a', 1), node('b', 9, 0, eu), node('c', 5, 0, { region: 'eu' })]
-  t.equal(
-    chooseNode(client({ region: 'eu', zone: '1' }), nodes, 'a')?.name,
-    'b',
-    'the node with most matching tags'
-  )
-  t.equal(chooseNode(client({ region: 'eu' }), nodes, 'a')?.name, 'c', 'then the node with fewest clients')
-  t.equal(chooseNode(client({ region: 'us' }), nodes, 'b')?.name, 'a', 'also if no tag matches')
-  const equal = [node('a', 1), node('b', 1, 1), node('c', 1)]
-  t.equal(chooseNode(client(), equal, 'c')?.name, 'b', 'then the node with fewest instances of the component')
-  t.equal(chooseNode(client(), [node('a', 1), node('c', 1)], 'c')?.name, 'c', 'then the node that was asked')
-  t.equal(chooseNode(client(), [], 'c'), undefined)
-})
+t.test(
+  'ranks nodes by matching tags, client count, component instances and the current connection',
+  async t => {
+    const node = (name: string, clients: number, sameComponent = 0, tags: Record<string, string> = {}) => ({
+      name,
+      clients,
+      sameComponent,
+      tags
+    })
+    const eu = { region: 'eu', zone: '1' }
+    const nodes = [node('a', 1), node('b', 9, 0, eu), node('c', 5, 0, { region: 'eu' })]
+    t.equal(
+      chooseNode(client({ region: 'eu', zone: '1' }), nodes, 'a')?.name,
+      'b',
+      'the node with the most matching tags'
+    )
+    t.equal(
+      chooseNode(client({ region: 'eu' }), nodes, 'a')?.name,
+      'c',
+      'then the node with the fewest clients'
+    )
+    t.equal(chooseNode(client({ region: 'us' }), nodes, 'b')?.name, 'a', 'even if no tag matches')
+    const equal = [node('a', 1), node('b', 1, 1), node('c', 1)]
+    t.equal(
+      chooseNode(client(), equal, 'c')?.name,
+      'b',
+      'then the node with the most instances of the component'
+    )
+    t.equal(chooseNode(client(), [node('a', 1), node('c', 1)], 'c')?.name, 'c', 'then the current node')
+    t.equal(chooseNode(client(), [], 'c'), undefined)
+  }
+)
 
-/** A cluster whose nodes know the number of clients on the other nodes. */
+/** Advances the clock while delivering messages, so that the nodes poll each other's client counts. */
 async function passMs(cluster: TestCluster, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1000) {
     cluster.clock.advance(1000)
@@ -39,7 +50,7 @@ async function passMs(cluster: TestCluster, ms: number): Promise<void> {
   }
 }
 
-t.test('every node sends a client to the node with the fewest clients', async t => {
+t.test('every node directs a client to the node with the fewest clients', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   for (const id of ['1', '2']) connect(cluster.get('a'), { clientId: id })
   connect(cluster.get('b'), { clientId: '3' })
@@ -49,7 +60,7 @@ t.test('every node sends a client to the node with the fewest clients', async t 
   t.same(
     [place('a'), place('a'), place('a')].sort(),
     ['a', 'b', 'c'],
-    'clients that are still on their way are counted'
+    'clients that have not connected yet are counted'
   )
   t.throws(() => cluster.get('a').placement.place('unknown', client()), { code: 'AXONIQ-1302' })
   await passMs(cluster, 4000)
@@ -59,7 +70,7 @@ t.test('every node sends a client to the node with the fewest clients', async t 
   t.equal(place('a'), 'b')
 })
 
-t.test('no client is sent to a stopping node, even when another node reports its clients late', async t => {
+t.test('no client is directed to a stopping node, even if a stale load report arrives late', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   await passMs(cluster, 2000)
   connect(cluster.get('a'))
@@ -77,10 +88,10 @@ t.test('no client is sent to a stopping node, even when another node reports its
   t.same(place(), ['a', 'c'])
   cluster.network.arrive('c')
   await turn()
-  t.same(place(), ['a', 'c'], 'the late answer was sent before the message that the node stops')
+  t.same(place(), ['a', 'c'], 'the late response predates the shutdown announcement')
 })
 
-t.test('a client that connects to the node that chose itself is counted once', async t => {
+t.test('a client that a node directs to itself is counted once', async t => {
   const cluster = new TestCluster(['a', 'b'])
   await passMs(cluster, 1000)
   const { placement } = cluster.get('a')
@@ -116,10 +127,10 @@ t.test('clients are rebalanced a few at a time, and no client moves twice', asyn
   t.equal(Math.max(...moves.values()), 1)
   const moved = moves.size
   await passMs(cluster, 100_000)
-  t.equal(moves.size, moved, 'then no client moves any more')
+  t.equal(moves.size, moved, 'no more clients move afterwards')
 })
 
-t.test('no client is moved when balancing is switched off', async t => {
+t.test('no client is moved when balancing is disabled', async t => {
   const balancing = { ...DEFAULT_PEER_OPTIONS.balancing, enabled: false }
   const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, balancing } })
   const clients = [1, 2, 3, 4].map(n => connect(cluster.get('a'), { clientId: `${n}` }))

@@ -7,7 +7,7 @@ import { defaultOptions, FakeStream, messagingWith } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 
 t.test('heartbeats', async t => {
-  t.test('are sent every 500 ms after 5 s, without an id, to client versions that answer them', async t => {
+  t.test('are sent every 500 ms after 5 s, without an id, to client versions that support them', async t => {
     const { messaging, clock } = messagingWith()
     const young = connect(messaging)
     const old = connect(messaging, { clientId: 'old', version: '4.2.0' })
@@ -33,7 +33,7 @@ t.test('heartbeats', async t => {
     t.equal(out.written.length, 2)
   })
 
-  t.test('do not close a client because the server itself was paused', t => {
+  t.test('do not time out because the server itself was paused', t => {
     let nowMs = 0
     const tasks: (() => void)[] = []
     const clock: Clock = {
@@ -64,7 +64,7 @@ t.test('heartbeats', async t => {
     t.same(silent, [], 'no client is reported after a minute in which the process was paused')
     nowMs += 1000
     check()
-    t.same(silent, [heard], 'the client had time to answer')
+    t.same(silent, [heard], 'the client has had time to respond')
     t.end()
   })
 
@@ -117,7 +117,7 @@ t.test('heartbeats', async t => {
     t.same(silent, ['client'])
   })
 
-  t.test('the handlers of a client that has reconnected are kept', async t => {
+  t.test('the handlers of a client that has reconnected stay registered', async t => {
     const { messaging, clock } = messagingWith()
     const old = connect(messaging)
     old.session.heartbeat()

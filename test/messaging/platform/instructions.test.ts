@@ -13,7 +13,7 @@ t.test('instructions', async t => {
     return { ...fixture, ...client, outcome, id: instruction!.instructionId, instruction }
   }
 
-  t.test('carry a random id, and complete with the result of the client', async t => {
+  t.test("carry a random id, and complete with the client's result", async t => {
     const { session, outcome, id, instruction } = await pausing()
     t.match(instruction, { request: { $case: 'pauseEventProcessor', value: { processorName: 'p' } } })
     t.not(id, '')
@@ -32,13 +32,13 @@ t.test('instructions', async t => {
     }
   })
 
-  t.test('fail at once when the client acknowledges them as unknown', async t => {
+  t.test('fail immediately when the client reports them as unsupported', async t => {
     const { session, outcome, id } = await pausing()
     session.ack(ack(id, false, 'AXONIQ-1002'))
     await t.rejects(outcome, { code: 'AXONIQ-1002' })
   })
 
-  t.test('fail with the error code of the client', async t => {
+  t.test("fail with the client's error code", async t => {
     for (const [given, code] of [
       ['AXONIQ-1004', 'AXONIQ-1004'],
       ['AXONIQ-1003', 'AXONIQ-1003'],
@@ -47,22 +47,22 @@ t.test('instructions', async t => {
     ] as const) {
       const { session, outcome, id } = await pausing()
       session.result(ack(id, false, given))
-      await t.rejects(outcome, { code, message: /client could not carry out the instruction: refused/ })
+      await t.rejects(outcome, { code, message: /client failed to execute the instruction: refused/ })
     }
   })
 
-  t.test('fail without an answer after 10 s, checked every 5 s', async t => {
+  t.test('time out after 10 s, checked every 5 s', async t => {
     const { clock, outcome, messaging, session, id } = await pausing()
     clock.advance(9999)
     t.equal(messaging.instructions.awaited, 1)
     clock.advance(5001)
-    await t.rejects(outcome, { code: 'AXONIQ-11000', message: /from client in 10000 ms/ })
+    await t.rejects(outcome, { code: 'AXONIQ-11000', message: /from client within 10000 ms/ })
     t.equal(messaging.instructions.awaited, 0)
     session.result(ack(id))
     t.equal(messaging.instructions.awaited, 0, 'a late result is ignored')
   })
 
-  t.test('are refused while 1000 others wait for an answer', async t => {
+  t.test('are rejected while 1000 responses are outstanding', async t => {
     const { messaging } = messagingWith()
     const { session } = connect(messaging)
     session.processorInfo(info('p'))

@@ -6,7 +6,7 @@ import { decodeMessage } from '../../../src/wire/index.js'
 import { Answers, command, commandResponse, FakeStream, messagingWith, testNode } from '../fixtures.js'
 import { ack, connect, info, processor } from '../platform-fixtures.js'
 
-t.test('the node answers with its own address, and tells the client to keep its connection', async t => {
+t.test('the node returns its own address and tells the client to keep its connection', async t => {
   t.same(decodeMessage(PlatformInfo, platformInfo(testNode, true)), {
     primary: {
       nodeName: 'node-1',
@@ -19,7 +19,7 @@ t.test('the node answers with its own address, and tells the client to keep its 
   })
 })
 
-t.test('the version of a client says whether it answers heartbeats and reports results', async t => {
+t.test("a client's version determines whether it supports heartbeats and reports results", async t => {
   for (const version of [
     '4.2.1',
     '4.2.10',
@@ -31,10 +31,10 @@ t.test('the version of a client says whether it answers heartbeats and reports r
     '6.1',
     '2025.2.1'
   ]) {
-    t.equal(answersHeartbeats(version), true, `${version} answers heartbeats`)
+    t.equal(answersHeartbeats(version), true, `${version} supports heartbeats`)
   }
   for (const version of ['', 'unknown', '4.2', '4.2.0', '4.1.9', '3.9', '4']) {
-    t.equal(answersHeartbeats(version), false, `${version} does not`)
+    t.equal(answersHeartbeats(version), false, `${version} does not support heartbeats`)
   }
   for (const version of ['4.6', '4.6.0', '4.7', '5.0', '2025.2.1'])
     t.equal(reportsResults(version), true, version)
@@ -91,7 +91,7 @@ t.test('a platform stream', async t => {
     await t.rejects(messaging.platform.instruct([client], request), { code: 'AXONIQ-6001' })
   })
 
-  t.test('when it ends, the handlers of the client stay', async t => {
+  t.test("when it ends, the client's handlers stay registered", async t => {
     const { messaging } = messagingWith()
     const { session } = connect(messaging)
     const handler = new FakeStream()
@@ -114,7 +114,7 @@ t.test('a platform stream', async t => {
   })
 })
 
-t.test('a request to reconnect is sent over every stream of the client', async t => {
+t.test('a reconnect request is sent on every stream of the client', async t => {
   const { messaging } = messagingWith()
   const asked: string[] = []
   messaging.platform.addListener({
@@ -131,7 +131,7 @@ t.test('a request to reconnect is sent over every stream of the client', async t
   t.same(asked, ['default operator', 'other operator'])
 })
 
-t.test('the timers of a client are removed with its last stream', async t => {
+t.test("a client's timers are removed when its last stream closes", async t => {
   const { messaging } = messagingWith()
   const client = connect(messaging, { clientId: 'handler' })
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())

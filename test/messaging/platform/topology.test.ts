@@ -7,7 +7,7 @@ t.test('topology', async t => {
   const changes = (out: FakeStream) =>
     out.instructions().map(({ request, instructionId }) => {
       t.equal(instructionId, '')
-      if (request?.$case !== 'topologyChange') throw new Error('another instruction')
+      if (request?.$case !== 'topologyChange') throw new Error('not a topology change')
       const { updateType, clientId, subscription } = request.value
       return [UpdateType[updateType], clientId, subscription?.value]
     })
@@ -63,7 +63,7 @@ t.test('topology', async t => {
     ])
   })
 
-  t.test('nothing is sent after an unsubscribe or after the end of the stream', async t => {
+  t.test('nothing is sent after an unsubscribe or after the stream has closed', async t => {
     const { messaging } = messagingWith()
     const { out, session } = connect(messaging)
     const closing = connect(messaging)
@@ -77,7 +77,7 @@ t.test('topology', async t => {
     t.equal(messaging.topology.subscribers, 0)
   })
 
-  t.test('a subscriber that is behind gets the whole topology again, so its buffer is bounded', async t => {
+  t.test('a slow subscriber receives the full topology again instead of buffered changes', async t => {
     const { messaging } = messagingWith()
     const { out, session } = connect(messaging)
     session.subscribeTopology()

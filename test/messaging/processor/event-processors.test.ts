@@ -24,7 +24,7 @@ t.test('pause and start are sent to every client that runs the processor, with o
   t.same(a.told, ['pauseEventProcessor', 'startEventProcessor'])
 })
 
-t.test('an operation ends when all clients have answered, and fails if one of them failed', async t => {
+t.test('an operation completes when all clients have responded, and fails if any of them failed', async t => {
   const { messaging, clock } = messagingWith()
   const a = connectProcessor(messaging, 'a')
   const b = connectProcessor(messaging, 'b')
@@ -54,14 +54,14 @@ t.test('an operation is only "accepted" if some clients acknowledge without a re
   t.equal(await pausing, 'accepted')
 })
 
-t.test('an operation on a processor that no client runs is refused', async t => {
+t.test('an operation on a processor that no client runs is rejected', async t => {
   const { messaging } = messagingWith()
   connectProcessor(messaging, 'a')
   const unknown = { ...processorIdentity, context: 'other' }
   for (const operation of ['pause', 'start', 'split', 'merge'] as const) {
     await t.rejects(messaging.processors[operation](unknown), {
       code: 'AXONIQ-2800',
-      message: /p in other with token store store/
+      message: /p in context other with token store store/
     })
   }
   await t.rejects(messaging.processors.move(unknown, 0, 'a'), { code: 'AXONIQ-2800' })
@@ -83,7 +83,7 @@ t.test('split chooses the largest segment, and the last one if several are equal
   t.same([a.told, b.told], [['splitEventProcessorSegment 0'], ['splitEventProcessorSegment 1']])
 })
 
-t.test('merge chooses the smallest segment, after other clients released its other half', async t => {
+t.test('merge chooses the smallest segment, after other clients have released its sibling', async t => {
   const { messaging } = messagingWith()
   const a = connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 2)] })
   const b = connectProcessor(messaging, 'b', { segmentStatus: [processorSegment(1, 2)] })
@@ -124,7 +124,7 @@ t.test('a move asks all other clients to release the segment', async t => {
   t.equal(
     await messaging.processors.move(processorIdentity, 0, 'a'),
     'success',
-    'the client has this segment already'
+    'the client already owns this segment'
   )
   t.equal(a.told.length, 1)
   await t.rejects(messaging.processors.move(processorIdentity, 0, 'c'), { code: 'AXONIQ-2802' })
@@ -138,7 +138,7 @@ t.test('balancing', async t => {
     segmentIds
   })
 
-  t.test('segments move until their numbers are as equal as the threads allow', async t => {
+  t.test('segments move until the counts are as even as the threads allow', async t => {
     t.same(threadNumberMoves([instance('a', 4, 0, 1, 2, 3), instance('b', 4)]), [
       { segmentId: 3, targetClientId: 'b' },
       { segmentId: 2, targetClientId: 'b' }
@@ -184,7 +184,7 @@ t.test('balancing', async t => {
     )
   })
 
-  t.test('each move is finished before the next begins; an unknown strategy does nothing', async t => {
+  t.test('each move completes before the next starts, and an unknown strategy does nothing', async t => {
     const { messaging } = messagingWith()
     const a = connectProcessor(messaging, 'a', {
       segmentStatus: [0, 1, 2, 3].map(id => processorSegment(id, 4)),

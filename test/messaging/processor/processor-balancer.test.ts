@@ -7,7 +7,10 @@ import {
   processorSegment
 } from '../processor-fixtures.js'
 
-/** One client has these of two segments, and another has none. Resolves with the rounds in which a segment is moved. */
+/**
+ * Runs the balancer with one client that owns the given segments (out of two) and one that owns none. Resolves with the rounds in which a
+ * segment was moved.
+ */
 async function roundsWithMoves(
   t: Test,
   { claimed = [0, 1], running = true, isPlanned = true }
@@ -32,7 +35,7 @@ async function roundsWithMoves(
   return rounds
 }
 
-t.test('an imbalance that stays is tried again with growing pauses', async t => {
+t.test('a persistent imbalance is retried with exponential backoff', async t => {
   t.same(await roundsWithMoves(t, {}), [2, 4, 8])
 })
 

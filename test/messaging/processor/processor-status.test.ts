@@ -39,7 +39,7 @@ t.test('a processor is identified by its name, context and token store', async t
   )
 })
 
-t.test('the newest status of a client is used, for 30 s', async t => {
+t.test("a client's latest report is used for 30 s", async t => {
   const { messaging, clock } = messagingWith()
   const a = connectProcessor(messaging, 'a')
   a.session.processorInfo(processorInfo({ running: false }))
@@ -50,7 +50,7 @@ t.test('the newest status of a client is used, for 30 s', async t => {
   t.same(await messaging.processors.list(), [])
 })
 
-t.test('a client reports no more than 1000 processors', async t => {
+t.test('at most 1000 processors are stored per client', async t => {
   const { messaging, clock } = messagingWith()
   const a = connectProcessor(messaging, 'a', { processorName: 'p0' })
   for (let number = 1; number < 1005; number++)
@@ -61,13 +61,13 @@ t.test('a client reports no more than 1000 processors', async t => {
   t.equal((await messaging.processors.list()).length, 1, 'a new processor replaces the oldest one')
 })
 
-t.test('the mode tells whether a processor of an old client is streaming', async t => {
+t.test('for an older client, the mode determines whether a processor is streaming', async t => {
   const { messaging } = messagingWith()
   connectProcessor(messaging, 'a', { mode: 'Tracking', isStreamingProcessor: false })
   t.match(await messaging.processors.list(), [{ isStreaming: true }])
 })
 
-t.test('10 free threads and 2 segments are a capacity of 12', async t => {
+t.test('10 free threads and 2 segments give a capacity of 12', async t => {
   const { messaging } = messagingWith()
   connectProcessor(messaging, 'a', {
     availableThreads: 10,

@@ -22,7 +22,7 @@ t.test('selecting handlers', async t => {
     t.same(caller.results, ['AXONIQ-5000'])
   })
 
-  t.test('a second query with an active id gets AXONIQ-5007, and the first is unaffected', async t => {
+  t.test('a query with a duplicate id fails with AXONIQ-5007, and the original is unaffected', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const first = new Caller()
@@ -49,7 +49,7 @@ t.test('selecting handlers', async t => {
     t.same(b.calls, ['query q1'])
   })
 
-  t.test('too many active queries, in total or in one context, are refused with AXONIQ-1900', async t => {
+  t.test('queries beyond the node limit or the context limit are rejected with AXONIQ-1900', async t => {
     for (const options of [{ inProgressMax: 2 }, { inProgressPerContextMax: 2 }]) {
       const { queries } = queriesWith(options)
       const handler = new Handler(queries)
@@ -64,14 +64,14 @@ t.test('selecting handlers', async t => {
       handler.complete('q0')
       const late = new Caller()
       queries.query('default', queryRequest({ id: 'q3' }), late)
-      t.equal(late.outcome, 'open', 'another query is accepted again')
+      t.equal(late.outcome, 'open', 'a new query is accepted again')
       t.equal(queries.stats.failures.get('AXONIQ-1900'), 1)
     }
   })
 })
 
 t.test('the request that a handler receives', async t => {
-  t.test('has the remaining time and no streaming, and is otherwise unchanged', async t => {
+  t.test('carries the remaining time, has streaming disabled, and is otherwise unchanged', async t => {
     const { queries, clock } = queriesWith()
     const handler = new Handler(queries, { permits: 0 })
     queries.query('default', queryRequest({ id: 'q1', timeoutMs: 1000 }), new Caller())
@@ -88,20 +88,23 @@ t.test('the request that a handler receives', async t => {
     )
   })
 
-  t.test('has five seconds by default, and offers streaming to handlers that support it', async t => {
-    const { queries } = queriesWith()
-    const handler = new Handler(queries)
-    queries.query('default', queryRequest({ id: 'q1', streaming: true }), new Caller())
-    const instructions = handler.queries[0]!.processingInstructions
-    t.same(
-      instructions.map(({ key, value }) => [key, value!.data!.value]),
-      [
-        [8, true],
-        [2, 5000],
-        [7, true]
-      ]
-    )
-  })
+  t.test(
+    'has a default timeout of five seconds, and enables streaming if the caller supports it',
+    async t => {
+      const { queries } = queriesWith()
+      const handler = new Handler(queries)
+      queries.query('default', queryRequest({ id: 'q1', streaming: true }), new Caller())
+      const instructions = handler.queries[0]!.processingInstructions
+      t.same(
+        instructions.map(({ key, value }) => [key, value!.data!.value]),
+        [
+          [8, true],
+          [2, 5000],
+          [7, true]
+        ]
+      )
+    }
+  )
 
   t.test('keeps its unknown fields', async t => {
     const { queries } = queriesWith()
@@ -128,7 +131,7 @@ t.test('the request that a handler receives', async t => {
     }
   )
 
-  t.test('a query that arrives with no time left fails at once', async t => {
+  t.test('a query that arrives with no time left fails immediately', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -138,7 +141,7 @@ t.test('the request that a handler receives', async t => {
     t.equal(queries.inProgress, 0)
   })
 
-  t.test('a query that never gets a permit is ended by a periodic check, streaming or not', async t => {
+  t.test('a query that never gets a permit is expired by the periodic check, streaming or not', async t => {
     for (const streaming of [false, true]) {
       const { queries, clock } = queriesWith()
       const handler = new Handler(queries, { permits: 0 })
@@ -155,7 +158,7 @@ t.test('the request that a handler receives', async t => {
 })
 
 t.test('responses to a query', async t => {
-  t.test('a result is forwarded at once and unchanged, and the completion ends the call', async t => {
+  t.test('a result is forwarded immediately and unchanged, and the completion ends the call', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -214,20 +217,17 @@ t.test('responses to a query', async t => {
     t.same(caller.results, ['AXONIQ-5003'])
   })
 
-  t.test(
-    'a query that is not streaming accepts answers over any stream, and one completion per client',
-    async t => {
-      const { queries } = queriesWith()
-      new Handler(queries, { query: 'find' })
-      const other = new Handler(queries, { query: 'something else' })
-      const caller = new Caller()
-      queries.query('default', queryRequest({ id: 'q1' }), caller)
-      other.answer('q1', 'over the other stream')
-      t.same(caller.results, ['over the other stream'])
-      other.complete('q1')
-      t.equal(caller.outcome, 'ended')
-    }
-  )
+  t.test('a non-streaming query accepts responses on any stream, and one completion per client', async t => {
+    const { queries } = queriesWith()
+    new Handler(queries, { query: 'find' })
+    const other = new Handler(queries, { query: 'something else' })
+    const caller = new Caller()
+    queries.query('default', queryRequest({ id: 'q1' }), caller)
+    other.answer('q1', 'over the other stream')
+    t.same(caller.results, ['over the other stream'])
+    other.complete('q1')
+    t.equal(caller.outcome, 'ended')
+  })
 
   t.test('a completion from a client that did not get the query is ignored', async t => {
     const { queries } = queriesWith()
@@ -249,7 +249,7 @@ t.test('responses to a query', async t => {
 })
 
 t.test('streaming queries', async t => {
-  t.test('the first handler that answers is the only source, and the other is cancelled', async t => {
+  t.test('the first handler to respond becomes the only source, and the other is cancelled', async t => {
     const { queries } = queriesWith()
     const a = new Handler(queries, { component: 'a', clientId: 'a1' })
     const b = new Handler(queries, { component: 'b', clientId: 'b1' })
@@ -280,7 +280,7 @@ t.test('streaming queries', async t => {
     t.same(a.log, [])
   })
 
-  t.test('an error does not choose the source: another component may still succeed', async t => {
+  t.test('an error does not determine the source, so another component may still succeed', async t => {
     const { queries } = queriesWith()
     const a = new Handler(queries, { component: 'a', clientId: 'a1' })
     const b = new Handler(queries, { component: 'b', clientId: 'b1' })
@@ -294,7 +294,7 @@ t.test('streaming queries', async t => {
     t.equal(caller.outcome, 'ended')
   })
 
-  t.test('an error of the chosen source is sent after its results', async t => {
+  t.test('an error from the source is sent after its results', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -332,7 +332,7 @@ t.test('flow control', async t => {
     }
   })
 
-  t.test('the grants for a slow caller are delayed until it has caught up', async t => {
+  t.test('permits are withheld until a slow caller has caught up', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -346,7 +346,7 @@ t.test('flow control', async t => {
     t.equal(caller.written.length, 32)
   })
 
-  t.test('later grants are added to a grant that waits in the queue', async t => {
+  t.test('later grants are merged into a queued grant', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 1 })
     queries.query('default', queryRequest({ id: 'q1' }), new Caller())
@@ -357,7 +357,7 @@ t.test('flow control', async t => {
     t.same(handler.log, ['query q1', 'flow q1 80'])
   })
 
-  t.test('a query is ended when its caller never reads and its handler never stops', async t => {
+  t.test('a query is terminated if its caller never reads and its handler never stops', async t => {
     const { queries } = queriesWith({ unsentBytesMax: 10_000 })
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -372,7 +372,7 @@ t.test('flow control', async t => {
     t.equal(queries.inProgress, 0)
   })
 
-  t.test('a query ends with AXONIQ-1900 if its handler has no space for flow control', async t => {
+  t.test("a query fails with AXONIQ-1900 if its handler's queue is too full for flow control", async t => {
     const { queries } = queriesWith({ waitingMax: 10 })
     const handler = new Handler(queries, { permits: 1 })
     const caller = new Caller()
@@ -385,7 +385,7 @@ t.test('flow control', async t => {
     for (let n = 0; n < 24; n++) handler.answer('q0')
     t.equal(caller.results.at(-1), 'AXONIQ-1900')
     t.equal(caller.outcome, 'ended')
-    t.equal(handler.stream.droppedCancellations, 1, 'the handler could not be told')
+    t.equal(handler.stream.droppedCancellations, 1, 'the cancellation was dropped')
   })
 })
 
@@ -401,7 +401,7 @@ t.test('cancellation by the caller', async t => {
   })
 
   t.test(
-    'a handler that has the query is told, which costs a permit; later responses are ignored',
+    'a delivered query is cancelled at the cost of a permit, and later responses are ignored',
     async t => {
       const { queries } = queriesWith()
       const handler = new Handler(queries, { permits: 2 })
@@ -418,7 +418,7 @@ t.test('cancellation by the caller', async t => {
     }
   )
 
-  t.test('flow control messages that wait are removed from the queue', async t => {
+  t.test('queued flow control messages are removed', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 1 })
     queries.query('default', queryRequest({ id: 'q1' }), new Caller())!.cancel()
@@ -438,28 +438,25 @@ t.test('cancellation by the caller', async t => {
   })
 })
 
-t.test('time limit of the server', async t => {
-  t.test(
-    'a query without an answer ends with AXONIQ-5006 at the time limit, and its handlers are cancelled',
-    async t => {
-      const { queries, clock } = queriesWith()
-      const a = new Handler(queries, { component: 'a', clientId: 'a1' })
-      const b = new Handler(queries, { component: 'b', clientId: 'b1' })
-      const caller = new Caller()
-      queries.query('default', queryRequest({ id: 'q1', timeoutMs: 3_600_000 }), caller)
-      a.complete('q1')
-      clock.advance(299_999)
-      t.same(caller.results, [])
-      clock.advance(5001)
-      t.same(caller.results, ['AXONIQ-5006'])
-      t.equal(caller.outcome, 'ended')
-      t.same(b.calls, ['query q1', 'cancel q1'])
-      t.same(a.calls, ['query q1'])
-      t.equal(queries.inProgress, 0)
-    }
-  )
+t.test("the server's timeout", async t => {
+  t.test('a query without a response times out with AXONIQ-5006, and its handlers are cancelled', async t => {
+    const { queries, clock } = queriesWith()
+    const a = new Handler(queries, { component: 'a', clientId: 'a1' })
+    const b = new Handler(queries, { component: 'b', clientId: 'b1' })
+    const caller = new Caller()
+    queries.query('default', queryRequest({ id: 'q1', timeoutMs: 3_600_000 }), caller)
+    a.complete('q1')
+    clock.advance(299_999)
+    t.same(caller.results, [])
+    clock.advance(5001)
+    t.same(caller.results, ['AXONIQ-5006'])
+    t.equal(caller.outcome, 'ended')
+    t.same(b.calls, ['query q1', 'cancel q1'])
+    t.same(a.calls, ['query q1'])
+    t.equal(queries.inProgress, 0)
+  })
 
-  t.test('the TIMEOUT of the caller is not enforced after delivery', async t => {
+  t.test("the caller's TIMEOUT is not enforced after delivery", async t => {
     const { queries, clock } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -484,7 +481,7 @@ t.test('durations are recorded per query, caller and handler', async t => {
   t.equal(queries.stats.rates.get('default')?.count, 1)
 })
 
-t.test('a request that cannot be decoded changes nothing', async t => {
+t.test('a malformed request changes nothing', async t => {
   const { queries } = queriesWith()
   const payload = Buffer.of(34, 3, 10, 5, 65)
   const metaData = Buffer.of(42, 1, 0xff)

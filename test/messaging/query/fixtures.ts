@@ -19,10 +19,10 @@ import {
 } from '../../../src/wire/generated/query.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 
-/** The client side of a stream. It keeps all messages that it receives. */
+/** The client side of a stream. Records all messages that it receives. */
 export class FakeStream implements OutboundStream {
   readonly written: Buffer[] = []
-  /** If true, every write reports that the transport is behind. */
+  /** Whether writes signal backpressure. */
   isBehind = false
   outcome: 'open' | 'ended' | 'failed' = 'open'
   error: unknown
@@ -67,7 +67,7 @@ export interface HandlerOptions {
   readonly context?: string
 }
 
-/** The handler side of a stream. It logs what it receives as text, and can send responses. */
+/** A fake query handler that logs the messages that it receives and can send responses. */
 export class Handler {
   readonly out = new FakeStream()
   readonly stream: QueryHandlerStream
@@ -89,7 +89,7 @@ export class Handler {
     return this.out.written.map(message => decodeMessage(QueryProviderInbound, message).request!)
   }
 
-  /** `query q1`, `flow q1 32`, `cancel q1`, `subscribe s1`, and so on. */
+  /** The received messages as text: `query q1`, `flow q1 32`, `cancel q1`, `subscribe s1`, and so on. */
   get log(): string[] {
     return this.inbound.map(text)
   }

@@ -6,14 +6,14 @@ import { Caller, FakeStream, Handler, queriesWith, queryRequest, subscriptionReq
 
 const MiB = 1024 * 1024
 
-/** The message as a view of a large read buffer, as it arrives from the network. */
+/** Returns the message as a view into a large read buffer, the way it arrives from the network. */
 function received(message: Buffer): Buffer {
   const chunk = Buffer.alloc(MiB)
   message.copy(chunk, 1000)
   return chunk.subarray(1000, 1000 + message.length)
 }
 
-t.test('a long-running query keeps only its own request in memory, not the whole read buffer', async t => {
+t.test('a long-running query retains only its own request, not the whole read buffer', async t => {
   const { queries } = queriesWith()
   new Handler(queries)
   const request = queryRequest({ streaming: true })
@@ -22,7 +22,7 @@ t.test('a long-running query keeps only its own request in memory, not the whole
   t.ok(query!.request.buffer.byteLength < MiB)
 })
 
-t.test('a long-running subscription query keeps only its own request in memory too', async t => {
+t.test('a long-running subscription query also retains only its own request', async t => {
   const opened: SubscriptionDescription[] = []
   const host = {
     randomId: () => '',

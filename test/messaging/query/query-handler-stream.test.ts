@@ -4,7 +4,7 @@ import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-strea
 import { ServerError } from '../../../src/wire/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from './fixtures.js'
 
-t.test('permits of a query handler', async t => {
+t.test('query handler permits', async t => {
   t.test('nothing is sent before the first permit', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 0 })
@@ -25,7 +25,7 @@ t.test('permits of a query handler', async t => {
     t.same(handler.log, ['query q1', 'flow q1 32', 'cancel q1'])
   })
 
-  t.test('the largest 64-bit number of permits is accepted', async t => {
+  t.test('the largest 64-bit permit count is accepted', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: Number.MAX_SAFE_INTEGER })
     handler.stream.addPermits('handler', Number.MAX_SAFE_INTEGER)
@@ -34,7 +34,7 @@ t.test('permits of a query handler', async t => {
   })
 })
 
-t.test('the queue of a query handler', async t => {
+t.test("a query handler's queue", async t => {
   t.test('orders queries by priority, and then by arrival', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 0 })
@@ -66,7 +66,7 @@ t.test('the queue of a query handler', async t => {
   )
 
   t.test(
-    'refuses queries with AXONIQ-1900 when it is full, and cancels handlers that already got them',
+    'rejects queries with AXONIQ-1900 when full, and cancels them at handlers that already have them',
     async t => {
       const { queries } = queriesWith({ waitingMax: 10 })
       const a = new Handler(queries, { component: 'a', clientId: 'a1' })
@@ -80,7 +80,7 @@ t.test('the queue of a query handler', async t => {
       t.equal(b.stream.queue.waiting, 10)
       const urgent = new Caller()
       queries.query('default', queryRequest({ id: 'q11', priority: 1 }), urgent)
-      t.equal(urgent.outcome, 'open', 'queries with a higher priority have a limit that is a tenth higher')
+      t.equal(urgent.outcome, 'open', 'the limit is 10% higher for queries with a positive priority')
       const tooMuch = new Caller()
       queries.query('default', queryRequest({ id: 'q12', priority: 1 }), tooMuch)
       t.same(tooMuch.results, ['AXONIQ-1900'])
@@ -88,7 +88,7 @@ t.test('the queue of a query handler', async t => {
     }
   )
 
-  t.test('sends nothing while the transport is behind', async t => {
+  t.test('sends nothing during backpressure', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     handler.out.isBehind = true
@@ -101,7 +101,7 @@ t.test('the queue of a query handler', async t => {
     t.same(handler.log.slice(0, 2), ['query q1', 'flow q1 32'])
   })
 
-  t.test('reports its number of waiting queries and its permits', async t => {
+  t.test('reports its length and its permits', async t => {
     const { queries } = queriesWith()
     new Handler(queries, { permits: 0 })
     queries.query('default', queryRequest(), new Caller())
@@ -118,7 +118,7 @@ t.test('the queue of a query handler', async t => {
   })
 })
 
-t.test('registrations of query handlers', async t => {
+t.test('query handler registrations', async t => {
   t.test('several result names of one query are one registration', async t => {
     const { queries, topology } = queriesWith()
     const handler = new Handler(queries)
@@ -137,7 +137,7 @@ t.test('registrations of query handlers', async t => {
     t.same(caller.results, ['AXONIQ-5000'])
   })
 
-  t.test('a stream without registrations stays open, can answer and can register again', async t => {
+  t.test('a stream without registrations stays open, and can still respond and register again', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()
@@ -186,7 +186,7 @@ t.test('registrations of query handlers', async t => {
   })
 })
 
-t.test('the end of a query handler stream', async t => {
+t.test('closing a query handler stream', async t => {
   t.test('fails its unfinished queries with AXONIQ-4001, sent or not; other handlers continue', async t => {
     const { queries, topology } = queriesWith()
     const a = new Handler(queries, { component: 'a', clientId: 'a1', permits: 1 })
@@ -219,7 +219,7 @@ t.test('the end of a query handler stream', async t => {
     t.equal([...queries.handlers()].length, 1)
   })
 
-  t.test('ends a query with AXONIQ-5000 when no component that got it is left', async t => {
+  t.test('fails a query with AXONIQ-5000 when none of its components is left', async t => {
     const { queries, clients, clock } = queriesWith()
     const handlers = ['one', 'two'].map(
       name => new Handler(queries, { clientId: name, component: name, permits: 0 })
@@ -246,7 +246,7 @@ t.test('the end of a query handler stream', async t => {
     t.same(second.log, [])
   })
 
-  t.test('does not lose answers that a reconnecting client sends over its old stream', async t => {
+  t.test('does not lose responses that a reconnecting client sends on its old stream', async t => {
     const { queries } = queriesWith()
     const old = new Handler(queries)
     const callers = Array.from({ length: 10 }, () => new Caller())
@@ -266,7 +266,7 @@ t.test('the end of a query handler stream', async t => {
     t.same(young.calls, ['query new'])
   })
 
-  t.test('makes all later calls on the stream ineffective', async t => {
+  t.test('makes all later calls on the stream no-ops', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     handler.stream.close('gone')
@@ -283,7 +283,7 @@ t.test('the end of a query handler stream', async t => {
   })
 })
 
-t.test('comes early for a handler that does not read, so that its buffer stays bounded', async t => {
+t.test('is forced on a handler that does not read, so that its buffer stays bounded', async t => {
   const { queries } = queriesWith({ unsentBytesMax: 1000 })
   const handler = new Handler(queries)
   handler.out.isBehind = true
@@ -298,7 +298,7 @@ t.test('comes early for a handler that does not read, so that its buffer stays b
   t.same([...queries.handlers()], [])
 })
 
-t.test('closing of query streams', async t => {
+t.test('server-initiated closing of query streams', async t => {
   t.test('a client that missed its heartbeats loses its streams in that context', async t => {
     const { queries } = queriesWith()
     const one = new Handler(queries)
@@ -310,7 +310,7 @@ t.test('closing of query streams', async t => {
     t.equal(elsewhere.out.outcome, 'open')
   })
 
-  t.test('a removed context ends its streams, queries and subscriptions, but no others', async t => {
+  t.test("removing a context ends only that context's streams, queries and subscriptions", async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
     const elsewhere = new Handler(queries, { context: 'other' })
@@ -329,7 +329,7 @@ t.test('closing of query streams', async t => {
     t.notOk(queries.stats.rates.has('default'))
   })
 
-  t.test('a stop ends everything, and new calls are refused', async t => {
+  t.test('stopping ends everything and rejects new calls', async t => {
     const { queries, clock } = queriesWith()
     const handler = new Handler(queries)
     const caller = new Caller()

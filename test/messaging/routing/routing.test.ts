@@ -7,7 +7,7 @@ import { preferredByTags } from '../../../src/messaging/routing/tag-preference.j
 
 const md5 = (text: string) => createHash('md5').update(text, 'utf8').digest('hex')
 
-/** The routing rule in its simplest form. */
+/** A naive reference implementation of the hash ring. */
 function ownerByRule(weights: ReadonlyMap<string, number>, key: string): string | undefined {
   const nodes = [...weights].flatMap(([id, weight]) =>
     Array.from({ length: Math.max(0, weight) }, (_, number) => ({ hash: md5(`${id} #${number}`), id }))
@@ -50,7 +50,7 @@ t.test('a key belongs to the first virtual node at or after its hash', async () 
   )
 })
 
-t.test('the share of a member is proportional to its weight', async t => {
+t.test("a member's share of the keys is proportional to its weight", async t => {
   const ring = ringOf(
     new Map([
       ['light.1', 100],
@@ -74,7 +74,7 @@ t.test('when a member leaves, only its own keys move', async t => {
   }
 })
 
-t.test('among some candidates, the next virtual node of a candidate owns the key', async t => {
+t.test('when restricted to candidates, a key belongs to the next virtual node of a candidate', async t => {
   const ring = ringOf(new Map(['a.1', 'b.2', 'c.3'].map(id => [id, 50])))
   for (let key = 0; key < 200; key++) {
     const owner = ring.find(`key ${key}`, new Set(['a.1', 'c.3']))
@@ -88,16 +88,16 @@ t.test('among some candidates, the next virtual node of a candidate owns the key
   }
 })
 
-t.test('the number of virtual nodes is bounded, whatever the weight', async t => {
+t.test('the number of virtual nodes is bounded, regardless of the weight', async t => {
   const ring = new HashRing<string>()
   ring.set('greedy', 'greedy', 2_000_000_000)
   ring.set('modest', 'modest', VIRTUAL_NODES_MAX)
   let greedy = 0
   for (let key = 0; key < 2000; key++) if (ring.find(`key ${key}`) === 'greedy') greedy++
-  t.ok(greedy > 850 && greedy < 1150, `not more than the largest weight allows: ${greedy}`)
+  t.ok(greedy > 850 && greedy < 1150, `no more than the maximum weight allows: ${greedy}`)
 })
 
-t.test('an empty ring owns nothing', async t => {
+t.test('an empty ring has no owner for any key', async t => {
   t.equal(new HashRing<string>().find('key'), undefined)
 })
 
@@ -149,7 +149,7 @@ t.test(
   }
 )
 
-t.test('round robin takes turns, even when candidates come and go', async t => {
+t.test('round-robin keeps rotating when candidates come and go', async t => {
   const turns = new RoundRobin()
   const counts = new Map<string, number>()
   for (let turn = 0; turn < 9; turn++) {

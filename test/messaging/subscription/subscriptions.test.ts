@@ -53,7 +53,7 @@ t.test('a new subscription query', async t => {
     t.same(handler.log, ['subscribe s1', 'unsubscribe s1', 'subscribe s2'])
   })
 
-  t.test('is refused with AXONIQ-5007 if its identifier is active, and the first one continues', async t => {
+  t.test('is rejected with AXONIQ-5007 if its id is in use, and the original continues', async t => {
     const { queries, handler, subscriber } = subscribed()
     const second = new Subscriber(queries)
     second.subscribe('s1')
@@ -62,14 +62,14 @@ t.test('a new subscription query', async t => {
     t.same(subscriber.results, ['update'])
   })
 
-  t.test('is refused above the limit of the node', async t => {
+  t.test("is rejected above the node's limit", async t => {
     const { queries } = subscribed({ subscriptionsMax: 1 })
     const second = new Subscriber(queries)
     second.subscribe('s2')
     t.match(second.error, { code: 'AXONIQ-1900' })
   })
 
-  t.test('a request that cannot be decoded ends the call and its subscription', async t => {
+  t.test('ends, along with its call, on a malformed request', async t => {
     const { handler, subscriber } = subscribed()
     subscriber.call.onMessage(Buffer.of(0x0a, 0x7f))
     t.equal(subscriber.outcome, 'failed')
@@ -121,7 +121,7 @@ t.test('updates of a subscription query', async t => {
     t.same(subscriber.results, ['first', 'late'])
   })
 
-  t.test('end the call of a subscriber without permits, and its handlers are told', async t => {
+  t.test('end the call of a subscriber without permits, and unsubscribe it at its handlers', async t => {
     const { handler, subscriber, queries } = subscribed({}, 2)
     for (const data of ['1', '2', '3', '4']) handler.update('s1', data)
     t.same(subscriber.results, ['1', '2'])
@@ -130,21 +130,24 @@ t.test('updates of a subscription query', async t => {
     t.same(
       handler.log,
       ['subscribe s1', 'unsubscribe s1', 'unsubscribe s1'],
-      'update 4 is answered with a second unsubscribe'
+      'update 4 triggers a second unsubscribe'
     )
     t.match(queries.subscriptions, { active: 0, updates: 2 })
   })
 
-  t.test('use the permits of flow control and subscribe; negative permits are ignored', async t => {
-    const { queries } = queriesWith()
-    new Handler(queries)
-    const subscriber = new Subscriber(queries)
-    subscriber.permits(2)
-    subscriber.permits(-5)
-    subscriber.subscribe('s1', { numberOfPermits: 3 })
-    subscriber.permits(1)
-    t.equal(subscriber.call.permits, 6)
-  })
+  t.test(
+    'use the permits from both flow control and subscribe requests, ignoring negative values',
+    async t => {
+      const { queries } = queriesWith()
+      new Handler(queries)
+      const subscriber = new Subscriber(queries)
+      subscriber.permits(2)
+      subscriber.permits(-5)
+      subscriber.subscribe('s1', { numberOfPermits: 3 })
+      subscriber.permits(1)
+      t.equal(subscriber.call.permits, 6)
+    }
+  )
 
   t.test('end the call of a subscriber that has permits but does not read', async t => {
     const { handler, subscriber } = subscribed({ unsentBytesMax: 1000 }, 1_000_000)
@@ -166,7 +169,7 @@ t.test('updates of a subscription query', async t => {
     t.equal(subscriber.outcome, 'open')
   })
 
-  t.test('a complete and a completeExceptionally are forwarded, and the call stays open', async t => {
+  t.test('complete and completeExceptionally are forwarded, and the call stays open', async t => {
     const { handler, subscriber } = subscribed()
     handler.send('s1', { $case: 'complete', value: { clientId: 'handler', componentName: 'answers' } })
     const failure = { clientId: '', componentName: '', errorCode: 'AXONIQ-5001', errorMessage: undefined }
@@ -176,7 +179,7 @@ t.test('updates of a subscription query', async t => {
     t.equal(subscriber.call.permits, 98)
   })
 
-  t.test('get an unsubscribe in return if their identifier is unknown', async t => {
+  t.test('trigger an unsubscribe if their subscription id is unknown', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries, { permits: 0 })
     handler.update('never heard of')
@@ -201,7 +204,7 @@ t.test('the initial result of a subscription query', async t => {
     t.equal(subscriber.call.permits, 8)
   })
 
-  t.test('fails the call if it is requested before the subscribe', async t => {
+  t.test('fails the call if it is requested before subscribing', async t => {
     const { queries } = queriesWith()
     new Handler(queries)
     const subscriber = new Subscriber(queries)
@@ -209,7 +212,7 @@ t.test('the initial result of a subscription query', async t => {
     t.match(subscriber.error, { code: 'AXONIQ-0001' })
   })
 
-  t.test('is an error when all handlers that were asked have left', async t => {
+  t.test('is an error if all handlers from which it was requested have left', async t => {
     const { queries } = queriesWith()
     const handlers = ['a1', 'b1'].map(clientId => new Handler(queries, { clientId, component: clientId[0]! }))
     const subscriber = new Subscriber(queries)
@@ -225,7 +228,7 @@ t.test('the initial result of a subscription query', async t => {
     t.equal(subscriber.outcome, 'open')
   })
 
-  t.test('is not an error when a handler has answered before it left', async t => {
+  t.test('is not an error if a handler responded before leaving', async t => {
     const { handler, subscriber } = subscribed()
     subscriber.askInitialResult('s1')
     initialResult(handler, 's1')
@@ -234,9 +237,9 @@ t.test('the initial result of a subscription query', async t => {
   })
 })
 
-t.test('the end of a subscription query', async t => {
+t.test('ending a subscription query', async t => {
   t.test(
-    'each handler is told once after an unsubscribe, half-close or cancel; a half-close completes the call',
+    'each handler is notified once after an unsubscribe, half-close or cancel; a half-close completes the call',
     async t => {
       for (const end of ['unsubscribe', 'onHalfClose', 'onCancel'] as const) {
         const { queries, handler, subscriber } = subscribed()
@@ -263,7 +266,7 @@ t.test('the end of a subscription query', async t => {
   })
 })
 
-t.test('handlers of subscription queries that come and go', async t => {
+t.test('handler changes during a subscription query', async t => {
   t.test('a new handler gets each active subscription once', async t => {
     const { queries } = subscribed()
     const other = new Subscriber(queries)
@@ -315,7 +318,7 @@ t.test('a thousand subscription queries in a row cost no permits and leave no st
   t.match(queries.subscriptions, { total: 1000, active: 0, updates: 1000 })
 })
 
-t.test('no state is kept for a subscription and a handler after one of them has gone', async t => {
+t.test('no state remains once either the subscription or the handler is gone', async t => {
   const { queries, subscriber } = subscribed()
   const handler = new Handler(queries, { clientId: 'second' })
   const entries = () => [...queries.contexts()].map(({ subscriptions }) => subscriptions.entries)
@@ -326,8 +329,8 @@ t.test('no state is kept for a subscription and a handler after one of them has 
   t.same(entries(), [0])
 })
 
-t.test('figures of subscription queries', async t => {
-  t.test('are kept in total, per query and per component of the subscriber', async t => {
+t.test('subscription query statistics', async t => {
+  t.test('are recorded in total, per query and per subscribing component', async t => {
     const { queries, handler } = subscribed()
     const other = new Subscriber(queries)
     other.permits(10)
@@ -343,7 +346,7 @@ t.test('figures of subscription queries', async t => {
   })
 
   t.test(
-    'a new key replaces the oldest key without an active subscription, or is not kept if all are active',
+    'a new key evicts the oldest key without an active subscription, or is not stored if all are active',
     async t => {
       const table = new SubscriptionCountTable(2)
       table.get('a').active = 1

@@ -14,7 +14,7 @@ interface HandlerOptions {
   readonly permits?: number
 }
 
-/** A handler whose registration is acknowledged. */
+/** Opens a handler stream and waits for its registration to be acknowledged. */
 async function handler(client: GrpcClient, { clientId = 'handler', permits = 1000 }: HandlerOptions = {}) {
   const stream = client.commandStream()
   const subscription = {
@@ -47,7 +47,7 @@ function dispatch(client: GrpcClient, bytes: Buffer) {
 }
 
 t.test(
-  'a command reaches its handler once the registration is acknowledged, and the sender gets the answer',
+  'a command reaches its handler once the registration is acknowledged, and the caller receives the response',
   async t => {
     const { connect } = await startServer(t)
     const { stream, commands, answer } = await handler(connect())
@@ -91,7 +91,7 @@ t.test('a command is not sent to handlers in another context', async t => {
   t.match(await dispatch(connect(), command()).response, { errorCode: 'AXONIQ-4000' })
 })
 
-t.test('each instruction with an id is acknowledged, in order; without id there is no ack', async t => {
+t.test('instructions with an id are acknowledged in order, and those without one are not', async t => {
   const { connect } = await startServer(t)
   const { stream, subscription } = await handler(connect())
   stream.send({ $case: 'unsubscribe', value: subscription })
@@ -107,7 +107,7 @@ t.test('each instruction with an id is acknowledged, in order; without id there 
   )
 })
 
-t.test('an unknown instruction is refused with AXONIQ-1002, and the stream stays open', async t => {
+t.test('an unknown instruction is rejected with AXONIQ-1002, and the stream stays open', async t => {
   const { connect } = await startServer(t)
   const { stream, commands, answer } = await handler(connect())
   const newer = Buffer.concat([wrapMessage(9, Buffer.from([8, 1])), wrapMessage(6, Buffer.from('new'))])
@@ -122,7 +122,7 @@ t.test('an unknown instruction is refused with AXONIQ-1002, and the stream stays
         value: {
           instructionId: 'new',
           success: false,
-          error: { errorCode: 'AXONIQ-1002', location: 'node-1', details: [/does not know/] }
+          error: { errorCode: 'AXONIQ-1002', location: 'node-1', details: [/does not support/] }
         }
       }
     },
@@ -134,7 +134,7 @@ t.test('an unknown instruction is refused with AXONIQ-1002, and the stream stays
   t.match(await response, { errorCode: '' })
 })
 
-t.test('a malformed message is logged and refused in its ack, and the stream stays open', async t => {
+t.test('a malformed message is logged and rejected in its ack, and the stream stays open', async t => {
   const { connect, log } = await startServer(t)
   const { stream, commands, answer } = await handler(connect())
   stream.sendBytes(Buffer.from([0x0a, 0x7f]))
@@ -155,10 +155,10 @@ t.test('a malformed message is logged and refused in its ack, and the stream sta
   })
   answer('c1')
   t.match(await response, { errorCode: '' })
-  t.equal(log.lines.filter(line => line.includes('could not be processed')).length, 3)
+  t.equal(log.lines.filter(line => line.includes('failed to process a message')).length, 3)
 })
 
-t.test('a half-close ends the stream normally, and fails its unanswered commands', async t => {
+t.test('a half-close ends the stream normally, and fails its outstanding commands', async t => {
   const { connect, messaging } = await startServer(t)
   const { stream, commands } = await handler(connect())
   const { response } = dispatch(connect(), command())
@@ -188,7 +188,7 @@ t.test('after a broken connection, waiting commands go to another handler', asyn
   t.match(await responses[1], { errorCode: '', requestIdentifier: 'c2' })
 })
 
-t.test('commands in progress are answered while their handler disconnects gracefully', async t => {
+t.test('commands in progress complete while their handler disconnects gracefully', async t => {
   const { connect } = await startServer(t)
   const { stream, subscription, commands, answer } = await handler(connect())
   const caller = connect()
@@ -201,7 +201,7 @@ t.test('commands in progress are answered while their handler disconnects gracef
   for (const response of await Promise.all(responses)) t.equal(response.errorCode, '')
 })
 
-t.test('a command that still waits is removed when its caller cancels', async t => {
+t.test('a queued command is removed when its caller cancels', async t => {
   const { connect, messaging } = await startServer(t)
   const { stream, commands } = await handler(connect(), { permits: 0 })
   const { response, cancel } = dispatch(connect(), command())

@@ -22,7 +22,7 @@ import { testTransport } from '../../support/transport.js'
 export const packagePath = '/io.axoniq.axonserver.grpc'
 const deadlineMs = 5000
 
-/** A log that keeps its lines. */
+/** A logger that records its lines. */
 export class KeptLog implements Logger {
   readonly lines: string[] = []
   readonly trace = () => {}
@@ -42,7 +42,7 @@ export class KeptLog implements Logger {
   }
 }
 
-/** Messaging behind a real gRPC port, which is closed when the test is over. */
+/** Starts messaging on a real gRPC port, which is closed when the test ends. */
 export async function startServer(
   t: Test,
   changes: Partial<MessagingOptions> = {},
@@ -87,7 +87,7 @@ export async function startServer(
     clients.push(client)
     return client
   }
-  /** A client whose connection can be cut, as a broken network does. */
+  /** Connects a client whose connection can be cut to simulate a network failure. */
   const connectByWire = async (context = 'default') => {
     const sockets = new Set<Socket>()
     const proxy = createServer(near => {
@@ -108,7 +108,7 @@ export async function startServer(
   return { messaging, log, connect, connectByWire }
 }
 
-/** One connection of a client. */
+/** One client connection. */
 export class GrpcClient {
   readonly #client: Client
   readonly #metadata = new Metadata()
@@ -120,7 +120,7 @@ export class GrpcClient {
     this.#metadata.set('AxonIQ-Context', context)
   }
 
-  /** Breaks all its calls. */
+  /** Closes the connection, breaking all its calls. */
   close(): void {
     this.#client.close()
   }
@@ -176,7 +176,7 @@ export class GrpcClient {
 /** A client's end of a bidirectional stream. */
 export class HandlerCall<Out extends object, In> {
   readonly received: In[] = []
-  /** Undefined while it is open; 0 after a normal end. */
+  /** The final status: undefined while the call is open, code 0 after a normal end. */
   status: { code: number; details: string; errorCode: string | undefined } | undefined
 
   constructor(
@@ -199,7 +199,7 @@ export class HandlerCall<Out extends object, In> {
     this.call.write(message)
   }
 
-  /** Waits until this many messages have arrived. Resolves with all that were received. */
+  /** Waits until `count` messages have arrived, and resolves with all received messages. */
   async receive(count: number): Promise<In[]> {
     await until(
       () => this.received.length >= count,
@@ -211,7 +211,7 @@ export class HandlerCall<Out extends object, In> {
   async ended(): Promise<NonNullable<typeof this.status>> {
     await until(
       () => this.status !== undefined,
-      () => 'no end of the stream'
+      () => 'the stream did not end'
     )
     return this.status!
   }

@@ -30,7 +30,7 @@ function register(values: Record<string, string | number | boolean> = {}) {
   return { services, clock, settings, messaging: services.get(MessagingToken) }
 }
 
-/** A handler with one command that waits, because there is no permit for it. */
+/** Sets up a handler without permits that has one queued command. */
 function withWaitingCommand() {
   const registered = register()
   const { messaging } = registered
@@ -58,7 +58,7 @@ t.test('the plugin serves every messaging method exactly once', async t => {
   }
 })
 
-t.test('the node description comes from the properties, with the port that was bound', async t => {
+t.test('the node description uses the properties and the port that was actually bound', async t => {
   const { messaging } = register({ [`${prefix}.domain`]: 'example.com', [`${prefix}.hostname`]: 'host-1' })
   t.match(messaging.node, {
     name: 'node-1',
@@ -73,7 +73,7 @@ t.test('the node description comes from the properties, with the port that was b
   t.equal(free.messaging.node.grpcPort, 45_678)
 })
 
-t.test('the properties for commands take effect', async t => {
+t.test('the command properties take effect', async t => {
   const { messaging, clock } = register({
     [`${prefix}.command-queue-capacity-per-client`]: 1,
     [`${prefix}.messages.context-buffer-limit`]: 2,
@@ -107,7 +107,7 @@ t.test('health is WARN while commands wait for a handler without permits', async
   })
 })
 
-t.test('metrics have their new names and, unless switched off, the old ones', async t => {
+t.test('metrics have their current names and, unless disabled, their legacy names', async t => {
   const { services, messaging, stream, clock } = withWaitingCommand()
   messaging.clients.connect('default', { clientId: 'x', componentName: 'c', tags: new Map(), version: '' })
   clock.advance(250)
@@ -151,7 +151,7 @@ t.test('metrics have their new names and, unless switched off, the old ones', as
   t.ok(names.includes('axon.commands.saturation.active.count'))
 })
 
-t.test('a stop ends the streams', async t => {
+t.test('stopping the plugin ends the streams', async t => {
   const { services, settings, messaging } = register()
   const out = new FakeStream()
   messaging.commands.openHandlerStream('default', out).addPermits('handler', 1)

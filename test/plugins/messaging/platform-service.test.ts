@@ -52,24 +52,29 @@ t.test('a client registers, and is removed when it half-closes or its connection
   ])
 })
 
-t.test('a heartbeat with an id is acknowledged, also before registration and without monitoring', async t => {
-  const { connect } = await startServer(t)
-  const stream = connect().platformStream()
-  stream.send({ $case: 'heartbeat', value: {} }, 'beat 1')
-  stream.send({ $case: 'heartbeat', value: {} })
-  stream.send({ $case: 'register', value: identification }, 'registered')
-  stream.send({ $case: 'register', value: identification }, 'again')
-  stream.send(undefined, 'unknown')
-  stream.sendBytes(wrapMessage(1, Buffer.from([0x0a, 0x7f])))
-  stream.send({ $case: 'heartbeat', value: {} }, 'beat 2')
-  t.match(await stream.receive(5), [
-    { request: { $case: 'ack', value: { instructionId: 'beat 1', success: true } }, instructionId: '' },
-    { request: { value: { instructionId: 'registered', success: true } } },
-    { request: { value: { instructionId: 'again', success: true } } },
-    { request: { value: { instructionId: 'unknown', success: false, error: { errorCode: 'AXONIQ-1002' } } } },
-    { request: { value: { instructionId: 'beat 2', success: true } } }
-  ])
-})
+t.test(
+  'a heartbeat with an id is acknowledged, even before registration and with monitoring disabled',
+  async t => {
+    const { connect } = await startServer(t)
+    const stream = connect().platformStream()
+    stream.send({ $case: 'heartbeat', value: {} }, 'beat 1')
+    stream.send({ $case: 'heartbeat', value: {} })
+    stream.send({ $case: 'register', value: identification }, 'registered')
+    stream.send({ $case: 'register', value: identification }, 'again')
+    stream.send(undefined, 'unknown')
+    stream.sendBytes(wrapMessage(1, Buffer.from([0x0a, 0x7f])))
+    stream.send({ $case: 'heartbeat', value: {} }, 'beat 2')
+    t.match(await stream.receive(5), [
+      { request: { $case: 'ack', value: { instructionId: 'beat 1', success: true } }, instructionId: '' },
+      { request: { value: { instructionId: 'registered', success: true } } },
+      { request: { value: { instructionId: 'again', success: true } } },
+      {
+        request: { value: { instructionId: 'unknown', success: false, error: { errorCode: 'AXONIQ-1002' } } }
+      },
+      { request: { value: { instructionId: 'beat 2', success: true } } }
+    ])
+  }
+)
 
 t.test('a silent client is disconnected with CANCELLED, and so is its command stream', async t => {
   const heartbeat = {
@@ -106,7 +111,7 @@ t.test('a silent client is disconnected with CANCELLED, and so is its command st
   t.match(await stream.ended(), {
     code: status.CANCELLED,
     errorCode: 'AXONIQ-0001',
-    details: /No heartbeat of client in 500 ms/
+    details: /client sent no heartbeat within 500 ms/
   })
   t.match(await commands.ended(), { code: status.CANCELLED, errorCode: 'AXONIQ-0001' })
   t.same([...messaging.commands.registrations('default')], [])
@@ -124,7 +129,7 @@ t.test('the server can ask a client to reconnect', async t => {
   t.ok(log.lines.some(line => line.startsWith('info Reconnect requested: orders, clientId = client')))
 })
 
-t.test('a topology subscriber gets a reset, and then each change of the handlers', async t => {
+t.test('a topology subscriber receives a reset, and then each handler change', async t => {
   const { connect } = await startServer(t)
   const stream = register(connect())
   stream.send({ $case: 'subscribeTopologyChanges', value: {} })

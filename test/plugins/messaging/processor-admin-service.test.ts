@@ -37,7 +37,7 @@ async function start(t: Test, instructionTimeoutMs = 10_000) {
   return {
     admin,
     connect,
-    /** A client that runs processor `p` and answers instructions. */
+    /** Connects a client that runs processor `p` and responds to instructions. */
     client: async ({ clientId, info = {}, answer = 'success', version = '4.6' }: ClientOptions) => {
       const stream = connect().platformStream()
       const told: string[] = []

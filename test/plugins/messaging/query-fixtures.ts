@@ -37,16 +37,16 @@ import { testTransport } from '../../support/transport.js'
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
 const same = (bytes: Buffer) => bytes
 
-/** Waits until `condition` holds. Throws with `what` when that takes too long. */
+/** Waits until `condition` holds. Throws an error that names `what` on timeout. */
 export async function eventually(what: string, condition: () => boolean, limitMs = 5000): Promise<void> {
   const endMs = performance.now() + limitMs
   while (!condition()) {
-    if (performance.now() > endMs) throw new Error(`waited in vain: ${what}`)
+    if (performance.now() > endMs) throw new Error(`timed out waiting for: ${what}`)
     await new Promise(resolve => setImmediate(resolve))
   }
 }
 
-/** Queries behind a real gRPC server, and clients that connect to it. */
+/** The query router behind a real gRPC server, with helpers for connecting clients. */
 export class QueryWorld {
   readonly queries: Queries
   readonly #server: GrpcServer
@@ -96,7 +96,7 @@ export class QueryWorld {
     return this.#connectTo(this.#server.port)
   }
 
-  /** A connection that a test can break, as a broken network does. */
+  /** Opens a connection that a test can break to simulate a network failure. */
   async breakable(t: Test): Promise<BreakableConnection> {
     const sockets: net.Socket[] = []
     const proxy = net.createServer(near => {
@@ -214,7 +214,7 @@ export class RealHandler {
     this.send({ $case: 'queryComplete', value: { messageId: '', requestId } })
   }
 
-  /** Answers every query at once. */
+  /** Makes the handler respond to every query immediately. */
   answering(data = 'answer'): this {
     this.onInbound = request => {
       if (request.$case !== 'query') return
@@ -263,7 +263,7 @@ class RealCall {
   }
 }
 
-/** The caller of a query with a real connection. */
+/** A query caller with a real connection. */
 export class RealCaller extends RealCall {
   readonly results: string[] = []
   readonly call: ClientReadableStream<Buffer>

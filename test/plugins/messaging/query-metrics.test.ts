@@ -4,7 +4,7 @@ import { queryMetrics } from '../../../plugins/messaging/router-metrics.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../../messaging/query/fixtures.js'
 
 t.test(
-  'health shows queue and permits of every handler, and warns when queries wait without permits',
+  "health shows every handler's queue length and permits, and warns when queries are queued without permits",
   async t => {
     const { queries } = queriesWith()
     const health = routerHealth('query', queries)
@@ -52,7 +52,7 @@ function world() {
   return { queries, handler }
 }
 
-t.test('query metrics have their names since 2023.2', async t => {
+t.test('query metrics use the names introduced in 2023.2', async t => {
   const { queries, handler } = world()
   const found = values(queryMetrics(queries, false))
   const expected: Record<string, number> = {
@@ -76,7 +76,7 @@ t.test('query metrics have their names since 2023.2', async t => {
   t.notOk([...found.keys()].some(name => name.includes('Registry')))
 })
 
-t.test('query metrics also have their older names if these are switched on', async t => {
+t.test('query metrics also use their legacy names if those are enabled', async t => {
   const { queries, handler } = world()
   const found = values(queryMetrics(queries, true))
   const expected: Record<string, number> = {

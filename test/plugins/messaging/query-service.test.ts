@@ -1,7 +1,7 @@
 import t from 'tap'
 import { eventually, QueryWorld, type RealCaller, status } from './query-fixtures.js'
 
-t.test('a query is answered over gRPC', async t => {
+t.test('a query completes over gRPC', async t => {
   const world = await new QueryWorld().start(t)
   const handler = await world.handler().registered()
   handler.answering('found')
@@ -17,7 +17,7 @@ t.test('without a handler there is one response with AXONIQ-5000, and the call s
   t.equal(caller.status, undefined)
 })
 
-t.test('instructions of handlers are acknowledged', async t => {
+t.test('handler instructions are acknowledged', async t => {
   const world = await new QueryWorld().start(t)
   const handler = world.handler()
 
@@ -31,7 +31,7 @@ t.test('instructions of handlers are acknowledged', async t => {
     t.same(handler.acks, ['registered', ...Array.from({ length: 50 }, (_, n) => `i${n}`)])
   })
 
-  t.test('an unknown instruction is refused with AXONIQ-1002, and the stream stays open', async t => {
+  t.test('an unknown instruction is rejected with AXONIQ-1002, and the stream stays open', async t => {
     handler.send(undefined, 'what?')
     handler.send(undefined)
     handler.send({ $case: 'flowControl', value: { clientId: 'handler', permits: 1 } }, 'still there')
@@ -62,7 +62,7 @@ t.test('instructions of handlers are acknowledged', async t => {
   })
 })
 
-t.test('when one of two components fails, the caller still gets the answer of the other', async t => {
+t.test("when one of two components fails, the caller still receives the other's response", async t => {
   const world = await new QueryWorld().start(t)
   const fine = await world.handler({ component: 'a', clientId: 'a' }).registered()
   const broken = await world.handler({ component: 'b', clientId: 'b' }).registered()
@@ -79,7 +79,7 @@ t.test('when one of two components fails, the caller still gets the answer of th
   }
 })
 
-t.test('a cancel by the caller reaches the handler, or removes the query from its queue', async t => {
+t.test("a caller's cancellation reaches the handler, or removes the query from its queue", async t => {
   const world = await new QueryWorld().start(t)
   const handler = await world.handler({ permits: 0 }).registered()
   const queued = world.ask({ id: 'queued' })
@@ -95,7 +95,7 @@ t.test('a cancel by the caller reaches the handler, or removes the query from it
   t.equal(world.queries.inProgress, 0)
 })
 
-t.test('a broken connection of a caller cancels its queries', async t => {
+t.test("a caller's queries are cancelled when its connection breaks", async t => {
   const world = await new QueryWorld().start(t)
   const handler = await world.handler().registered()
   const { client, cut } = await world.breakable(t)
@@ -158,7 +158,7 @@ t.test('a slow caller slows down a streaming handler, and no response is lost', 
   caller.call.pause()
   await eventually('the handler gets its first permits', () => sent >= 32)
   await new Promise(resolve => setTimeout(resolve, 200))
-  t.ok(sent < 100, `${sent} responses were asked for by a caller that reads nothing`)
+  t.ok(sent < 100, `${sent} responses were requested for a caller that is not reading`)
   caller.call.resume()
   await eventually('all responses', () => caller.isEnded, 20_000)
   t.equal(caller.results.length, responses)
@@ -181,7 +181,7 @@ t.test('a query is cancelled when its caller reads nothing and the handler does 
 })
 
 t.test('subscription queries deliver updates until they end', async t => {
-  t.test('a subscriber gets all updates in order, also from a handler that registers late', async t => {
+  t.test('a subscriber receives all updates in order, even from a handler that registers late', async t => {
     const world = await new QueryWorld().start(t)
     const handler = await world.handler({ permits: 0 }).registered()
     const subscriber = world.subscribe('s1', 1000)
@@ -208,7 +208,7 @@ t.test('subscription queries deliver updates until they end', async t => {
     const subscriber = await world.subscribe('s1', 10).ended()
     t.equal(subscriber.status?.code, status.CANCELLED)
     t.same(subscriber.status?.metadata.get('axoniq-errorcode'), ['AXONIQ-5000'])
-    t.equal(subscriber.status?.details, 'AXONIQ-5000', 'as the tests of the Java connector expect it')
+    t.equal(subscriber.status?.details, 'AXONIQ-5000', "as the Java connector's tests expect")
   })
 
   t.test('a subscription ends with CANCELLED when its permits are used up', async t => {
