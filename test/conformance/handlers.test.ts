@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ConfChangeHandler } from './confchange/conf-change-handler.js'
-import { handlerFor } from './handler-for.js'
+import { createHandler } from './create-handler.js'
 import { Environment } from './interaction/environment.js'
 import { goQuote } from './interaction/go-quote.js'
 import { QuorumHandler } from './quorum/quorum-handler.js'
@@ -14,7 +14,7 @@ function run(handler: ScriptHandler, text: string): string {
 }
 
 t.test('the commands of a script determine its handler', async t => {
-  const handler = (text: string) => handlerFor(parseScript(text))
+  const handler = (text: string) => createHandler(parseScript(text))
   t.ok(handler('committed cfg=(1) idx=(2)\n----\n') instanceof QuorumHandler)
   t.ok(handler('vote\n----\n') instanceof QuorumHandler)
   for (const command of ['simple', 'enter-joint', 'leave-joint']) {
@@ -135,9 +135,11 @@ t.test('compacting twice is an error, and compacting beyond the log violates an 
 })
 
 t.test('bytes are quoted as in Go', async t => {
-  const quoted = (...parts: (string | number)[]) =>
+  const quoted = (...fragments: (string | number)[]) =>
     goQuote(
-      Buffer.concat(parts.map(each => (typeof each === 'number' ? Buffer.from([each]) : Buffer.from(each))))
+      Buffer.concat(
+        fragments.map(each => (typeof each === 'number' ? Buffer.from([each]) : Buffer.from(each)))
+      )
     )
   t.equal(quoted(), '""')
   t.equal(quoted('a "b" \\ ü ∞ 🎉'), '"a \\"b\\" \\\\ ü ∞ 🎉"')

@@ -1,13 +1,13 @@
 import t from 'tap'
 import { parseDirectiveLine } from './script/directive-line.js'
 import { parseScript } from './script/parse-script.js'
-import { replay, rewritten, type ScriptHandler } from './script/replay.js'
+import { replay, rewriteScript, type ScriptHandler } from './script/replay.js'
 import { type Directive, directivesOf } from './script/script.js'
 
 const lines = (...all: string[]) => all.map(line => `${line}\n`).join('')
 const parse = (...all: string[]) => directivesOf(parseScript(lines(...all)))
 const echo: ScriptHandler = { handle: ({ input }) => input }
-const answering = (handle: (directive: Directive) => string): ScriptHandler => ({ handle })
+const handlerFrom = (handle: (directive: Directive) => string): ScriptHandler => ({ handle })
 
 t.test('arguments are bare words, values or lists', async t => {
   const args = (text: string) => parseDirectiveLine(text).args.map(({ key, values }) => [key, ...values])
@@ -139,7 +139,7 @@ t.test('output must match exactly, and always ends with a newline', async t => {
 
 t.test('a replay stops at the first mismatch or error', async t => {
   const seen: string[] = []
-  const handler = answering(({ command }) => {
+  const handler = handlerFrom(({ command }) => {
     seen.push(command)
     if (command === 'throw') throw new Error('broken')
     return command
@@ -153,14 +153,14 @@ t.test('a replay stops at the first mismatch or error', async t => {
 
 t.test('an error never matches an expected output', async t => {
   const script = parseScript(lines('run', '----', 'Error: broken'))
-  const handler = answering(() => {
+  const handler = handlerFrom(() => {
     throw new Error('broken')
   })
   t.not(replay(script, handler), undefined)
 })
 
 t.test('rewriting changes only the outputs', async t => {
-  const handler = answering(({ command, input }) => (command === 'blank' ? 'x\n\ny' : `${input}!`))
+  const handler = handlerFrom(({ command, input }) => (command === 'blank' ? 'x\n\ny' : `${input}!`))
   const before = lines(
     '# comment',
     '',
@@ -202,20 +202,20 @@ t.test('rewriting changes only the outputs', async t => {
     'subtest end',
     '# last'
   )
-  t.equal(rewritten(parseScript(before), handler), after)
-  t.equal(rewritten(parseScript(after), handler), after, 'rewriting is idempotent')
+  t.equal(rewriteScript(parseScript(before), handler), after)
+  t.equal(rewriteScript(parseScript(after), handler), after, 'rewriting is idempotent')
   t.equal(replay(parseScript(after), handler), undefined)
 })
 
 t.test('rewriting adds an output to a directive without one', async t => {
-  t.equal(rewritten(parseScript('run\nfoo'), echo), lines('run', 'foo', '----', 'foo'))
+  t.equal(rewriteScript(parseScript('run\nfoo'), echo), lines('run', 'foo', '----', 'foo'))
 })
 
 t.test('rewriting stops at an error', async t => {
-  const handler = answering(() => {
+  const handler = handlerFrom(() => {
     throw new Error('broken')
   })
-  t.throws(() => rewritten(parseScript(lines('', 'run', '----')), handler), {
+  t.throws(() => rewriteScript(parseScript(lines('', 'run', '----')), handler), {
     message: /line 2: run: Error: broken/
   })
 })

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
-import { handlerFor } from './handler-for.js'
+import { createHandler } from './create-handler.js'
 import { parseScript } from './script/parse-script.js'
-import { type Mismatch, replay, rewritten } from './script/replay.js'
+import { type Mismatch, replay, rewriteScript } from './script/replay.js'
 import { directivesOf, type Script } from './script/script.js'
 import { ScriptError } from './script/script-error.js'
 
@@ -13,9 +13,9 @@ export interface Outcome {
 }
 
 export function replayFile(path: string): Outcome {
-  const script = parseOrWords(readFileSync(path, 'utf8'))
+  const script = parseOrError(readFileSync(path, 'utf8'))
   if (typeof script === 'string') return { commands: 0, failure: script }
-  const mismatch = replay(script, handlerFor(script))
+  const mismatch = replay(script, createHandler(script))
   const failure = mismatch === undefined ? undefined : describeMismatch(mismatch)
   return { commands: directivesOf(script).length, failure }
 }
@@ -24,11 +24,11 @@ export function replayFile(path: string): Outcome {
 export function rewriteFile(path: string): void {
   const before = readFileSync(path, 'utf8')
   const script = parseScript(before)
-  const after = rewritten(script, handlerFor(script))
+  const after = rewriteScript(script, createHandler(script))
   if (after !== before) writeFileSync(path, after)
 }
 
-function parseOrWords(text: string): Script | string {
+function parseOrError(text: string): Script | string {
   try {
     return parseScript(text)
   } catch (error) {
@@ -46,18 +46,18 @@ const CONTEXT_LINES = 3
 
 /** Formats both outputs from the first differing line to the last. */
 function describeDifference(expected: string, actual: string): string {
-  const wanted = expected.split('\n').slice(0, -1)
+  const expectedLines = expected.split('\n').slice(0, -1)
   const got = actual.split('\n').slice(0, -1)
-  const shorter = Math.min(wanted.length, got.length)
+  const shorter = Math.min(expectedLines.length, got.length)
   let same = 0
-  while (same < shorter && wanted[same] === got[same]) same++
+  while (same < shorter && expectedLines[same] === got[same]) same++
   let sameEnd = 0
-  while (sameEnd < shorter - same && wanted.at(-1 - sameEnd) === got.at(-1 - sameEnd)) sameEnd++
-  const end = wanted.length - sameEnd
+  while (sameEnd < shorter - same && expectedLines.at(-1 - sameEnd) === got.at(-1 - sameEnd)) sameEnd++
+  const end = expectedLines.length - sameEnd
   return [
-    ...wanted.slice(Math.max(0, same - CONTEXT_LINES), same).map(line => `    ${line}`),
-    ...wanted.slice(same, end).map(line => `  - ${line}`),
+    ...expectedLines.slice(Math.max(0, same - CONTEXT_LINES), same).map(line => `    ${line}`),
+    ...expectedLines.slice(same, end).map(line => `  - ${line}`),
     ...got.slice(same, got.length - sameEnd).map(line => `  + ${line}`),
-    ...wanted.slice(end, end + CONTEXT_LINES).map(line => `    ${line}`)
+    ...expectedLines.slice(end, end + CONTEXT_LINES).map(line => `    ${line}`)
   ].join('\n')
 }

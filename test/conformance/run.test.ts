@@ -12,13 +12,13 @@ function run(...args: string[]) {
 }
 
 t.test('every scenario file under a directory is replayed, regardless of its name or depth', async t => {
-  const folder = t.testdir({
+  const directory = t.testdir({
     deep: { er: { 'no-ending': RIGHT } },
     'a.txt': RIGHT,
     'b.txt~': WRONG,
     '.c': WRONG
   })
-  const { status, lines } = run(folder)
+  const { status, lines } = run(directory)
   t.equal(lines.at(-1), '2 passed, 0 failed')
   t.equal(status, 0)
 })

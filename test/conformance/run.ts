@@ -6,11 +6,11 @@ import { replayFile } from './replay-file.js'
 process.exitCode = main(process.argv[2])
 
 /** `run.js DIRECTORY`: replays all scenario files under the directory. */
-function main(folder: string | undefined): number {
-  if (folder === undefined) return refuse('usage: npm run conformance -- DIRECTORY')
-  if (!existsSync(folder)) return refuse(`directory ${folder} does not exist`)
-  const { scripts, others } = findScripts(folder)
-  for (const path of others) console.log(`${relative(folder, path)}: not a scenario file`)
+function main(directory: string | undefined): number {
+  if (directory === undefined) return fail('usage: npm run conformance -- DIRECTORY')
+  if (!existsSync(directory)) return fail(`directory ${directory} does not exist`)
+  const { scripts, others } = findScripts(directory)
+  for (const path of others) console.log(`${relative(directory, path)}: not a scenario file`)
   let commands = 0
   let failed = 0
   for (const path of scripts) {
@@ -18,15 +18,15 @@ function main(folder: string | undefined): number {
     commands += outcome.commands
     if (outcome.failure === undefined) continue
     failed++
-    console.log(`${relative(folder, path)}: ${outcome.failure}\n`)
+    console.log(`${relative(directory, path)}: ${outcome.failure}\n`)
   }
-  if (scripts.length === 0) console.log(`no scenario files found under ${folder}`)
+  if (scripts.length === 0) console.log(`no scenario files found under ${directory}`)
   console.log(`${scripts.length} files with ${commands} commands`)
   console.log(`${scripts.length - failed} passed, ${failed} failed`)
   return scripts.length === 0 || failed > 0 ? 1 : 0
 }
 
-function refuse(words: string): number {
-  console.error(words)
+function fail(message: string): number {
+  console.error(message)
   return 1
 }

@@ -12,13 +12,13 @@ export interface Layer {
   readonly needs: string
 }
 
-export interface Verdict {
+export interface RunResult {
   readonly isKilled: boolean
   /** The name of the first failing test, or how the run ended. */
   readonly by: string
 }
 
-const TESTS_OF = 'dist/test/mutation/tests-of.js'
+const RUN_TESTS = 'dist/test/mutation/run-tests.js'
 
 /** Returns the test layers, cheapest first. */
 export function layers(testdata: string | undefined): Layer[] {
@@ -26,19 +26,19 @@ export function layers(testdata: string | undefined): Layer[] {
     {
       name: 'unit tests',
       timeoutMs: 60_000,
-      args: [TESTS_OF, 'dist/test/consensus/core'],
+      args: [RUN_TESTS, 'dist/test/consensus/core'],
       needs: 'dist/test/consensus/core'
     },
     {
       name: 'scenarios',
       timeoutMs: 60_000,
-      args: [TESTS_OF, 'dist/test/scenarios'],
+      args: [RUN_TESTS, 'dist/test/scenarios'],
       needs: 'dist/test/scenarios'
     },
     {
       name: 'conformance',
       timeoutMs: 60_000,
-      args: [TESTS_OF, 'dist/test/conformance'],
+      args: [RUN_TESTS, 'dist/test/conformance'],
       needs: 'dist/test/conformance'
     },
     {
@@ -53,11 +53,11 @@ export function layers(testdata: string | undefined): Layer[] {
 
 /** Returns the runs to try for a layer. The expected test file goes first, because it nearly always kills the mutant much faster. */
 export function attempts(layer: Layer, catcher: string): readonly Layer[] {
-  if (layer.args[0] !== TESTS_OF || !existsSync(join(layer.needs, `${catcher}.test.js`))) return [layer]
+  if (layer.args[0] !== RUN_TESTS || !existsSync(join(layer.needs, `${catcher}.test.js`))) return [layer]
   return [{ ...layer, args: [...layer.args, catcher] }, layer]
 }
 
-export function isThere({ needs }: Layer, root: string): boolean {
+export function isAvailable({ needs }: Layer, root: string): boolean {
   return existsSync(join(root, needs))
 }
 
@@ -66,7 +66,7 @@ process.once('exit', () => {
   for (const child of running) child.kill('SIGKILL')
 })
 
-export function run({ args, timeoutMs }: Layer, root: string): Promise<Verdict> {
+export function run({ args, timeoutMs }: Layer, root: string): Promise<RunResult> {
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, args, {
       cwd: root,

@@ -1,10 +1,10 @@
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import ts from 'typescript'
-import { attempts, isThere, type Layer, layers, run } from './layers.js'
+import { attempts, isAvailable, type Layer, layers, run } from './layers.js'
 import type { Mutation } from './mutation.js'
 import { MUTATIONS } from './mutations/index.js'
-import { readCore, Workshop } from './workshop.js'
+import { readCore, Sandbox } from './sandbox.js'
 
 /**
  * Mutation testing: breaks one rule of the core at a time, and checks that some test layer fails.
@@ -29,16 +29,17 @@ async function main(): Promise<number> {
   )
   const survivors = outcomes.filter(({ layer }) => layer === undefined)
   const summary = `${outcomes.length - survivors.length} killed, ${survivors.length} survived`
-  if (mutations.length === MUTATIONS.length && option('--layers') === undefined) keep(outcomes, summary)
+  if (mutations.length === MUTATIONS.length && option('--layers') === undefined)
+    writeResults(outcomes, summary)
   for (const { mutation } of survivors)
     console.log(`survived: ${mutation.file}: ${mutation.name} (${mutation.catcher})`)
   console.log(summary)
   return survivors.length === 0 ? 0 : 1
 }
 
-function chosen(words: string | undefined): readonly Mutation[] {
-  if (words === undefined) return MUTATIONS
-  return MUTATIONS.filter(({ file, name }) => `${file}: ${name}`.includes(words))
+function chosen(filter: string | undefined): readonly Mutation[] {
+  if (filter === undefined) return MUTATIONS
+  return MUTATIONS.filter(({ file, name }) => `${file}: ${name}`.includes(filter))
 }
 
 /** Checks all edits up front, so that a stale one is reported immediately. */
@@ -46,7 +47,7 @@ function checkEdits(mutations: readonly Mutation[]): void {
   const wrong: string[] = []
   for (const mutation of mutations) {
     try {
-      checkSyntax(mutation, Workshop.mutate(readCore(repository, mutation.file), mutation))
+      checkSyntax(mutation, Sandbox.mutate(readCore(repository, mutation.file), mutation))
     } catch (error) {
       wrong.push((error as Error).message)
     }
@@ -66,45 +67,45 @@ function checkSyntax({ file, name }: Mutation, code: string): void {
 }
 
 function announce(layer: Layer): boolean {
-  if (isThere(layer, repository)) return true
+  if (isAvailable(layer, repository)) return true
   console.log(`skipping ${layer.name}: ${layer.needs} does not exist`)
   return false
 }
 
 async function examineAll(mutations: readonly Mutation[], used: readonly Layer[]): Promise<Outcome[]> {
-  const workshops = Array.from(
+  const sandboxes = Array.from(
     { length: Number(option('--parallel') ?? PARALLEL) },
-    () => new Workshop(repository)
+    () => new Sandbox(repository)
   )
   process.once('exit', () => {
-    for (const workshop of workshops) workshop.close()
+    for (const sandbox of sandboxes) sandbox.close()
   })
-  await expectHealthy(workshops[0]!, used)
+  await expectHealthy(sandboxes[0]!, used)
   const outcomes: Outcome[] = new Array(mutations.length)
   let next = 0
-  const work = async (workshop: Workshop) => {
+  const work = async (sandbox: Sandbox) => {
     while (next < mutations.length) {
       const at = next++
-      outcomes[at] = await examine(workshop, mutations[at]!, used)
+      outcomes[at] = await examine(sandbox, mutations[at]!, used)
       print(outcomes[at])
     }
   }
-  await Promise.all(workshops.map(work))
+  await Promise.all(sandboxes.map(work))
   return outcomes
 }
 
 /** Checks that every layer passes on unmutated code. A layer that always fails would kill every mutant. */
-async function expectHealthy({ root }: Workshop, used: readonly Layer[]): Promise<void> {
+async function expectHealthy({ root }: Sandbox, used: readonly Layer[]): Promise<void> {
   for (const layer of used) {
     const { isKilled, by } = await run(layer, root)
     if (isKilled) throw new Error(`${layer.name} fails without a mutation: ${by}`)
   }
 }
 
-async function examine(workshop: Workshop, mutation: Mutation, used: readonly Layer[]): Promise<Outcome> {
-  return workshop.with(mutation, async () => {
+async function examine(sandbox: Sandbox, mutation: Mutation, used: readonly Layer[]): Promise<Outcome> {
+  return sandbox.with(mutation, async () => {
     for (const layer of used.flatMap(layer => attempts(layer, mutation.catcher))) {
-      const { isKilled, by } = await run(layer, workshop.root)
+      const { isKilled, by } = await run(layer, sandbox.root)
       if (isKilled) return { mutation, layer: layer.name, by }
     }
     return { mutation, layer: undefined, by: '' }
@@ -115,7 +116,7 @@ function print({ mutation, layer, by }: Outcome): void {
   console.log(`${layer ?? 'SURVIVED'} | ${mutation.file}: ${mutation.name} | ${mutation.catcher} | ${by}`)
 }
 
-function keep(outcomes: readonly Outcome[], summary: string): void {
+function writeResults(outcomes: readonly Outcome[], summary: string): void {
   const rows = outcomes.map(({ mutation: { file, name, catcher }, layer, by }) =>
     [name, file, catcher, layer ?? '**survived**', by].map(cell => cell.replaceAll('|', '\\|')).join(' | ')
   )

@@ -33,7 +33,7 @@ export const SLOW_FILES = [
   'test/cluster/transformations/',
   'test/compat/',
   'test/consensus/driver/idle-groups.test.ts',
-  'test/consensus/driver/over-the-journal.test.ts',
+  'test/consensus/driver/with-journal.test.ts',
   'test/consensus/driver/random-rollbacks.test.ts',
   'test/durability/',
   'test/eventstore/crash.test.ts',

@@ -27,8 +27,8 @@ export class Environment implements ScriptHandler {
   }
 
   /** Removes and returns the matching messages in flight to a node. */
-  take(to: MemberId, isWanted: (message: Message) => boolean): readonly Message[] {
-    const isTaken = (message: Message) => message.to === to && isWanted(message)
+  take(to: MemberId, matches: (message: Message) => boolean): readonly Message[] {
+    const isTaken = (message: Message) => message.to === to && matches(message)
     const taken = this.messages.filter(isTaken)
     this.messages = this.messages.filter(message => !isTaken(message))
     return taken

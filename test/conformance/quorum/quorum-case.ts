@@ -27,9 +27,9 @@ export function readQuorumCase(args: Arguments): QuorumCase {
 }
 
 function readOutgoing(args: Arguments): ReadonlySet<MemberId> {
-  const words = args.values('cfgj')
-  if (!words.includes('zero')) return new Set(args.ids('cfgj'))
-  if (words.length > 1) throw new ScriptError("cannot mix 'zero' into a configuration")
+  const cfgj = args.values('cfgj')
+  if (!cfgj.includes('zero')) return new Set(args.ids('cfgj'))
+  if (cfgj.length > 1) throw new ScriptError("cannot mix 'zero' into a configuration")
   return new Set()
 }
 

@@ -10,8 +10,8 @@ import type { ScriptHandler } from '../script/replay.js'
 import type { Directive } from '../script/script.js'
 import { ScriptError } from '../script/script-error.js'
 import { drawQuorum } from './drawing.js'
+import { naiveCommittedIndex } from './naive-committed-index.js'
 import { type QuorumCase, readQuorumCase } from './quorum-case.js'
-import { countedCommitted } from './second-algorithm.js'
 
 /** Handles `committed` and `vote`, which test the quorum rules without a cluster. Each result is cross-checked by another method. */
 export class QuorumHandler implements ScriptHandler {
@@ -50,7 +50,7 @@ function checkMajority(
   index: Index
 ): string {
   const acknowledged = (id: MemberId) => known.get(id)
-  let lines = difference(index, countedCommitted(voters, acknowledged), 'via alternative computation')
+  let lines = difference(index, naiveCommittedIndex(voters, acknowledged), 'via alternative computation')
   lines += difference(index, jointCommittedIndex(voters, new Set(), acknowledged), 'via zero-joint quorum')
   lines += difference(index, jointCommittedIndex(voters, voters, acknowledged), 'via self-joint quorum')
   for (const id of voters) {

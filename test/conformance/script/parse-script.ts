@@ -1,6 +1,6 @@
 import { Arguments } from './arguments.js'
 import { type DirectiveLine, parseDirectiveLine } from './directive-line.js'
-import { type Directive, type Passage, type Script, SEPARATOR } from './script.js'
+import { type Directive, type Script, SEPARATOR, type VerbatimLine } from './script.js'
 import { ScriptError } from './script-error.js'
 import { SubtestNesting } from './subtest-nesting.js'
 
@@ -19,22 +19,22 @@ class ScriptParser {
   }
 
   parse(): Script {
-    const parts: (Directive | Passage)[] = []
+    const items: (Directive | VerbatimLine)[] = []
     const subtests = new SubtestNesting()
     while (this.#at < this.#lines.length) {
       const line = this.#at + 1
       try {
-        parts.push(...this.#next(subtests))
+        items.push(...this.#next(subtests))
       } catch (error) {
         if (error instanceof ScriptError) throw new ScriptError(`line ${line}: ${error.message}`)
         throw error
       }
     }
     subtests.end()
-    return { parts }
+    return { items }
   }
 
-  #next(subtests: SubtestNesting): (Directive | Passage)[] {
+  #next(subtests: SubtestNesting): (Directive | VerbatimLine)[] {
     const start = this.#at
     const text = this.#lines[this.#at++]!.trim()
     if (text === '' || text.startsWith('#')) return [{ text: this.#lines[start]! }]
@@ -64,7 +64,7 @@ class ScriptParser {
     return { input: lines.join('\n').trim(), hasSeparator: end >= 0 }
   }
 
-  #expected(): { expected: string; gap: Passage[] } {
+  #expected(): { expected: string; gap: VerbatimLine[] } {
     const lines = this.#lines[this.#at] === SEPARATOR ? this.#untilDoubleSeparator() : this.#untilBlank()
     const gap = this.#lines[this.#at]
     if (gap !== undefined) this.#at++

@@ -13,29 +13,29 @@ export interface Mismatch {
 /** Runs a script and returns the first mismatch, if any. Later directives are skipped, because the state has already diverged. */
 export function replay(script: Script, handler: ScriptHandler): Mismatch | undefined {
   for (const directive of directivesOf(script)) {
-    const actual = outputOrWords(handler, directive)
+    const actual = outputOrError(handler, directive)
     if (actual.isFault || actual.output !== directive.expected) return { directive, actual: actual.output }
   }
   return undefined
 }
 
 /** Returns the script's text with the actual outputs filled in, preserving comments and spacing. Throws if the script has an error. */
-export function rewritten({ parts }: Script, handler: ScriptHandler): string {
+export function rewriteScript({ items }: Script, handler: ScriptHandler): string {
   const lines: string[] = []
-  parts.forEach((part, i) => {
-    if (!isDirective(part)) {
-      lines.push(part.text)
+  items.forEach((item, i) => {
+    if (!isDirective(item)) {
+      lines.push(item.text)
       return
     }
-    lines.push(...part.source, SEPARATOR, ...framed(outputOrThrow(handler, part)))
+    lines.push(...item.source, SEPARATOR, ...framed(outputOrThrow(handler, item)))
     // Without a blank line, the next directive would be parsed as output.
-    const next = parts[i + 1]
+    const next = items[i + 1]
     if (next !== undefined && (isDirective(next) || next.text.trim() !== '')) lines.push('')
   })
   return lines.map(line => `${line}\n`).join('')
 }
 
-function outputOrWords(handler: ScriptHandler, directive: Directive): { output: string; isFault: boolean } {
+function outputOrError(handler: ScriptHandler, directive: Directive): { output: string; isFault: boolean } {
   try {
     return { output: complete(handler.handle(directive)), isFault: false }
   } catch (error) {

@@ -13,21 +13,21 @@ export interface Directive {
 }
 
 /** A line between directives: a comment, a blank line, or the start or end of a subtest. */
-export interface Passage {
+export interface VerbatimLine {
   readonly text: string
 }
 
 /** A parsed test file: directives with their expected outputs, and the lines between them. */
 export interface Script {
-  readonly parts: readonly (Directive | Passage)[]
+  readonly items: readonly (Directive | VerbatimLine)[]
 }
 
 export const SEPARATOR = '----'
 
-export function isDirective(part: Directive | Passage): part is Directive {
-  return 'command' in part
+export function isDirective(item: Directive | VerbatimLine): item is Directive {
+  return 'command' in item
 }
 
-export function directivesOf({ parts }: Script): readonly Directive[] {
-  return parts.filter(isDirective)
+export function directivesOf({ items }: Script): readonly Directive[] {
+  return items.filter(isDirective)
 }

@@ -11,10 +11,10 @@ function ids(size: number): number[] {
 }
 
 /** Ticks the leader `ticks` times, with a response from each of these peers after every tick. */
-function answered(leader: TestNode, peers: number[], ticks: number): void {
+function tickWithResponses(leader: TestNode, peers: number[], ticks: number): void {
   for (let i = 0; i < ticks; i++) {
     for (const from of peers)
-      leader.answer(message('heartbeatResponse', { from, to: 1, term: leader.raft.term }))
+      leader.receive(message('heartbeatResponse', { from, to: 1, term: leader.raft.term }))
     leader.tick()
     leader.settle()
   }
@@ -40,7 +40,7 @@ for (const leads of [true, false]) {
   t.test(claim, async t => {
     for (const [size, peers] of ACTIVE.filter(row => row[2] === leads)) {
       const leader = node({ voters: ids(size), checkQuorum: true }).becomeLeader()
-      answered(leader, peers, leads ? 3 * E : E + 1)
+      tickWithResponses(leader, peers, leads ? 3 * E : E + 1)
       const row = `${peers.length} of ${size} respond`
       t.equal(leader.raft.role, leads ? Role.leader : Role.follower, row)
       t.equal(leader.raft.leader, leads ? 1 : 0, row)
@@ -50,11 +50,11 @@ for (const leads of [true, false]) {
 }
 
 t.test('any response marks a peer as active, even a rejection', async t => {
-  const answers: Partial<Message>[] = [{ index: 1 }, { index: 0, reject: true }]
-  for (const fields of answers) {
+  const responses: Partial<Message>[] = [{ index: 1 }, { index: 0, reject: true }]
+  for (const fields of responses) {
     const leader = node({ checkQuorum: true }).becomeLeader()
     for (let i = 0; i < 3 * E; i++) {
-      leader.answer(message('appendResponse', { from: 2, to: 1, term: 1, ...fields }))
+      leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, ...fields }))
       leader.tick()
       leader.settle()
     }
@@ -64,26 +64,26 @@ t.test('any response marks a peer as active, even a rejection', async t => {
 
 t.test('responses from before a quorum check do not count for the next one', async t => {
   const leader = node({ checkQuorum: true }).becomeLeader()
-  answered(leader, [2], 1)
-  answered(leader, [], E - 1)
+  tickWithResponses(leader, [2], 1)
+  tickWithResponses(leader, [], E - 1)
   t.equal(leader.raft.role, Role.leader)
-  answered(leader, [], E - 1)
+  tickWithResponses(leader, [], E - 1)
   t.equal(leader.raft.role, Role.leader)
-  answered(leader, [], 1)
+  tickWithResponses(leader, [], 1)
   t.equal(leader.raft.role, Role.follower)
 })
 
 t.test('the quorum check interval is configurable separately', async t => {
   const leader = node({ checkQuorum: true, checkQuorumTicks: 25 }).becomeLeader()
-  answered(leader, [], 24)
+  tickWithResponses(leader, [], 24)
   t.equal(leader.raft.role, Role.leader)
-  answered(leader, [], 1)
+  tickWithResponses(leader, [], 1)
   t.equal(leader.raft.role, Role.follower)
 })
 
 t.test('without CheckQuorum, a leader stays leader even if no peer responds', async t => {
   const leader = node().becomeLeader()
-  answered(leader, [], 5 * E)
+  tickWithResponses(leader, [], 5 * E)
   t.equal(leader.raft.role, Role.leader)
 })
 
@@ -118,15 +118,15 @@ for (const type of ['heartbeat', 'append'] as const) {
 }
 
 t.test('a stale leader gets a response only if pre-vote or CheckQuorum is enabled', async t => {
-  const rows: [preVote: boolean, checkQuorum: boolean, answers: number][] = [
+  const rows: [preVote: boolean, checkQuorum: boolean, responses: number][] = [
     [true, false, 1],
     [false, true, 1],
     [false, false, 0]
   ]
-  for (const [preVote, checkQuorum, answers] of rows) {
+  for (const [preVote, checkQuorum, responses] of rows) {
     const member = node({ preVote, checkQuorum, term: 3 })
-    const sent = member.answer(message('heartbeat', { from: 2, to: 1, term: 2 }))
-    t.equal(sent.length, answers)
+    const sent = member.receive(message('heartbeat', { from: 2, to: 1, term: 2 }))
+    t.equal(sent.length, responses)
     t.ok(sent.every(({ term, index, reject }) => term === 3 && index === 0 && !reject))
   }
 })
@@ -232,11 +232,11 @@ t.test('responses from learners do not count for the quorum check', async t => {
   const options = { voters: [1, 2, 3], learners: [4, 5], checkQuorum: true }
   const lonely = node(options).becomeLeader()
   lonely.raw.setGate({ members: [4, 5], required: 1 })
-  answered(lonely, [4, 5], 2 * E)
+  tickWithResponses(lonely, [4, 5], 2 * E)
   t.equal(lonely.raft.role, Role.follower)
-  const heard = node(options).becomeLeader()
-  answered(heard, [2], 2 * E)
-  t.equal(heard.raft.role, Role.leader)
+  const leader = node(options).becomeLeader()
+  tickWithResponses(leader, [2], 2 * E)
+  t.equal(leader.raft.role, Role.leader)
 })
 
 t.test('in a joint configuration, the quorum check needs both majorities', async t => {
@@ -247,7 +247,7 @@ t.test('in a joint configuration, the quorum check needs both majorities', async
   ]
   for (const [peers, leads] of rows) {
     const leader = node({ voters: [1, 2, 3], outgoing: [1, 4, 5], checkQuorum: true }).becomeLeader()
-    answered(leader, peers, 2 * E)
+    tickWithResponses(leader, peers, 2 * E)
     t.equal(leader.raft.role === Role.leader, leads, `${peers} respond`)
   }
 })

@@ -3,7 +3,7 @@ import { Changer, ConfChangeError } from '../../../src/consensus/core/changer.js
 import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
 import { ProgressTracker } from '../../../src/consensus/core/tracker.js'
 import { Role } from '../../../src/consensus/core/types.js'
-import { confState, leaderOf, node } from './support/harness.js'
+import { confState, createLeader, node } from './support/harness.js'
 
 const NO_CONTEXT = Buffer.alloc(0)
 const add = (id: number) => ({ type: ConfChangeType.addVoter, memberId: id })
@@ -33,7 +33,7 @@ t.test('a configuration without voters cannot become joint', async t => {
 })
 
 t.test('a leader that does not step down after its removal drops proposals', async t => {
-  const leader = leaderOf(3, { stepDownOnRemoval: false })
+  const leader = createLeader(3, { stepDownOnRemoval: false })
   leader.raw.applyConfChange(2, { transition: Transition.auto, changes: [remove(1)], context: NO_CONTEXT })
   t.equal(leader.raft.role, Role.leader)
   t.equal(leader.propose('x'), 'dropped')

@@ -65,15 +65,16 @@ t.test('a change does not modify the original configuration', async t => {
 })
 
 /** The possible roles of a member. `next` is an outgoing voter that becomes a learner. */
-const PARTS = ['none', 'voter', 'learner', 'outgoing', 'both', 'next'] as const
+const ROLES = ['none', 'voter', 'learner', 'outgoing', 'both', 'next'] as const
 
 const confState: fc.Arbitrary<ConfState> = fc
   .record({
-    parts: fc.array(fc.constantFrom(...PARTS), { minLength: 1, maxLength: 9 }),
+    roles: fc.array(fc.constantFrom(...ROLES), { minLength: 1, maxLength: 9 }),
     wantsAutoLeave: fc.boolean()
   })
-  .map(({ parts, wantsAutoLeave }) => {
-    const ids = (...wanted: string[]) => parts.flatMap((part, i) => (wanted.includes(part) ? [i + 1] : []))
+  .map(({ roles, wantsAutoLeave }) => {
+    const ids = (...selected: string[]) =>
+      roles.flatMap((role, i) => (selected.includes(role) ? [i + 1] : []))
     const outgoing = ids('outgoing', 'both', 'next')
     return {
       voters: [...ids('voter', 'both'), ANCHOR],

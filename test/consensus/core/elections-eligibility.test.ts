@@ -40,9 +40,9 @@ function provoke(member: TestNode): string[] {
   member.tick(3 * member.options.electionTicksMax)
   sent.push(...member.take())
   const { term } = member.raft
-  sent.push(...member.answer(message('timeoutNow', { from: 2, to: member.id, term })))
+  sent.push(...member.receive(message('timeoutNow', { from: 2, to: member.id, term })))
   for (const type of ['preVoteResponse', 'voteResponse'] as const) {
-    for (const from of [2, 3]) sent.push(...member.answer(message(type, { from, to: member.id, term })))
+    for (const from of [2, 3]) sent.push(...member.receive(message(type, { from, to: member.id, term })))
   }
   return typesOf(sent)
 }
@@ -100,7 +100,7 @@ t.test('learners are not asked for votes, and their votes do not count', async t
     member.take().map(({ to }) => to),
     [2, 3]
   )
-  for (const from of [4, 5]) member.answer(message('voteResponse', { from, to: 1, term: 1 }))
+  for (const from of [4, 5]) member.receive(message('voteResponse', { from, to: 1, term: 1 }))
   t.equal(member.raft.role, Role.candidate)
 })
 
@@ -167,7 +167,7 @@ t.test('a configuration change that was truncated from the log does not prevent 
   const member = node({ stored, commit: 1, applied: 1 }).becomeFollower(2, 2)
   member.holdApplies = true
   const append = { from: 2, to: 1, term: 2, index: 1, logTerm: 1, entries: entries(2, 2), commit: 2 }
-  member.answer(message('append', append))
+  member.receive(message('append', append))
   t.equal(member.raft.log.committed, 2)
   member.raw.campaign()
   t.equal(member.raft.role, Role.candidate)
@@ -177,11 +177,11 @@ t.test('a node with a pending snapshot does not campaign', async t => {
   const member = node({ voters: [1, 2, 3] }).becomeFollower(1, 2)
   member.holdWrites = true
   const snapshot = snapshotMeta(10, 1, confState([1, 2, 3]))
-  member.answer(message('snapshot', { from: 2, to: 1, term: 1, snapshot }))
+  member.receive(message('snapshot', { from: 2, to: 1, term: 1, snapshot }))
   t.equal(member.raft.isPromotable, false)
   member.raw.campaign()
   member.tick(3 * member.options.electionTicksMax)
-  member.answer(message('timeoutNow', { from: 2, to: 1, term: 1 }))
+  member.receive(message('timeoutNow', { from: 2, to: 1, term: 1 }))
   t.equal(member.raft.role, Role.follower)
   t.equal(member.raft.term, 1)
   member.finishWrites()

@@ -17,7 +17,7 @@ const ROLES: RoleName[] = ['follower', 'preCandidate', 'candidate', 'leader']
 t.test('an append with a higher term turns a node in any role into a follower in that term', async t => {
   for (const role of ROLES) {
     const member = inRole(role)
-    member.answer(message('append', { from: 2, to: 1, term: 2 }))
+    member.receive(message('append', { from: 2, to: 1, term: 2 }))
     t.equal(member.raft.term, 2, role)
     t.equal(member.raft.role, Role.follower, role)
     t.equal(member.raft.leader, 2, role)
@@ -32,7 +32,7 @@ t.test('an append with a stale term is ignored in every role', async t => {
     member.raft.electionElapsed = 5
     const before = stateOf(member)
     const stale = message('append', { from: 2, to: 1, term: 1, entries: entries(1, 1), commit: 1 })
-    t.same(member.answer(stale), [], `${role} does not respond`)
+    t.same(member.receive(stale), [], `${role} does not respond`)
     t.same(stateOf(member), before, `${role} keeps its state`)
   }
 })
@@ -93,7 +93,7 @@ t.test('an election is won by a majority of votes and lost by a majority of reje
     member.raw.campaign()
     member.settle()
     for (const [from, isGranted] of Object.entries(votes)) {
-      member.answer(message('voteResponse', { from: Number(from), to: 1, term: 1, reject: !isGranted }))
+      member.receive(message('voteResponse', { from: Number(from), to: 1, term: 1, reject: !isGranted }))
     }
     const row = `${size} voters, ${JSON.stringify(votes)}`
     t.equal(member.raft.role, Role[expected], row)
@@ -106,10 +106,10 @@ t.test('only the first response of each voter counts in an election', async t =>
   member.raw.campaign()
   member.settle()
   const grant = { from: 2, to: 1, term: 1 }
-  for (let i = 0; i < 3; i++) member.answer(message('voteResponse', grant))
+  for (let i = 0; i < 3; i++) member.receive(message('voteResponse', grant))
   t.equal(member.raft.role, Role.candidate)
-  for (let i = 0; i < 3; i++) member.answer(message('voteResponse', { ...grant, reject: true }))
-  member.answer(message('voteResponse', { ...grant, from: 3 }))
+  for (let i = 0; i < 3; i++) member.receive(message('voteResponse', { ...grant, reject: true }))
+  member.receive(message('voteResponse', { ...grant, from: 3 }))
   t.equal(member.raft.role, Role.leader)
 })
 
@@ -125,8 +125,9 @@ t.test('in a joint configuration, an election needs both majorities', async t =>
     const member = node({ voters: [1, 2, 3], outgoing: [1, 4, 5] })
     member.raw.campaign()
     member.settle()
-    for (const from of grants) member.answer(message('voteResponse', { from, to: 1, term: 1 }))
-    for (const from of denials) member.answer(message('voteResponse', { from, to: 1, term: 1, reject: true }))
+    for (const from of grants) member.receive(message('voteResponse', { from, to: 1, term: 1 }))
+    for (const from of denials)
+      member.receive(message('voteResponse', { from, to: 1, term: 1, reject: true }))
     t.equal(member.raft.role, Role[expected], `${grants} grant, ${denials} reject`)
   }
 })
@@ -142,9 +143,9 @@ t.test('a node votes for only one candidate per term, and repeats that vote on r
   ]
   for (const [vote, from, reject] of rows) {
     const member = node({ term: 1, vote })
-    const [answer] = member.answer(message('vote', { from, to: 1, term: 1 }))
-    t.equal(answer?.reject, reject, `voted for ${vote}, requested by ${from}`)
-    t.equal(answer?.to, from)
+    const [response] = member.receive(message('vote', { from, to: 1, term: 1 }))
+    t.equal(response?.reject, reject, `voted for ${vote}, requested by ${from}`)
+    t.equal(response?.to, from)
     t.equal(member.disk.hardState.vote, reject ? vote : from, 'the vote is stored')
   }
 })
@@ -154,7 +155,7 @@ t.test('a candidate follows a leader from the same or a higher term', async t =>
     for (const type of ['append', 'heartbeat'] as const) {
       for (const term of [1, 2]) {
         const member = inRole(role)
-        member.answer(message(type, { from: 2, to: 1, term }))
+        member.receive(message(type, { from: 2, to: 1, term }))
         t.equal(member.raft.role, Role.follower, `${role}, ${type} of term ${term}`)
         t.equal(member.raft.term, term)
         t.equal(member.raft.leader, 2)
@@ -216,7 +217,7 @@ t.test(
       for (const type of ['vote', 'append', 'heartbeat', 'voteResponse', 'appendResponse'] as const) {
         const member = inRole(role)
         const lastIndex = member.raft.log.lastIndex
-        member.answer(
+        member.receive(
           message(type, { from: 2, to: 1, term: 3, index: 0, logTerm: 0, reject: type === 'voteResponse' })
         )
         const row = `${role}, ${type}`

@@ -102,7 +102,7 @@ t.test('the election timeout is randomized again on every role change', async t 
   }
 })
 
-const HEARD: [name: string, make: () => ReturnType<typeof message>, resets: boolean][] = [
+const RECEIVED: [name: string, make: () => ReturnType<typeof message>, resets: boolean][] = [
   ['heartbeat from the leader', () => message('heartbeat', { from: 2, term: 2 }), true],
   ['append from the leader', () => message('append', { from: 2, term: 2 }), true],
   [
@@ -127,11 +127,11 @@ const HEARD: [name: string, make: () => ReturnType<typeof message>, resets: bool
 ]
 
 t.test('only messages from the leader reset the election timer', async t => {
-  for (const [name, make, resets] of HEARD) {
+  for (const [name, make, resets] of RECEIVED) {
     const member = node({ terms: [1, 2], term: 2 }).becomeFollower(2, 2)
     member.raft.electionElapsed = 5
     member.raft.randomizedElectionTimeout = 10
-    member.answer(Object.assign(make(), { to: 1 }))
+    member.receive(Object.assign(make(), { to: 1 }))
     t.equal(member.raft.electionElapsed, resets ? 0 : 5, name)
     t.equal(ticksUntilElapsed(member), resets ? 10 : 5, name)
   }
@@ -140,7 +140,7 @@ t.test('only messages from the leader reset the election timer', async t => {
 t.test('granting a vote resets the election timer', async t => {
   const member = node({ terms: [1, 2], term: 2 })
   member.raft.electionElapsed = 5
-  member.answer(message('vote', { from: 3, to: 1, term: 2, index: 2, logTerm: 2 }))
+  member.receive(message('vote', { from: 3, to: 1, term: 2, index: 2, logTerm: 2 }))
   t.equal(member.raft.vote, 3)
   t.equal(member.raft.electionElapsed, 0)
 })
@@ -149,7 +149,7 @@ t.test('a follower in regular contact with its leader never campaigns', async t 
   const member = node().becomeFollower(1, 2)
   for (let round = 0; round < 50; round++) {
     member.tick(9)
-    member.answer(message('heartbeat', { from: 2, to: 1, term: 1 }))
+    member.receive(message('heartbeat', { from: 2, to: 1, term: 1 }))
     t.equal(member.raft.role, Role.follower)
   }
   t.equal(member.raft.term, 1)

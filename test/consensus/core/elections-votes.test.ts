@@ -37,11 +37,11 @@ for (const type of ['vote', 'preVote'] as const) {
         const term = Math.max(2, logTerm)
         const member = node({ terms: [2, 2], term, vote })
         member.raft.role = Role[role]
-        const [answer] = member.answer(message(type, { from: 2, to: 1, term, index, logTerm }))
+        const [response] = member.receive(message(type, { from: 2, to: 1, term, index, logTerm }))
         const row = `${role} that voted for ${vote}, (${index}, ${logTerm})`
-        t.equal(nameOf(answer!.type), `${type}Response`, row)
-        t.equal(answer!.reject, reject, row)
-        t.equal(answer!.term, term, row)
+        t.equal(nameOf(response!.type), `${type}Response`, row)
+        t.equal(response!.reject, reject, row)
+        t.equal(response!.term, term, row)
       }
     }
   )
@@ -49,8 +49,8 @@ for (const type of ['vote', 'preVote'] as const) {
   t.test(`a follower that has a leader rejects a ${type} in the same term`, async t => {
     for (const leader of [0, 3]) {
       const member = node({ terms: [2, 2], term: 2 }).becomeFollower(2, leader)
-      const [answer] = member.answer(message(type, { from: 2, to: 1, term: 2, index: 5, logTerm: 2 }))
-      t.equal(answer!.reject, leader !== 0, `leader ${leader}`)
+      const [response] = member.receive(message(type, { from: 2, to: 1, term: 2, index: 5, logTerm: 2 }))
+      t.equal(response!.reject, leader !== 0, `leader ${leader}`)
       t.equal(member.raft.vote, leader === 0 && type === 'vote' ? 2 : 0)
     }
   })
@@ -59,12 +59,12 @@ for (const type of ['vote', 'preVote'] as const) {
 t.test('a node that has voted may still grant a pre-vote for a later term', async t => {
   for (const leader of [0, 3]) {
     const member = node({ terms: [2, 2], term: 2, vote: 3 }).becomeFollower(2, leader)
-    const [answer] = member.answer(message('preVote', { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
-    t.equal(answer!.reject, false)
-    t.equal(answer!.term, 3, "a granted pre-vote carries the candidate's future term")
+    const [response] = member.receive(message('preVote', { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
+    t.equal(response!.reject, false)
+    t.equal(response!.term, 3, "a granted pre-vote carries the candidate's future term")
     t.equal(member.raft.term, 2)
     t.equal(member.raft.vote, 3)
-    const [denial] = member.answer(message('preVote', { from: 2, to: 1, term: 3, index: 1, logTerm: 2 }))
+    const [denial] = member.receive(message('preVote', { from: 2, to: 1, term: 3, index: 1, logTerm: 2 }))
     t.equal(denial!.reject, true)
     t.equal(denial!.term, 2, "a rejection carries the voter's term")
   }
@@ -76,8 +76,8 @@ t.test(
     const leader = node().becomeLeader()
     const candidate = node().becomeCandidate()
     for (const member of [leader, candidate]) {
-      const [answer] = member.answer(message('vote', { from: 2, to: 1, term: 1, index: 9, logTerm: 9 }))
-      t.equal(answer!.reject, true)
+      const [response] = member.receive(message('vote', { from: 2, to: 1, term: 1, index: 9, logTerm: 9 }))
+      t.equal(response!.reject, true)
       t.equal(member.raft.vote, 1)
     }
   }
@@ -86,12 +86,12 @@ t.test(
 t.test('a vote is sent only after it is durable', async t => {
   const member = node()
   member.holdWrites = true
-  t.same(member.answer(message('vote', { from: 2, to: 1, term: 1 })), [])
+  t.same(member.receive(message('vote', { from: 2, to: 1, term: 1 })), [])
   t.equal(member.disk.hardState.vote, 0)
   member.finishWrites()
   t.same(member.disk.hardState, { term: 1, vote: 2, commit: 0 })
-  const [answer] = member.take()
-  t.equal(answer!.reject, false)
+  const [response] = member.take()
+  t.equal(response!.reject, false)
 })
 
 t.test(
@@ -131,7 +131,7 @@ t.test(
   async t => {
     for (const [own, logTerm, index, reject] of COMPARED) {
       const member = node({ terms: own })
-      const sent = member.answer(message('vote', { from: 2, to: 1, term: 3, logTerm, index }))
+      const sent = member.receive(message('vote', { from: 2, to: 1, term: 3, logTerm, index }))
       const row = `own [${own}], candidate (${index}, ${logTerm})`
       t.equal(sent.length, 1, row)
       t.equal(nameOf(sent[0]!.type), 'voteResponse', row)
@@ -153,7 +153,7 @@ for (const role of Object.keys(Role) as RoleName[]) {
     `a ${role} adopts the term of, and votes for, a candidate with a higher term and a more up-to-date log`,
     async t => {
       const member = atTermOne(role)
-      const sent = member.answer(message('vote', { from: 2, to: 1, term: 2, logTerm: 2, index: 42 }))
+      const sent = member.receive(message('vote', { from: 2, to: 1, term: 2, logTerm: 2, index: 42 }))
       t.same(
         sent.map(({ type, reject, term, to }) => [nameOf(type), reject, term, to]),
         [['voteResponse', false, 2, 2]]
@@ -167,7 +167,7 @@ for (const role of Object.keys(Role) as RoleName[]) {
     const member = atTermOne(role)
     member.raft.electionElapsed = 4
     const { term, vote, leader } = member.raft
-    const sent = member.answer(message('preVote', { from: 2, to: 1, term: 2, logTerm: 2, index: 42 }))
+    const sent = member.receive(message('preVote', { from: 2, to: 1, term: 2, logTerm: 2, index: 42 }))
     t.same(
       sent.map(({ type, reject, term, to }) => [nameOf(type), reject, term, to]),
       [['preVoteResponse', false, 2, 2]]
@@ -187,7 +187,7 @@ for (const preVote of [false, true]) {
       member.raw.campaign()
       member.take()
       t.equal(member.raft.role, preVote ? Role.preCandidate : Role.candidate)
-      member.answer(message('heartbeat', { from: 2, to: 1, term: member.raft.term }))
+      member.receive(message('heartbeat', { from: 2, to: 1, term: member.raft.term }))
       t.equal(member.raft.role, Role.follower)
       member.finishWrites()
       member.take()
@@ -203,12 +203,12 @@ t.test("a candidate's own pre-vote does not count in the real election if it is 
   member.holdWrites = true
   member.raw.campaign()
   member.take()
-  for (const from of [2, 3]) member.answer(message('preVoteResponse', { from, to: 1, term: 1 }))
+  for (const from of [2, 3]) member.receive(message('preVoteResponse', { from, to: 1, term: 1 }))
   t.equal(member.raft.role, Role.candidate, 'the two other votes form a majority')
   t.equal(member.raft.tracker.tallyVotes().granted, 0)
   member.finishWrites(1)
   t.equal(member.raft.tracker.tallyVotes().granted, 0, 'the pre-vote arrives')
-  member.answer(message('voteResponse', { from: 2, to: 1, term: 1 }))
+  member.receive(message('voteResponse', { from: 2, to: 1, term: 1 }))
   t.equal(member.raft.role, Role.candidate)
   member.finishWrites()
   t.equal(member.raft.role, Role.leader, "the node's real vote completes the majority")
@@ -216,30 +216,30 @@ t.test("a candidate's own pre-vote does not count in the real election if it is 
 
 t.test('pre-vote responses do not count as votes, and vice versa', async t => {
   const candidate = node({ voters: [1, 2, 3] }).becomeCandidate()
-  for (const from of [2, 3]) candidate.answer(message('preVoteResponse', { from, to: 1, term: 1 }))
+  for (const from of [2, 3]) candidate.receive(message('preVoteResponse', { from, to: 1, term: 1 }))
   t.equal(candidate.raft.role, Role.candidate)
   const asking = node({ voters: [1, 2, 3], preVote: true, terms: [1] }).becomePreCandidate()
-  for (const from of [2, 3]) asking.answer(message('voteResponse', { from, to: 1, term: 1 }))
+  for (const from of [2, 3]) asking.receive(message('voteResponse', { from, to: 1, term: 1 }))
   t.equal(asking.raft.role, Role.preCandidate)
 })
 
 t.test('a pre-vote with a stale term is explicitly rejected with the current term', async t => {
   const member = node({ terms: [1], term: 4, preVote: true, checkQuorum: true })
-  const sent = member.answer(message('preVote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 }))
+  const sent = member.receive(message('preVote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 }))
   t.same(
     sent.map(({ type, reject, term, to }) => [nameOf(type), reject, term, to]),
     [['preVoteResponse', true, 4, 2]]
   )
   t.equal(member.raft.term, 4)
   const asking = node({ terms: [1], term: 2, preVote: true }).becomePreCandidate()
-  asking.answer(message('preVoteResponse', { from: 2, to: 1, term: 4, reject: true }))
+  asking.receive(message('preVoteResponse', { from: 2, to: 1, term: 4, reject: true }))
   t.equal(asking.raft.role, Role.follower, 'the pre-candidate learns the higher term')
   t.equal(asking.raft.term, 4)
 })
 
 t.test('a vote request with a stale term is dropped', async t => {
   const member = node({ terms: [1], term: 4, preVote: true, checkQuorum: true })
-  t.same(member.answer(message('vote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 })), [])
+  t.same(member.receive(message('vote', { from: 2, to: 1, term: 3, logTerm: 1, index: 9 })), [])
   t.equal(member.raft.term, 4)
 })
 
@@ -250,8 +250,8 @@ t.test('a learner votes on request, because it may have been promoted without kn
   ]
   for (const [index, logTerm, reject] of rows) {
     const member = node({ id: 2, voters: [1], learners: [2], terms: [1, 2] })
-    const [answer] = member.answer(message('vote', { from: 1, to: 2, term: 3, index, logTerm }))
-    t.equal(nameOf(answer!.type), 'voteResponse')
-    t.equal(answer!.reject, reject)
+    const [response] = member.receive(message('vote', { from: 1, to: 2, term: 3, index, logTerm }))
+    t.equal(nameOf(response!.type), 'voteResponse')
+    t.equal(response!.reject, reject)
   }
 })

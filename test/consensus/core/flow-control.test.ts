@@ -3,7 +3,7 @@ import { Inflights } from '../../../src/consensus/core/inflights.js'
 import { InvariantError } from '../../../src/consensus/core/invariant.js'
 import { RAFT_DEFAULTS, type RaftDefaults } from '../../../src/consensus/core/options.js'
 import { type Entry, entrySize, limitSize, UNLIMITED } from '../../../src/consensus/core/types.js'
-import { ack, heartbeatAnswer, only, progressOf, replicating } from './peers.js'
+import { ack, only, progressOf, replicating, respondToHeartbeat } from './peers.js'
 import { entries, entry, network, node, type TestNode } from './support/harness.js'
 
 function bytesOf(list: readonly Entry[]): number {
@@ -76,7 +76,7 @@ t.test(
       }
     }
     for (let round = 0; round < 3; round++) {
-      const asked = only(heartbeatAnswer(leader, 2), 'append', 2)
+      const asked = only(respondToHeartbeat(leader, 2), 'append', 2)
       t.same(
         asked.map(({ entries }) => entries.length),
         [0]
@@ -151,12 +151,12 @@ t.test(
     const net = network([{}, {}, {}], { uncommittedBytesMax: 5 * PAYLOAD.length })
     net.campaign(1)
     net.isolate(1)
-    const answers = Array.from({ length: 20 }, () => {
-      const answer = net.at(1).propose(PAYLOAD)
+    const results = Array.from({ length: 20 }, () => {
+      const result = net.at(1).propose(PAYLOAD)
       net.pump()
-      return answer
+      return result
     })
-    t.equal(answers.filter(answer => answer === undefined).length, 5)
+    t.equal(results.filter(result => result === undefined).length, 5)
     t.equal(net.at(1).raft.log.lastIndex, 6, 'the log does not grow while no peer responds')
     net.recover()
     net.tick(1, 3)

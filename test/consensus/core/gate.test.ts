@@ -32,18 +32,18 @@ t.test(
     t.same(leader.appliedData(), [])
     leader.raw.readIndex(7)
     const [heartbeat] = only(leader.take(), 'heartbeat', 2)
-    leader.answer(message('heartbeatResponse', { from: 2, term: 1, readSequence: heartbeat!.readSequence }))
+    leader.receive(message('heartbeatResponse', { from: 2, term: 1, readSequence: heartbeat!.readSequence }))
     t.match(leader.reads, [{ context: 7, index: index - 1 }], 'the read sees the committed entries')
     for (let tick = 0; tick < 50; tick++) {
       leader.tick()
-      for (const from of [2, 3]) leader.answer(message('heartbeatResponse', { from, term: 1 }))
+      for (const from of [2, 3]) leader.receive(message('heartbeatResponse', { from, term: 1 }))
     }
     t.equal(leader.raft.role, Role.leader)
     t.equal(leader.raft.log.committed, index - 1)
-    const told = ack(leader, 4, index)
+    const sentMessages = ack(leader, 4, index)
     t.equal(leader.raft.log.committed, index)
     t.same(leader.appliedData(), ['a'])
-    for (const id of [2, 3]) t.ok(only(told, 'append', id).some(({ commit }) => commit === index))
+    for (const id of [2, 3]) t.ok(only(sentMessages, 'append', id).some(({ commit }) => commit === index))
   }
 )
 
@@ -53,9 +53,9 @@ t.test('relaxing the gate commits pending entries immediately and notifies the o
   for (const id of [2, 3]) ack(leader, id, index)
   t.equal(leader.raft.log.committed, index - 1)
   leader.raw.setGate({ members: [4], required: 0 })
-  const told = leader.take()
+  const sentMessages = leader.take()
   t.equal(leader.raft.log.committed, index)
-  for (const id of [2, 3]) t.ok(only(told, 'append', id).some(({ commit }) => commit === index))
+  for (const id of [2, 3]) t.ok(only(sentMessages, 'append', id).some(({ commit }) => commit === index))
   const next = proposed(leader)
   ack(leader, 2, next)
   t.equal(leader.raft.log.committed, next)
@@ -72,7 +72,7 @@ t.test('relaxing the gate commits pending entries immediately and notifies the o
   fresh.settle()
   fresh.raw.setGate({ members: [4], required: 0 })
   const [heartbeat] = only(fresh.take(), 'heartbeat', 2)
-  fresh.answer(message('heartbeatResponse', { from: 2, term: 1, readSequence: heartbeat!.readSequence }))
+  fresh.receive(message('heartbeatResponse', { from: 2, term: 1, readSequence: heartbeat!.readSequence }))
   t.match(fresh.reads, [{ context: 9, index: 1 }])
 })
 
@@ -188,7 +188,7 @@ t.test('the gate holds across joint configurations and role changes between prim
   const follower = node().becomeFollower(1, 2)
   follower.raw.setGate({ members: [4], required: 0 })
   t.equal(follower.raw.hasReady(), false, 'only the leader uses the gate')
-  follower.answer(message('heartbeat', { from: 2, term: 1 }))
+  follower.receive(message('heartbeat', { from: 2, term: 1 }))
   t.equal(follower.raft.log.committed, 0)
 })
 
@@ -219,9 +219,9 @@ t.test('a lower priority only delays a campaign, and never causes a vote to be r
     for (const from of [2, 3]) {
       const voter = node({ ...own, terms: [1] })
       const request = message('vote', { from, term: 2, index: 1, logTerm: 1 })
-      t.match(only(voter.answer(request), 'voteResponse'), [{ reject: false, to: from }])
+      t.match(only(voter.receive(request), 'voteResponse'), [{ reject: false, to: from }])
       const asked = message('preVote', { from, term: 3, index: 1, logTerm: 1 })
-      t.match(only(node({ ...own, terms: [1] }).answer(asked), 'preVoteResponse'), [
+      t.match(only(node({ ...own, terms: [1] }).receive(asked), 'preVoteResponse'), [
         { reject: false, to: from }
       ])
     }

@@ -7,7 +7,7 @@ t.test(
     const leader = node({ terms: [1, 1, 1, 1] }).becomeLeader()
     leader.disk.cachedFrom = 5
     const refusal = { from: 2, to: 1, term: 2, index: 4, reject: true, hint: 0, logTerm: 0 }
-    const before = leader.answer(message('appendResponse', refusal))
+    const before = leader.receive(message('appendResponse', refusal))
     t.same(
       before.map(({ entries }) => entries.length),
       [0]
@@ -31,7 +31,7 @@ t.test('a node that is no longer the leader ignores loaded entries', async t => 
   const leader = node({ terms: [1, 1] }).becomeLeader()
   leader.disk.cachedFrom = 5
   const refusal = { from: 2, to: 1, term: 2, index: 2, reject: true, hint: 0, logTerm: 0 }
-  leader.answer(message('appendResponse', refusal))
+  leader.receive(message('appendResponse', refusal))
   leader.becomeFollower(3, 2)
   leader.disk.load()
   leader.raw.entriesLoaded()
@@ -45,7 +45,7 @@ t.test('applying waits for entries that are not in memory, then resumes', async 
   t.same(follower.applied, [])
   t.equal(follower.disk.loadsAsked, 1)
   t.notOk(follower.raw.hasReady(), 'the entries are not requested repeatedly')
-  follower.answer(message('heartbeat', { from: 2, to: 1, term: 1, commit: 3 }))
+  follower.receive(message('heartbeat', { from: 2, to: 1, term: 1, commit: 3 }))
   t.equal(follower.disk.loadsAsked, 1)
   follower.disk.load()
   follower.raw.entriesLoaded()
@@ -61,7 +61,7 @@ t.test('a slice that reaches its limit within the stable entries adds no unstabl
   const member = node({ stored: [entry(1, 1, 'a'), entry(2, 1, large)] }).becomeFollower(1, 2)
   member.holdWrites = true
   const append = { from: 2, to: 1, term: 1, index: 2, logTerm: 1, entries: [entry(3, 1, 'c')] }
-  member.answer(message('append', append))
+  member.receive(message('append', append))
   const rows: [bytesMax: number, indexes: number[]][] = [
     [1, [1]],
     [200, [1]],

@@ -58,12 +58,12 @@ t.test(
       // Applying also pauses if only some entries were released. End that pause, so that only the byte limit matters.
       if (!isPaused) log.appliedTo(applied, 0)
       if (hasSnapshot) log.restore(SNAPSHOT_AT(10, 2))
-      const words = JSON.stringify({ applied, handedOut, isAllowed, isPaused, hasSnapshot })
-      t.equal(log.hasNextCommitted(isAllowed), found.length > 0, words)
+      const label = JSON.stringify({ applied, handedOut, isAllowed, isPaused, hasSnapshot })
+      t.equal(log.hasNextCommitted(isAllowed), found.length > 0, label)
       t.same(
         log.nextCommitted(isAllowed).map(({ index }) => index),
         found,
-        words
+        label
       )
     }
   }

@@ -40,8 +40,8 @@ t.test('findConflict returns the first index that is missing or has a different 
       [0, 0, 0, 0]
     ]
     for (const [index, term, found, foundTerm] of byTerm) {
-      const words = `term ${term} from ${index}`
-      t.same(logOf(2, 2, 5, 5, 5).findConflictByTerm(index, term), { index: found, term: foundTerm }, words)
+      const label = `term ${term} from ${index}`
+      t.same(logOf(2, 2, 5, 5, 5).findConflictByTerm(index, term), { index: found, term: foundTerm }, label)
     }
     const compacted = node({ snapshot: SNAPSHOT_AT(3, 5), terms: [5, 5] }).raft.log
     t.same(compacted.findConflictByTerm(5, 5), { index: 5, term: 5 })
@@ -59,8 +59,8 @@ t.test('findConflict returns the first index that is missing or has a different 
       [3, 3, true],
       [4, 3, true]
     ]
-    for (const [index, term, wanted] of upToDate) {
-      t.equal(logOf(1, 2, 3).isUpToDate(index, term), wanted, `${index}@${term}`)
+    for (const [index, term, expected] of upToDate) {
+      t.equal(logOf(1, 2, 3).isUpToDate(index, term), expected, `${index}@${term}`)
     }
   })
   await t.test(
@@ -99,14 +99,14 @@ t.test('findConflict returns the first index that is missing or has a different 
       [120, 119, true]
     ]
     for (const [from, to, isRefused] of bounds) {
-      const words = `[${from}, ${to})`
-      if (isRefused) t.throws(() => log.slice(from, to, UNLIMITED), InvariantError, words)
+      const label = `[${from}, ${to})`
+      if (isRefused) t.throws(() => log.slice(from, to, UNLIMITED), InvariantError, label)
       else {
         const found = log.slice(from, to, UNLIMITED)!
         t.same(
           found.map(({ index }) => index),
           Array.from({ length: to - from }, (_, i) => from + i),
-          words
+          label
         )
       }
     }

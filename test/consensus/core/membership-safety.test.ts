@@ -2,7 +2,7 @@ import t from 'tap'
 import { encodeConfChange } from '../../../src/consensus/core/conf-change.js'
 import { EntryKind, type MemberId, Role } from '../../../src/consensus/core/types.js'
 import { apply, change } from './conf-changes.js'
-import { ack, heartbeatAnswer, only, progressOf, refuse, replicating } from './peers.js'
+import { ack, only, progressOf, rejectAppend, replicating, respondToHeartbeat } from './peers.js'
 import { confState, message, network, node } from './support/harness.js'
 
 t.test('a joint configuration needs both majorities to commit, to elect a leader and to keep it', async t => {
@@ -24,14 +24,14 @@ t.test('a joint configuration needs both majorities to commit, to elect a leader
     const candidate = node(joint)
     candidate.raw.campaign()
     candidate.settle()
-    for (const from of supporters) candidate.answer(message('voteResponse', { from, term: 1 }))
+    for (const from of supporters) candidate.receive(message('voteResponse', { from, term: 1 }))
     t.equal(candidate.raft.role, isEnough ? Role.leader : Role.candidate, `elected by ${supporters}`)
 
     const lasting = node({ ...joint, checkQuorum: true }).becomeLeader()
     lasting.stepLocal(message('checkQuorum', { from: 1 }))
     Object.assign(lasting.raft, { role: Role.leader, leader: 1 })
     for (const id of lasting.raft.tracker.ids) progressOf(lasting, id).recentActive = id === 1
-    for (const id of supporters) heartbeatAnswer(lasting, id)
+    for (const id of supporters) respondToHeartbeat(lasting, id)
     lasting.stepLocal(message('checkQuorum', { from: 1 }))
     t.equal(lasting.raft.role, isEnough ? Role.leader : Role.follower, `responses from ${supporters}`)
   }
@@ -42,7 +42,7 @@ t.test('a joint configuration needs both majorities to commit, to elect a leader
     const candidate = node(joint)
     candidate.raw.campaign()
     candidate.settle()
-    for (const from of deniers) candidate.answer(message('voteResponse', { from, term: 1, reject: true }))
+    for (const from of deniers) candidate.receive(message('voteResponse', { from, term: 1, reject: true }))
     t.equal(candidate.raft.role, Role.follower, 'a rejection by one majority is enough')
   }
 })
@@ -169,7 +169,7 @@ t.test(
     leader.settle()
     t.equal(leader.step(message('appendResponse', { from: 3, term: 2, index: 5 })), 'unknownPeer')
     t.equal(leader.raft.log.committed, 4)
-    const [probe] = refuse(leader, 4, progressOf(leader, 4).next - 1, { index: 0, term: 0 })
+    const [probe] = rejectAppend(leader, 4, progressOf(leader, 4).next - 1, { index: 0, term: 0 })
     t.match(probe, { to: 4, index: 0 })
     ack(leader, 4, 5)
     t.equal(leader.raft.log.committed, 5)
@@ -215,9 +215,9 @@ t.test(
       campaigning.settle()
       const term = preVote ? 1 : 2
       const type = preVote ? 'preVoteResponse' : 'voteResponse'
-      campaigning.answer(message(type, { from: 2, term, reject: true, voteCommit: 1, voteCommitTerm: 1 }))
+      campaigning.receive(message(type, { from: 2, term, reject: true, voteCommit: 1, voteCommitTerm: 1 }))
       t.equal(campaigning.raft.log.committed, 1)
-      for (const from of [3, 4, 5]) campaigning.answer(message(type, { from, term: 2 }))
+      for (const from of [3, 4, 5]) campaigning.receive(message(type, { from, term: 2 }))
       t.equal(campaigning.raft.role, Role.follower)
     }
 

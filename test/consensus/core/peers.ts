@@ -5,24 +5,24 @@ import { message, nameOf, type TestNode } from './support/harness.js'
 
 /** Delivers a peer's acknowledgement of everything up to `index`, and returns the messages that the leader sends. */
 export function ack(leader: TestNode, from: MemberId, index: Index): Message[] {
-  return leader.answer(message('appendResponse', { from, term: leader.raft.term, index }))
+  return leader.receive(message('appendResponse', { from, term: leader.raft.term, index }))
 }
 
 /** Delivers a peer's rejection of the append following `index`. The logs may match at `hint`. */
-export function refuse(
+export function rejectAppend(
   leader: TestNode,
   from: MemberId,
   index: Index,
   hint: { index: Index; term: number }
 ): Message[] {
   const { term } = leader.raft
-  return leader.answer(
+  return leader.receive(
     message('appendResponse', { from, term, index, reject: true, hint: hint.index, logTerm: hint.term })
   )
 }
 
-export function heartbeatAnswer(leader: TestNode, from: MemberId): Message[] {
-  return leader.answer(message('heartbeatResponse', { from, term: leader.raft.term }))
+export function respondToHeartbeat(leader: TestNode, from: MemberId): Message[] {
+  return leader.receive(message('heartbeatResponse', { from, term: leader.raft.term }))
 }
 
 export function progressOf(leader: TestNode, id: MemberId): Progress {

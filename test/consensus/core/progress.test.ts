@@ -1,7 +1,15 @@
 import t from 'tap'
 import { InvariantError } from '../../../src/consensus/core/invariant.js'
 import { Progress, ProgressState } from '../../../src/consensus/core/progress.js'
-import { ack, describeAppend, heartbeatAnswer, only, progressOf, refuse, replicating } from './peers.js'
+import {
+  ack,
+  describeAppend,
+  only,
+  progressOf,
+  rejectAppend,
+  replicating,
+  respondToHeartbeat
+} from './peers.js'
 import { message, node } from './support/harness.js'
 
 const { probe, replicate, snapshot } = ProgressState
@@ -49,7 +57,7 @@ t.test(
         sentBy(() => leader.stepLocal(message('beat', { from: 1 }))),
         []
       )
-      t.equal(only(heartbeatAnswer(leader, 2), 'append', 2).length, 1)
+      t.equal(only(respondToHeartbeat(leader, 2), 'append', 2).length, 1)
       t.ok(progressOf(leader, 2).paused)
     }
   }
@@ -61,7 +69,7 @@ t.test(
     const leader = node()
     leader.raw.campaign()
     leader.take()
-    leader.answer(message('voteResponse', { from: 2, term: 1 }))
+    leader.receive(message('voteResponse', { from: 2, term: 1 }))
     t.ok(
       progressOf(leader, 2).paused && progressOf(leader, 3).paused,
       'the empty entry is in flight to both peers'
@@ -84,7 +92,7 @@ t.test(
     progressOf(leader, 3).paused = true
     ack(leader, 2, 2)
     t.ok(progressOf(leader, 3).paused)
-    t.equal(only(heartbeatAnswer(leader, 3), 'append', 3).length, 1)
+    t.equal(only(respondToHeartbeat(leader, 3), 'append', 3).length, 1)
   }
 )
 
@@ -101,21 +109,21 @@ t.test('while a peer is probed, only the response to the latest probe counts', a
       [0, 10, 9, 0, true, 1],
       [4, 10, 9, 2, true, 5]
     ]
-  for (const [match, next, rejected, hint, isNews, after] of rows) {
+  for (const [match, next, rejected, hint, isUpdated, after] of rows) {
     const probed = progress({ state: probe, match, next, paused: true })
-    const words = `match ${match}, next ${next}, rejected ${rejected}, hint ${hint}`
-    t.equal(probed.maybeDecreaseTo(rejected, hint), isNews, words)
-    t.match(probed, { next: after, paused: !isNews, state: probe }, words)
+    const label = `match ${match}, next ${next}, rejected ${rejected}, hint ${hint}`
+    t.equal(probed.maybeDecreaseTo(rejected, hint), isUpdated, label)
+    t.match(probed, { next: after, paused: !isUpdated, state: probe }, label)
   }
 
   const make = () => node({ terms: [1, 1] }).becomeLeader()
   const stale = make()
-  t.same(refuse(stale, 2, 3, { index: 3, term: 1 }), [], 'not the index of the probe')
+  t.same(rejectAppend(stale, 2, 3, { index: 3, term: 1 }), [], 'not the index of the probe')
   t.match(progressOf(stale, 2), { match: 0, next: 3, state: probe })
   const valid = make()
-  t.same(refuse(valid, 2, 2, { index: 1, term: 1 }).map(describeAppend), ['1@1 [2@1 3@2]'])
+  t.same(rejectAppend(valid, 2, 2, { index: 1, term: 1 }).map(describeAppend), ['1@1 [2@1 3@2]'])
   t.match(progressOf(valid, 2), { match: 0, next: 2, state: probe, paused: true })
-  t.same(refuse(valid, 2, 2, { index: 1, term: 1 }), [], 'a duplicate rejection')
+  t.same(rejectAppend(valid, 2, 2, { index: 1, term: 1 }), [], 'a duplicate rejection')
   const accepted = make()
   t.same(only(ack(accepted, 2, 2), 'append', 2).map(describeAppend), ['2@1 [3@2]'])
   t.match(progressOf(accepted, 2), { match: 2, next: 4, state: replicate })
@@ -139,9 +147,9 @@ t.test(
       [5, 10, 6, true, 6],
       [5, 10, 9, true, 6]
     ]
-    for (const [match, next, rejected, isNews, after] of rows) {
+    for (const [match, next, rejected, isUpdated, after] of rows) {
       const replicated = progress({ state: replicate, match, next })
-      t.equal(replicated.maybeDecreaseTo(rejected, rejected), isNews, `rejected ${rejected}`)
+      t.equal(replicated.maybeDecreaseTo(rejected, rejected), isUpdated, `rejected ${rejected}`)
       t.equal(replicated.next, after, `rejected ${rejected}`)
     }
 
@@ -151,10 +159,10 @@ t.test(
     leader.settle()
     t.match(progressOf(leader, 2), { match: 4, next: 7, state: replicate })
     for (const index of [4, 3, 0]) {
-      t.same(refuse(leader, 2, index, { index, term: 1 }), [], `rejection of ${index}`)
+      t.same(rejectAppend(leader, 2, index, { index, term: 1 }), [], `rejection of ${index}`)
       t.match(progressOf(leader, 2), { match: 4, next: 7, state: replicate })
     }
-    const [resent] = refuse(leader, 2, 6, { index: 2, term: 1 })
+    const [resent] = rejectAppend(leader, 2, 6, { index: 2, term: 1 })
     t.equal(describeAppend(resent!), '4@2 [5@2 6@2]', 'from the match index, not from the hint')
     t.match(progressOf(leader, 2), { match: 4, next: 5, state: probe, paused: true })
   }
@@ -227,10 +235,10 @@ t.test("a peer's progress state determines where sending starts and when it paus
     [5, 5, 6, true],
     [9, 9, 10, true]
   ]
-  for (const [index, match, next, isNews] of updates) {
+  for (const [index, match, next, isUpdated] of updates) {
     const updated = progress({ match: 3, next: 5, paused: true })
-    t.equal(updated.maybeUpdate(index), isNews)
-    t.match(updated, { match, next, paused: !isNews }, `acknowledged ${index}`)
+    t.equal(updated.maybeUpdate(index), isUpdated)
+    t.match(updated, { match, next, paused: !isUpdated }, `acknowledged ${index}`)
   }
   const ignoring = progress({ state: snapshot, match: 1, next: 11, pendingSnapshot: 10 })
   t.notOk(ignoring.maybeDecreaseTo(10, 3), 'rejections are ignored while the snapshot is in flight')
@@ -255,7 +263,7 @@ t.test('appends in flight to an unreachable peer are treated as lost', async t =
   leader.raw.reportUnreachable(2)
   t.match(progressOf(leader, 2), { match: 4, next: 5, state: probe, inflights: { count: 0 } })
   t.match(progressOf(leader, 3), { state: replicate, next: 8 }, 'the other peers are not affected')
-  const [resent] = only(heartbeatAnswer(leader, 2), 'append', 2)
+  const [resent] = only(respondToHeartbeat(leader, 2), 'append', 2)
   t.equal(describeAppend(resent!), '4@2 [5@2 6@2 7@2]')
   for (const state of [probe, snapshot]) {
     const other = node({ terms: [1, 1, 1] }).becomeLeader()

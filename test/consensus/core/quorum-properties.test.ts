@@ -8,14 +8,14 @@ import {
   VoteResult
 } from '../../../src/consensus/core/quorum.js'
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
-import { countedCommitted } from '../../conformance/quorum/second-algorithm.js'
+import { naiveCommittedIndex } from '../../conformance/quorum/naive-committed-index.js'
 
 const RUNS = 50_000
 
 const id = fc.integer({ min: 1, max: 10 })
 const half = fc.array(id, { maxLength: 9 }).map(ids => new Set(ids))
 const acknowledgements = fc.array(fc.tuple(id, fc.integer({ min: 0, max: 12 }))).map(pairs => new Map(pairs))
-const answers = fc.array(fc.tuple(id, fc.boolean())).map(pairs => new Map(pairs))
+const responses = fc.array(fc.tuple(id, fc.boolean())).map(pairs => new Map(pairs))
 
 function check<A, B, C>(
   arbitraries: [fc.Arbitrary<A>, fc.Arbitrary<B>, fc.Arbitrary<C>],
@@ -29,8 +29,8 @@ t.test('the committed index of a quorum matches a naive count', async t => {
   t.doesNotThrow(() =>
     check([half, half, acknowledgements], (incoming, outgoing, known) => {
       const acknowledged = (id: MemberId) => known.get(id)
-      const first = countedCommitted(incoming, acknowledged)
-      const second = countedCommitted(outgoing, acknowledged)
+      const first = naiveCommittedIndex(incoming, acknowledged)
+      const second = naiveCommittedIndex(outgoing, acknowledged)
       return (
         majorityCommittedIndex(incoming, acknowledged) === first &&
         jointCommittedIndex(incoming, outgoing, acknowledged) === Math.min(first, second)
@@ -52,7 +52,7 @@ t.test('more acknowledgements never lower the committed index', async t => {
 
 t.test('an election is decided exactly when the missing votes cannot change the result', async t => {
   t.doesNotThrow(() =>
-    check([half, half, answers], (incoming, outgoing, known) => {
+    check([half, half, responses], (incoming, outgoing, known) => {
       const of = (id: MemberId) => known.get(id)
       return (
         majorityVoteResult(incoming, of) === outcome([incoming], known) &&

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { only } from './peers.js'
-import { confirmRound, leaderOf, message, type TestNode } from './support/harness.js'
+import { confirmRound, createLeader, message, type TestNode } from './support/harness.js'
 
 const contextsOf = (leader: TestNode) => leader.reads.map(({ context }) => context)
 
 t.test('reads that arrive while a round is in flight share the next round', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.readIndex(1)
   t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
   for (let context = 2; context <= 50; context++) {
@@ -15,13 +15,13 @@ t.test('reads that arrive while a round is in flight share the next round', asyn
   const next = only(confirmRound(leader, 2, 1), 'heartbeat', 2)
   t.same(contextsOf(leader), [1], 'a round that was sent before a read arrived does not confirm it')
   t.equal(next.length, 1, 'the next round starts when the previous one is confirmed')
-  const answered = confirmRound(leader, 3, next[0]!.readSequence)
-  t.equal(contextsOf(leader).length + only(answered, 'readIndexResponse').length, 50)
-  t.same(only(answered, 'heartbeat'), [], 'no reads are pending anymore')
+  const afterConfirm = confirmRound(leader, 3, next[0]!.readSequence)
+  t.equal(contextsOf(leader).length + only(afterConfirm, 'readIndexResponse').length, 50)
+  t.same(only(afterConfirm, 'heartbeat'), [], 'no reads are pending anymore')
 })
 
 t.test('reads that arrive before a round is sent share that round', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   for (let context = 1; context <= 20; context++) leader.raw.readIndex(context)
   t.equal(only(leader.take(), 'heartbeat', 2).length, 1)
   t.same(only(confirmRound(leader, 2, 1), 'heartbeat'), [])
@@ -38,7 +38,7 @@ t.test('reads that arrive before a round is sent share that round', async t => {
 t.test(
   'a regular heartbeat starts a round for all waiting reads, even while another round is in flight',
   async t => {
-    const leader = leaderOf(3)
+    const leader = createLeader(3)
     for (const context of [1, 2]) {
       leader.raw.readIndex(context)
       leader.settle()
@@ -51,7 +51,7 @@ t.test(
 )
 
 t.test('a heartbeat without waiting reads does not confirm later reads', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   for (let beats = 0; beats < 3; beats++) leader.stepLocal(message('beat'))
   const sent = only(leader.take(), 'heartbeat', 2)
   leader.raw.readIndex(1)

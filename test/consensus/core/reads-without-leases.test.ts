@@ -1,11 +1,11 @@
 import t from 'tap'
 import { Role } from '../../../src/consensus/core/types.js'
-import { confirmRound, leaderOf, message, network, node, typesOf } from './support/harness.js'
+import { confirmRound, createLeader, message, network, node, typesOf } from './support/harness.js'
 
 const E = 10
 
 t.test('a leader confirms every read with a quorum, no matter how recently it responded', async t => {
-  const leader = leaderOf(3, { checkQuorum: true })
+  const leader = createLeader(3, { checkQuorum: true })
   leader.stepLocal(message('beat'))
   const [beat] = leader.take()
   for (const from of [2, 3]) confirmRound(leader, from, beat!.readSequence)
@@ -22,7 +22,7 @@ t.test(
       member.raw.forgetLeader()
       t.equal(member.raft.leader, allowForgetLeader ? 0 : 2)
       t.equal(member.raft.term, 1)
-      const sent = member.answer(message('preVote', { from: 3, to: 1, term: 2 }))
+      const sent = member.receive(message('preVote', { from: 3, to: 1, term: 2 }))
       t.equal(sent.length, allowForgetLeader ? 1 : 0, 'a node without a leader grants a pre-vote immediately')
     }
     const leader = node({ checkQuorum: true }).becomeLeader()
@@ -32,15 +32,15 @@ t.test(
   }
 )
 
-for (const pace of ['keeps ticking', 'is frozen'] as const) {
-  t.test(`an isolated leader that ${pace} serves no stale reads`, async t => {
+for (const condition of ['keeps ticking', 'is frozen'] as const) {
+  t.test(`an isolated leader that ${condition} serves no stale reads`, async t => {
     const net = network([{}, {}, {}], { checkQuorum: true, preVote: true })
     net.campaign(1)
     net.beat(1)
     net.isolate(1)
     const former = net.at(1)
     for (let ticks = 0; ticks < 5 * E; ticks++) {
-      net.tick(pace === 'keeps ticking' ? [1, 2, 3] : [2, 3])
+      net.tick(condition === 'keeps ticking' ? [1, 2, 3] : [2, 3])
       former.raw.readIndex(ticks)
       former.settle()
     }

@@ -3,7 +3,7 @@ import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-cha
 import { Role } from '../../../src/consensus/core/types.js'
 import {
   confirmRound,
-  leaderOf,
+  createLeader,
   message,
   type Network,
   type NodeOptions,
@@ -41,12 +41,12 @@ t.test('a read on any node returns the commit index as of the request', async t 
 })
 
 t.test('entries committed after a read has started do not change its result', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.readIndex(7)
   leader.settle()
   leader.propose('x')
   leader.settle()
-  leader.answer(message('appendResponse', { from: 2, to: 1, term: 1, index: 2 }))
+  leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, index: 2 }))
   t.equal(leader.raft.log.committed, 2)
   confirmRound(leader, 2, 1)
   t.same(leader.reads, [{ index: 1, context: 7 }])
@@ -77,7 +77,7 @@ t.test('a learner reads through the leader, and its own confirmation does not co
   net.at(2).raw.readIndex(5)
   net.pump()
   t.same(net.at(2).reads, [{ index: 2, context: 5 }])
-  const leader = leaderOf(3, { learners: [4, 5] })
+  const leader = createLeader(3, { learners: [4, 5] })
   leader.raw.readIndex(1)
   leader.settle()
   for (const from of [4, 5]) confirmRound(leader, from, 1)
@@ -93,7 +93,7 @@ t.test('a sole voter serves reads immediately', async t => {
 
 t.test('a sole incoming voter confirms a read with the outgoing voters of a joint configuration', async t => {
   const leader = node({ voters: [1], outgoing: [1, 2, 3] }).becomeLeader()
-  leader.answer(message('appendResponse', { from: 2, to: 1, term: 1, index: 1 }))
+  leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, index: 1 }))
   leader.raw.readIndex(1)
   leader.settle()
   t.same(leader.reads, [])
@@ -142,7 +142,7 @@ t.test('a read that reaches a former leader is forwarded to the current one', as
 })
 
 t.test('a leader that steps down never serves its pending reads', async t => {
-  const waiting = leaderOf(3)
+  const waiting = createLeader(3)
   waiting.raw.readIndex(1)
   waiting.settle()
   const early = node({ terms: [1], commit: 1 }).becomeLeader()
@@ -150,16 +150,16 @@ t.test('a leader that steps down never serves its pending reads', async t => {
   t.equal(early.raft.postponedReads.length, 1)
   for (const leader of [waiting, early]) {
     const { term } = leader.raft
-    leader.answer(message('heartbeat', { from: 2, to: 1, term: term + 1 }))
+    leader.receive(message('heartbeat', { from: 2, to: 1, term: term + 1 }))
     t.equal(leader.raft.reads.length, 0)
     t.equal(leader.raft.postponedReads.length, 0)
     leader.becomeLeader()
     for (const from of [2, 3]) {
-      leader.answer(message('heartbeatResponse', { from, to: 1, term, readSequence: 1 }))
-      leader.answer(
+      leader.receive(message('heartbeatResponse', { from, to: 1, term, readSequence: 1 }))
+      leader.receive(
         message('appendResponse', { from, to: 1, term: term + 2, index: leader.raft.log.lastIndex })
       )
-      leader.answer(message('heartbeatResponse', { from, to: 1, term: term + 2, readSequence: 0 }))
+      leader.receive(message('heartbeatResponse', { from, to: 1, term: term + 2, readSequence: 0 }))
     }
     t.same(leader.reads, [])
   }
@@ -167,7 +167,7 @@ t.test('a leader that steps down never serves its pending reads', async t => {
 
 t.test('reads beyond the limit of pending reads are dropped immediately', async t => {
   const waitingReadsMax = 3
-  const established = leaderOf(3, { waitingReadsMax })
+  const established = createLeader(3, { waitingReadsMax })
   const fresh = node({ waitingReadsMax, terms: [1], commit: 1 }).becomeLeader()
   for (const leader of [established, fresh]) {
     for (let context = 1; context <= waitingReadsMax; context++)
@@ -182,7 +182,7 @@ t.test('reads beyond the limit of pending reads are dropped immediately', async 
 })
 
 t.test('removing a voter releases the pending reads that now have a quorum', async t => {
-  const leader = leaderOf(5)
+  const leader = createLeader(5)
   leader.raw.readIndex(1)
   leader.settle()
   confirmRound(leader, 2, 1)
@@ -202,7 +202,7 @@ t.test('removing a voter releases the pending reads that now have a quorum', asy
 })
 
 t.test('a response from a removed node does not confirm a read', async t => {
-  const leader = leaderOf(5)
+  const leader = createLeader(5)
   leader.raw.readIndex(1)
   leader.settle()
   confirmRound(leader, 5, 1)

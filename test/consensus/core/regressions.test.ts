@@ -2,6 +2,7 @@ import t from 'tap'
 import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-change.js'
 import { EntryKind, Role } from '../../../src/consensus/core/types.js'
 import {
+  BASIC_RAFT,
   confState,
   entries,
   entry,
@@ -9,7 +10,6 @@ import {
   nameOf,
   network,
   node,
-  PLAIN,
   snapshotMeta,
   typesOf
 } from './support/harness.js'
@@ -22,22 +22,22 @@ t.test(
   async t => {
     const leader = node({ voters: [1, 2, 3, 4, 5], terms: [1, 2], term: 3 }).becomeLeader()
     t.equal(leader.raft.term, 4)
-    for (const from of [2, 3]) leader.answer(message('appendResponse', { from, to: 1, term: 4, index: 2 }))
+    for (const from of [2, 3]) leader.receive(message('appendResponse', { from, to: 1, term: 4, index: 2 }))
     t.equal(leader.raft.log.committed, 0)
-    for (const from of [2, 3]) leader.answer(message('appendResponse', { from, to: 1, term: 4, index: 3 }))
+    for (const from of [2, 3]) leader.receive(message('appendResponse', { from, to: 1, term: 4, index: 3 }))
     t.equal(leader.raft.log.committed, 3)
   }
 )
 
 t.test('a voter keeps its vote through an intervening pre-vote campaign (canonical/raft 196)', async t => {
   const voter = node({ preVote: true })
-  const [granted] = voter.answer(message('vote', { from: 2, to: 1, term: 1 }))
+  const [granted] = voter.receive(message('vote', { from: 2, to: 1, term: 1 }))
   t.equal(granted!.reject, false)
   voter.tick(voter.options.electionTicksMax)
   voter.settle()
   t.equal(voter.raft.role, Role.preCandidate)
   for (const voting of [voter, voter.restart()]) {
-    const [second] = voting.answer(message('vote', { from: 3, to: 1, term: 1, index: 9, logTerm: 1 }))
+    const [second] = voting.receive(message('vote', { from: 3, to: 1, term: 1, index: 9, logTerm: 1 }))
     t.equal(second!.reject, true)
     t.equal(voting.raft.vote, 2)
   }
@@ -116,9 +116,9 @@ t.test('across a leader change, every read completes at most once (RATIS-2044)',
       net.at(id).raw.readIndex(asked)
       if (round % 3 === 1) net.at(leader).raw.transferLeadership((leader % 3) + 1)
       net.pump()
-      const answers = net.at(id).reads.filter(({ context }) => context === asked)
-      t.ok(answers.length <= 1 && answers.every(({ index }) => index >= committed))
-      if (round % 3 === 0) t.equal(answers.length, 1)
+      const results = net.at(id).reads.filter(({ context }) => context === asked)
+      t.ok(results.length <= 1 && results.every(({ index }) => index >= committed))
+      if (round % 3 === 0) t.equal(results.length, 1)
     }
   }
 })
@@ -133,7 +133,7 @@ t.test(
     })
     const member = node().becomeFollower(1, 2)
     const conf = confState([1, 2, 3], { learners: [5] })
-    member.answer(message('snapshot', { from: 2, to: 1, term: 1, snapshot: snapshotMeta(10, 1, conf) }))
+    member.receive(message('snapshot', { from: 2, to: 1, term: 1, snapshot: snapshotMeta(10, 1, conf) }))
     t.same(member.raw.applyConfChange(4, add(4)), conf)
     t.same(member.raw.applyConfChange(10, add(4)), conf)
     t.same(member.raw.applyConfChange(11, add(6)).learners, [5, 6])
@@ -173,14 +173,14 @@ t.test(
   'entries compacted while being loaded for a peer are replaced by a snapshot (cockroach 131063)',
   async t => {
     const leader = node({ terms: [1, 1, 1, 1] }).becomeLeader()
-    for (const from of [3]) leader.answer(message('appendResponse', { from, to: 1, term: 2, index: 5 }))
+    for (const from of [3]) leader.receive(message('appendResponse', { from, to: 1, term: 2, index: 5 }))
     leader.disk.cachedFrom = 5
     const refusal = { from: 2, to: 1, term: 2, index: 4, reject: true, hint: 0, logTerm: 0 }
-    t.notOk(leader.answer(message('appendResponse', refusal)).some(({ entries }) => entries.length > 0))
+    t.notOk(leader.receive(message('appendResponse', refusal)).some(({ entries }) => entries.length > 0))
     t.ok(leader.disk.loadsAsked > 0)
     leader.disk.compact(3, confState([1, 2, 3]))
     leader.disk.load()
-    leader.answer(message('heartbeatResponse', { from: 2, to: 1, term: 2 }))
+    leader.receive(message('heartbeatResponse', { from: 2, to: 1, term: 2 }))
     leader.raw.entriesLoaded()
     leader.take()
     const progress = leader.raft.tracker.progress.get(2)!
@@ -203,7 +203,7 @@ t.test(
       entries: entries(2, 2, 2),
       commit: 2
     })
-    t.same(member.answer(append), [])
+    t.same(member.receive(append), [])
     t.same(member.disk.hardState, { term: 1, vote: 0, commit: 0 })
     member.finishWrites()
     t.same(member.disk.hardState, { term: 2, vote: 0, commit: 2 }, 'a single write contains everything')
@@ -222,7 +222,7 @@ t.test(
     leader.raw.proposeConfChange(change)
     leader.settle()
     t.equal(leader.raft.log.slice(4, 5, 1)?.[0]?.kind, EntryKind.normal, 'the change becomes an empty entry')
-    leader.answer(message('appendResponse', { from: 2, to: 1, term: 2, index: 4 }))
+    leader.receive(message('appendResponse', { from: 2, to: 1, term: 2, index: 4 }))
     t.equal(leader.raft.log.applied, 4)
     leader.raw.proposeConfChange(change)
     leader.settle()
@@ -238,8 +238,8 @@ t.test('a node stops instead of overwriting committed entries (Axon Server)', as
       member.step(message('append', { ...append, index: 2, logTerm: 1, commit: 9, entries: entries(2, 2) })),
     { name: 'InvariantError' }
   )
-  const [answer] = member.answer(message('append', { ...append, entries: entries(2, 2) }))
-  t.equal(answer!.index, 2, 'an append below the commit index is acknowledged with the commit index')
+  const [response] = member.receive(message('append', { ...append, entries: entries(2, 2) }))
+  t.equal(response!.index, 2, 'an append below the commit index is acknowledged with the commit index')
   t.same(member.terms().slice(0, 2), [1, 1])
 })
 
@@ -259,12 +259,12 @@ t.test(
 t.test('a node that has installed a snapshot continues with the entries after it (Axon Server)', async t => {
   const member = node().becomeFollower(1, 2)
   const snapshot = snapshotMeta(10, 1, confState([1, 2, 3]))
-  const [installed] = member.answer(message('snapshot', { from: 2, to: 1, term: 1, snapshot }))
+  const [installed] = member.receive(message('snapshot', { from: 2, to: 1, term: 1, snapshot }))
   t.same([nameOf(installed!.type), installed!.index], ['appendResponse', 10])
   const more = [entry(11, 1, 'a'), entry(12, 1, 'b')]
   const append = { from: 2, to: 1, term: 1, index: 10, logTerm: 1, entries: more, commit: 12 }
-  const [answer] = member.answer(message('append', append))
-  t.same([nameOf(answer!.type), answer!.index, answer!.reject], ['appendResponse', 12, false])
+  const [response] = member.receive(message('append', append))
+  t.same([nameOf(response!.type), response!.index, response!.reject], ['appendResponse', 12, false])
   t.same(member.appliedData(), ['a', 'b'])
   t.same(member.restart().terms(), [1, 1])
 })
@@ -288,6 +288,6 @@ t.test(
     const { RAFT_DEFAULTS } = await import('../../../src/consensus/core/options.js')
     const { preVote, checkQuorum, stepDownOnRemoval, commitInVotes, asyncStorageWrites } = RAFT_DEFAULTS
     t.same([preVote, checkQuorum, stepDownOnRemoval, commitInVotes, asyncStorageWrites], Array(5).fill(true))
-    t.equal(PLAIN.preVote, false)
+    t.equal(BASIC_RAFT.preVote, false)
   }
 )

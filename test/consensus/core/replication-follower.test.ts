@@ -33,10 +33,10 @@ t.test(
     ]
     for (const row of short) {
       const follower = node({ terms: [1, 2] }).becomeFollower(2, 2)
-      const [answer] = follower.answer(appendOf(row, 2))
+      const [response] = follower.receive(appendOf(row, 2))
       t.equal(follower.raft.log.lastIndex, row.last, JSON.stringify(row))
       t.equal(follower.raft.log.committed, row.committed, JSON.stringify(row))
-      t.equal(answer!.reject, row.isRefused ?? false, JSON.stringify(row))
+      t.equal(response!.reject, row.isRefused ?? false, JSON.stringify(row))
     }
     const long: (AppendRow & { found: number | undefined; committed: number })[] = [
       { prev: [3, 2], commit: 3, new: [4, 4], found: undefined, committed: 1 },
@@ -57,12 +57,12 @@ t.test(
     for (const { prev, commit, new: added, found, committed } of long) {
       const { log } = node({ terms: [1, 2, 3], commit: 1 }).raft
       const list = added === undefined ? [] : entries(added[0], ...added.slice(1))
-      const words = `prev ${prev}, commit ${commit}, new ${added}`
-      t.equal(log.maybeAppend({ index: prev[0], term: prev[1] }, list, commit), found, words)
-      t.equal(log.committed, committed, words)
+      const label = `prev ${prev}, commit ${commit}, new ${added}`
+      t.equal(log.maybeAppend({ index: prev[0], term: prev[1] }, list, commit), found, label)
+      t.equal(log.committed, committed, label)
       if (found === undefined) continue
       const stored = log.slice(found - list.length + 1, found + 1, Number.MAX_SAFE_INTEGER)
-      if (list.length > 0) t.same(stored, list, words)
+      if (list.length > 0) t.same(stored, list, label)
     }
     const { log } = node({ terms: [1, 2, 3], commit: 1 }).raft
     t.throws(() => log.maybeAppend({ index: 0, term: 0 }, entries(1, 4), 3), {
@@ -79,7 +79,7 @@ t.test(
     for (const [added, commit] of rows) {
       const follower = node().becomeFollower(1, 2)
       const list = added.map((data, i) => entry(i + 1, 1, data))
-      follower.answer(message('append', { from: 2, term: 1, commit, entries: list }))
+      follower.receive(message('append', { from: 2, term: 1, commit, entries: list }))
       t.equal(follower.raft.log.committed, commit)
       t.same(follower.appliedData(), added.slice(0, commit))
     }
@@ -89,25 +89,25 @@ t.test(
 t.test(
   'a follower responds to an append below its commit index with that index, and to a mismatch with a hint',
   async t => {
-    const rows: [prev: [index: number, term: Term], answer: Partial<Message>][] = [
+    const rows: [prev: [index: number, term: Term], response: Partial<Message>][] = [
       [[0, 0], { reject: false, index: 1 }],
       [[1, 1], { reject: false, index: 1 }],
       [[2, 2], { reject: false, index: 2 }],
       [[2, 1], { reject: true, index: 2, hint: 1, logTerm: 1 }],
       [[3, 3], { reject: true, index: 3, hint: 2, logTerm: 2 }]
     ]
-    for (const [[index, logTerm], wanted] of rows) {
+    for (const [[index, logTerm], expected] of rows) {
       const follower = node({ terms: [1, 2], commit: 1 }).becomeFollower(2, 2)
-      const [answer] = follower.answer(message('append', { from: 2, term: 2, index, logTerm }))
-      t.match(answer, { term: 2, to: 2, ...wanted }, `prev ${index}@${logTerm}`)
+      const [response] = follower.receive(message('append', { from: 2, term: 2, index, logTerm }))
+      t.match(response, { term: 2, to: 2, ...expected }, `prev ${index}@${logTerm}`)
     }
     // Committed entries are not compared, because the follower may have compacted them.
     const far = node({ terms: [1, 1, 1, 1], commit: 4, applied: 3 }).becomeFollower(1, 2)
     far.disk.compact(3)
-    const [answer] = far.answer(
+    const [response] = far.receive(
       message('append', { from: 2, term: 1, index: 1, logTerm: 1, entries: entries(2, 1, 1) })
     )
-    t.match(answer, { reject: false, index: 4 })
+    t.match(response, { reject: false, index: 4 })
   }
 )
 
@@ -121,22 +121,24 @@ t.test('conflicting entries truncate the log, but entries that it already has do
   for (const [[index, logTerm], added, terms, unstable] of rows) {
     const follower = node({ terms: [1, 2] }).becomeFollower(4, 2)
     follower.holdWrites = true
-    follower.answer(message('append', { from: 2, term: 4, index, logTerm, entries: added }))
-    const words = describeAppend(message('append', { index, logTerm, entries: added }))
-    t.same(follower.terms(), terms, words)
-    t.same(follower.raft.log.unstable.entries, unstable, words)
+    follower.receive(message('append', { from: 2, term: 4, index, logTerm, entries: added }))
+    const label = describeAppend(message('append', { index, logTerm, entries: added }))
+    t.same(follower.terms(), terms, label)
+    t.same(follower.raft.log.unstable.entries, unstable, label)
     follower.finishWrites()
     t.same(
       follower.disk.all().map(({ term }) => term),
       terms,
-      words
+      label
     )
   }
   // A delayed duplicate of an older, shorter append.
   const ahead = node({ terms: [1, 1, 1] }).becomeFollower(1, 2)
-  const [answer] = ahead.answer(message('append', { from: 2, term: 1, index: 0, entries: entries(1, 1, 1) }))
+  const [response] = ahead.receive(
+    message('append', { from: 2, term: 1, index: 0, entries: entries(1, 1, 1) })
+  )
   t.same(ahead.terms(), [1, 1, 1])
-  t.match(answer, { reject: false, index: 2 })
+  t.match(response, { reject: false, index: 2 })
 })
 
 t.test('an append from a former leader is ignored', async t => {
@@ -187,11 +189,15 @@ t.test(
         const before = JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()])
         const isRefusal = isLocal(type) || isResponse(type)
         if (!isRefusal) continue
-        const stranger = Object.assign(new Message(type), { from: 7, term: member.raft.term + 5, index: 9 })
-        const words = `${nameOf(type)} at a ${role}`
-        t.equal(member.raw.step(stranger), isLocal(type) ? 'localMessage' : 'unknownPeer', words)
-        t.equal(JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()]), before, words)
-        t.equal(member.raw.hasReady(), false, words)
+        const fromUnknown = Object.assign(new Message(type), {
+          from: 7,
+          term: member.raft.term + 5,
+          index: 9
+        })
+        const label = `${nameOf(type)} at a ${role}`
+        t.equal(member.raw.step(fromUnknown), isLocal(type) ? 'localMessage' : 'unknownPeer', label)
+        t.equal(JSON.stringify([member.raw.hardState, member.raw.softState, member.terms()]), before, label)
+        t.equal(member.raw.hasReady(), false, label)
       }
     }
     t.same(types.filter(isLocal).map(nameOf), [

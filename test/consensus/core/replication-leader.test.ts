@@ -73,15 +73,15 @@ t.test('an entry is committed once a majority has it, and the next appends notif
     const leader = replicating(node({ voters: [1, ...others] }).becomeLeader(), ...others)
     leader.propose('some data')
     leader.settle()
-    const told = acknowledging.flatMap(id => ack(leader, id, 2))
-    const words = `${size} voters, acknowledged by ${acknowledging}`
-    t.equal(leader.raft.log.committed, isCommitted ? 2 : 1, words)
-    t.same(leader.appliedData(), isCommitted ? ['some data'] : [], words)
+    const notifications = acknowledging.flatMap(id => ack(leader, id, 2))
+    const label = `${size} voters, acknowledged by ${acknowledging}`
+    t.equal(leader.raft.log.committed, isCommitted ? 2 : 1, label)
+    t.same(leader.appliedData(), isCommitted ? ['some data'] : [], label)
     if (!isCommitted || size === 1) continue
     t.same(
-      others.map(id => only(told, 'append', id).map(({ commit }) => commit)),
+      others.map(id => only(notifications, 'append', id).map(({ commit }) => commit)),
       others.map(() => [2]),
-      `${words}: notified once`
+      `${label}: notified once`
     )
   }
 })

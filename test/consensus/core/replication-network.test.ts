@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ProgressState } from '../../../src/consensus/core/progress.js'
 import { Role, type Term } from '../../../src/consensus/core/types.js'
-import { ack, describeAppend, heartbeatAnswer, only, progressOf, replicating } from './peers.js'
+import { ack, describeAppend, only, progressOf, replicating, respondToHeartbeat } from './peers.js'
 import { entry, message, type NodeOptions, network, node, typesOf } from './support/harness.js'
 
 t.test("every log in Raft figure 7 converges to the leader's log", async t => {
@@ -63,12 +63,12 @@ t.test(
       const leader = node({ terms: own, term: 6 }).becomeLeader()
       const follower = node({ id: 2, terms, term: 6 })
       if (compacted !== undefined) follower.disk.compact(compacted)
-      const words = `leader ${own}, follower ${terms}`
-      const [probe] = only(heartbeatAnswer(leader, 2), 'append', 2)
-      const [refusal] = follower.answer(probe!)
-      t.match(refusal, { reject: true, index: own.length, hint: hint[0], logTerm: hint[1] }, words)
-      const [again] = only(leader.answer(refusal!), 'append', 2)
-      t.match(again, { index: next[0], logTerm: next[1] }, words)
+      const label = `leader ${own}, follower ${terms}`
+      const [probe] = only(respondToHeartbeat(leader, 2), 'append', 2)
+      const [refusal] = follower.receive(probe!)
+      t.match(refusal, { reject: true, index: own.length, hint: hint[0], logTerm: hint[1] }, label)
+      const [again] = only(leader.receive(refusal!), 'append', 2)
+      t.match(again, { index: next[0], logTerm: next[1] }, label)
     }
   }
 )
@@ -131,10 +131,10 @@ t.test('a proposal is committed if a majority is reachable, and is harmless othe
   for (const [members, isCommitted] of rows) {
     const net = network(members)
     net.campaign(1)
-    const words = members.map(each => each ?? 'up').join(' ')
-    t.equal(net.at(1).propose('a'), isCommitted ? undefined : 'dropped', words)
+    const label = members.map(each => each ?? 'up').join(' ')
+    t.equal(net.at(1).propose('a'), isCommitted ? undefined : 'dropped', label)
     net.pump()
-    for (const { raft } of net.nodes.values()) t.equal(raft.log.committed, isCommitted ? 2 : 0, words)
+    for (const { raft } of net.nodes.values()) t.equal(raft.log.committed, isCommitted ? 2 : 0, label)
   }
   for (const third of [undefined, 'silent'] as const) {
     const net = network([{}, {}, third])
@@ -153,18 +153,18 @@ t.test(
     const [first] = only(leader.take(), 'append', 2)
     leader.propose('second')
     const [second] = only(leader.take(), 'append', 2)
-    const [refusal] = follower.answer(second!)
+    const [refusal] = follower.receive(second!)
     t.match(refusal, { reject: true, index: 2 })
-    const [resent] = only(leader.answer(refusal!), 'append', 2)
+    const [resent] = only(leader.receive(refusal!), 'append', 2)
     t.equal(describeAppend(resent!), '1@1 [2@1 3@1]', 'resent from the match index')
     t.equal(progressOf(leader, 2).state, ProgressState.probe)
-    t.same(leader.answer(refusal!), [], 'a duplicate rejection')
+    t.same(leader.receive(refusal!), [], 'a duplicate rejection')
     t.equal(progressOf(leader, 2).next, 2)
-    const [acknowledgement] = follower.answer(first!)
-    leader.answer(acknowledgement!)
-    t.same(leader.answer(refusal!), [], 'a duplicate rejection after the acknowledgement')
+    const [acknowledgement] = follower.receive(first!)
+    leader.receive(acknowledgement!)
+    t.same(leader.receive(refusal!), [], 'a duplicate rejection after the acknowledgement')
     t.ok(progressOf(leader, 2).match === 2 && progressOf(leader, 2).next > 2)
-    for (const each of follower.answer(resent!)) leader.answer(each)
+    for (const each of follower.receive(resent!)) leader.receive(each)
     t.equal(progressOf(leader, 2).match, 3)
     t.equal(leader.raft.log.committed, 3)
   }
@@ -194,20 +194,20 @@ t.test(
   'a lagging peer is sent an append after each heartbeat response until it has acknowledged everything',
   async t => {
     const leader = node({ terms: [1, 1, 1], commit: 3 }).becomeLeader()
-    t.same(typesOf(heartbeatAnswer(leader, 2)), ['append'])
-    const [again] = heartbeatAnswer(leader, 2)
+    t.same(typesOf(respondToHeartbeat(leader, 2)), ['append'])
+    const [again] = respondToHeartbeat(leader, 2)
     t.equal(describeAppend(again!), '3@1 [4@2]', 'the same entries again, in case the first append was lost')
     ack(leader, 2, 4)
-    t.same(heartbeatAnswer(leader, 2), [])
+    t.same(respondToHeartbeat(leader, 2), [])
     const rows: [commit: number, committed: number][] = [
       [3, 3],
       [1, 2]
     ]
     for (const [commit, committed] of rows) {
       const follower = node({ terms: [1, 2, 3], commit: 2, id: 2 }).becomeFollower(3, 1)
-      const [answer] = follower.answer(message('heartbeat', { from: 1, term: 3, commit }))
+      const [response] = follower.receive(message('heartbeat', { from: 1, term: 3, commit }))
       t.equal(follower.raft.log.committed, committed, 'the commit index never regresses')
-      t.match(typesOf([answer!]), ['heartbeatResponse'])
+      t.match(typesOf([response!]), ['heartbeatResponse'])
     }
   }
 )

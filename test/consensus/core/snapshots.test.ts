@@ -3,7 +3,7 @@ import { ConfChangeType, encodeConfChange, Transition } from '../../../src/conse
 import { ProgressState } from '../../../src/consensus/core/progress.js'
 import { TraceLevel } from '../../../src/consensus/core/trace.js'
 import { type ConfState, EntryKind, type Index, Role } from '../../../src/consensus/core/types.js'
-import { ack, describeAppend, heartbeatAnswer, only, progressOf, refuse } from './peers.js'
+import { ack, describeAppend, only, progressOf, rejectAppend, respondToHeartbeat } from './peers.js'
 import {
   confState,
   entries,
@@ -30,13 +30,13 @@ function leaderAbove(snapshot = SNAPSHOT): TestNode {
 /** Creates a leader that is sending the snapshot to peer 2. */
 function sending(): TestNode {
   const leader = leaderAbove()
-  refuse(leader, 2, 11, { index: 0, term: 0 })
+  rejectAppend(leader, 2, 11, { index: 0, term: 0 })
   return leader
 }
 
 t.test('a peer that needs compacted entries is sent a snapshot', async t => {
   const leader = leaderAbove()
-  const sent = refuse(leader, 2, 11, { index: 0, term: 0 })
+  const sent = rejectAppend(leader, 2, 11, { index: 0, term: 0 })
   t.same(typesOf(sent), ['snapshot'])
   t.match(sent[0], { to: 2, term: 12, snapshot: SNAPSHOT })
   t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11, next: 12 })
@@ -46,8 +46,8 @@ t.test('while a snapshot is in flight, the peer is sent only heartbeats', async 
   const leader = sending()
   for (let i = 0; i < 3; i++) leader.propose('a')
   t.same(only(leader.take(), 'append', 2), [])
-  t.same(heartbeatAnswer(leader, 2), [])
-  t.same(refuse(leader, 2, 11, { index: 0, term: 0 }), [], 'a late rejection changes nothing')
+  t.same(respondToHeartbeat(leader, 2), [])
+  t.same(rejectAppend(leader, 2, 11, { index: 0, term: 0 }), [], 'a late rejection changes nothing')
   t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11, next: 12 })
   leader.stepLocal(message('beat', { from: 1 }))
   t.same(typesOf(leader.take()), ['heartbeat'])
@@ -75,7 +75,7 @@ t.test(
     t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0, next: 1, match: 0, paused: true })
     leader.propose('a')
     t.same(leader.take(), [], 'an immediate retry would loop forever')
-    t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'])
+    t.same(typesOf(respondToHeartbeat(leader, 2)), ['snapshot'])
     t.match(progressOf(leader, 2), { state: snapshotting, pendingSnapshot: 11 })
     const other = leaderAbove()
     other.raw.reportSnapshot(2, false)
@@ -93,7 +93,7 @@ t.test('a peer that is not recently active is not sent a snapshot', async t => {
   leader.propose('a')
   t.same(leader.take(), [])
   t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0 })
-  t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'], 'sent once the peer responds')
+  t.same(typesOf(respondToHeartbeat(leader, 2)), ['snapshot'], 'sent once the peer responds')
 })
 
 t.test('an acknowledgement at or above the snapshot ends the snapshot state', async t => {
@@ -147,7 +147,7 @@ t.test(
 )
 
 function give(member: TestNode, index: Index, term: number, conf: ConfState) {
-  return member.answer(
+  return member.receive(
     message('snapshot', { from: 1, term: member.raft.term, snapshot: snapshotMeta(index, term, conf) })
   )
 }
@@ -233,7 +233,7 @@ t.test('a slow node catches up from a snapshot and then follows the leader', asy
   t.equal(net.at(3).raft.log.committed, leader.raft.log.committed)
   t.same(net.at(3).appliedData(), ['after'])
   const fresh = node({ id: 3, voters: [1, 2, 3] })
-  fresh.answer(message('snapshot', { from: 1, term: 2, snapshot: SNAPSHOT_OF_THREE }))
+  fresh.receive(message('snapshot', { from: 1, term: 2, snapshot: SNAPSHOT_OF_THREE }))
   t.match(fresh.raft, { leader: 1, term: 2 }, 'the snapshot message identifies the leader')
 })
 
@@ -265,9 +265,9 @@ t.test('a leader only sends a peer a snapshot whose configuration includes it', 
     context: Buffer.alloc(0)
   })
   leader.settle()
-  t.same(typesOf(refuse(leader, 2, progressOf(leader, 2).next - 1, { index: 0, term: 0 })), [])
+  t.same(typesOf(rejectAppend(leader, 2, progressOf(leader, 2).next - 1, { index: 0, term: 0 })), [])
   t.match(progressOf(leader, 2), { state: probe, pendingSnapshot: 0 })
-  t.same(typesOf(heartbeatAnswer(leader, 2)), [], 'the leader waits for a newer snapshot')
+  t.same(typesOf(respondToHeartbeat(leader, 2)), [], 'the leader waits for a newer snapshot')
   for (const conf of [
     confState([1, 2]),
     confState([1], { learners: [2] }),
@@ -275,7 +275,7 @@ t.test('a leader only sends a peer a snapshot whose configuration includes it', 
   ]) {
     Object.assign(progressOf(leader, 2), { state: probe, next: 1, paused: false })
     leader.disk.offered = snapshotMeta(12, 12, conf)
-    t.same(typesOf(heartbeatAnswer(leader, 2)), ['snapshot'])
+    t.same(typesOf(respondToHeartbeat(leader, 2)), ['snapshot'])
   }
 })
 
@@ -325,14 +325,14 @@ t.test(
     follower.take()
     t.equal(follower.applies.length, 1, 'three entries are being applied')
     const conf = confState([1, 2, 3], { learners: [4] })
-    follower.answer(message('snapshot', { from: 1, term: 1, snapshot: snapshotMeta(10, 1, conf) }))
+    follower.receive(message('snapshot', { from: 1, term: 1, snapshot: snapshotMeta(10, 1, conf) }))
     t.match(follower.raft.log, { applied: 10 })
     follower.finishApplies()
     t.match(follower.raft.log, { applied: 10, applying: 10 })
     t.same(follower.raw.confState, conf, 'the change is older than the snapshot')
     follower.applied.length = 0
     follower.holdApplies = false
-    follower.answer(
+    follower.receive(
       message('append', { from: 1, term: 1, index: 10, logTerm: 1, commit: 12, entries: entries(11, 1, 1) })
     )
     t.same(

@@ -47,7 +47,7 @@ for (const type of ['vote', 'preVote'] as const) {
   t.test(
     `a ${type} request is ignored within the minimum election timeout of contact with the leader`,
     async t => {
-      for (const [elapsed, heard] of [
+      for (const [elapsed, isHandled] of [
         [0, false],
         [5, false],
         [E - 1, false],
@@ -57,9 +57,9 @@ for (const type of ['vote', 'preVote'] as const) {
         member.raft.electionElapsed = elapsed
         const before = inLease(member)
         const asked = { from: 2, to: 1, term: 2, index: 9, logTerm: 1, voteCommit: 1, voteCommitTerm: 1 }
-        const sent = member.answer(message(type, asked))
-        t.equal(sent.length, heard ? 1 : 0, `${elapsed} ticks after the last contact with the leader`)
-        if (!heard) t.same(inLease(member), before)
+        const sent = member.receive(message(type, asked))
+        t.equal(sent.length, isHandled ? 1 : 0, `${elapsed} ticks after the last contact with the leader`)
+        if (!isHandled) t.same(inLease(member), before)
       }
     }
   )
@@ -67,8 +67,8 @@ for (const type of ['vote', 'preVote'] as const) {
   t.test(`the lease does not block a ${type} request that is forced by a transfer`, async t => {
     const member = node({ checkQuorum: true, terms: [1] }).becomeFollower(1, 3)
     const asked = { from: 2, to: 1, term: 2, index: 9, logTerm: 1, force: true }
-    const [answer] = member.answer(message(type, asked))
-    t.equal(answer!.reject, false)
+    const [response] = member.receive(message(type, asked))
+    t.equal(response!.reject, false)
   })
 }
 
@@ -79,7 +79,7 @@ t.test('there is no lease without CheckQuorum or without a known leader', async 
   ]
   for (const [checkQuorum, leader] of rows) {
     const member = node({ checkQuorum }).becomeFollower(1, leader)
-    t.equal(member.answer(message('vote', { from: 2, to: 1, term: 2 })).length, 1)
+    t.equal(member.receive(message('vote', { from: 2, to: 1, term: 2 })).length, 1)
     t.equal(member.raft.term, 2)
   }
 })

@@ -96,7 +96,7 @@ t.test(
     t.same(crashed.raw.hardState, { term: 0, vote: 0, commit: 0 })
     t.equal(crashed.raft.log.lastIndex, 0)
     t.equal(
-      only(crashed.answer(message('vote', { from: 3, term: 1 })), 'voteResponse')[0]?.reject,
+      only(crashed.receive(message('vote', { from: 3, term: 1 })), 'voteResponse')[0]?.reject,
       false,
       'the node has not voted'
     )
@@ -107,7 +107,7 @@ t.test(
     t.same(written.raw.hardState, { term: 1, vote: 1, commit: 0 })
     t.equal(written.raft.log.lastIndex, 1)
     t.equal(
-      only(written.answer(message('vote', { from: 3, term: 1, index: 9, logTerm: 1 })), 'voteResponse')[0]
+      only(written.receive(message('vote', { from: 3, term: 1, index: 9, logTerm: 1 })), 'voteResponse')[0]
         ?.reject,
       true
     )

@@ -3,7 +3,7 @@ import { ConfChangeType, Transition } from '../../../src/consensus/core/conf-cha
 import { Role } from '../../../src/consensus/core/types.js'
 import {
   confState,
-  leaderOf,
+  createLeader,
   message,
   type Network,
   nameOf,
@@ -93,14 +93,14 @@ t.test('a slow follower receives the missing entries first, and only then become
 })
 
 t.test('MsgTimeoutNow is sent only after the target has acknowledged the last entry', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.propose('a')
   leader.propose('b')
   leader.settle()
   leader.raw.transferLeadership(2)
   t.notOk(typesOf(leader.take()).includes('timeoutNow'), 'not before the target has caught up')
   const acknowledge = (from: number, index: number) =>
-    typesOf(leader.answer(message('appendResponse', { from, to: 1, term: 1, index })))
+    typesOf(leader.receive(message('appendResponse', { from, to: 1, term: 1, index })))
   t.notOk(acknowledge(2, 2).includes('timeoutNow'), 'not after a partial acknowledgement')
   t.notOk(acknowledge(3, 3).includes('timeoutNow'), "not after another node's acknowledgement")
   const last = acknowledge(2, 3)
@@ -108,7 +108,7 @@ t.test('MsgTimeoutNow is sent only after the target has acknowledged the last en
 })
 
 t.test('a target that is being probed is sent its missing entries immediately', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.propose('x')
   leader.settle()
   leader.raw.reportUnreachable(2)
@@ -130,10 +130,10 @@ t.test('a follower that needs a snapshot receives it and then becomes leader', a
   net.recover()
   let held: ReturnType<typeof message> | undefined
   net.filter = sent => {
-    const isAnswer =
+    const isResponse =
       nameOf(sent.type) === 'appendResponse' && sent.from === 3 && !sent.reject && sent.index > 1
-    if (isAnswer) held = sent
-    return !isAnswer
+    if (isResponse) held = sent
+    return !isResponse
   }
   net.beat(1)
   net.transfer(3, { at: 1 })
@@ -146,7 +146,7 @@ t.test('a follower that needs a snapshot receives it and then becomes leader', a
 
 t.test('a transfer to the leader itself or to an unknown node does nothing', async t => {
   for (const target of [1, 4]) {
-    const leader = leaderOf(3)
+    const leader = createLeader(3)
     leader.settle()
     leader.raw.transferLeadership(target)
     t.same(leader.take(), [])
@@ -156,9 +156,9 @@ t.test('a transfer to the leader itself or to an unknown node does nothing', asy
 })
 
 t.test('a transfer to a node that has not responded since the last quorum check is ignored', async t => {
-  const leader = leaderOf(3, { checkQuorum: true })
+  const leader = createLeader(3, { checkQuorum: true })
   leader.tick(E)
-  leader.answer(message('heartbeatResponse', { from: 2, to: 1, term: 1 }))
+  leader.receive(message('heartbeatResponse', { from: 2, to: 1, term: 1 }))
   leader.settle()
   leader.raw.transferLeadership(3)
   t.same(leader.take(), [])
@@ -168,7 +168,7 @@ t.test('a transfer to a node that has not responded since the last quorum check 
 })
 
 t.test('a transfer is aborted after one election timeout, and proposals are accepted again', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.transferLeadership(3)
   leader.tick(E - 1)
   t.equal(leader.raft.leadTransferee, 3)
@@ -179,7 +179,7 @@ t.test('a transfer is aborted after one election timeout, and proposals are acce
 })
 
 t.test('the transfer timeout starts with the request, independently of the last quorum check', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.tick(E - 3)
   leader.raw.transferLeadership(3)
   leader.tick(E - 1)
@@ -191,7 +191,7 @@ t.test('the transfer timeout starts with the request, independently of the last 
 t.test(
   'a second request for the same target neither extends the timeout nor resends MsgTimeoutNow',
   async t => {
-    const leader = leaderOf(3)
+    const leader = createLeader(3)
     leader.raw.transferLeadership(3)
     leader.tick(5)
     leader.settle()
@@ -203,7 +203,7 @@ t.test(
 )
 
 t.test('proposals are dropped during a transfer', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   const last = leader.raft.log.lastIndex
   leader.raw.transferLeadership(3)
   t.equal(leader.propose('x'), 'dropped')
@@ -214,9 +214,9 @@ t.test('proposals are dropped during a transfer', async t => {
 })
 
 t.test('a pending transfer is aborted when the leader steps down', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.transferLeadership(3)
-  leader.answer(message('vote', { from: 2, to: 1, term: 2, index: 1, logTerm: 1 }))
+  leader.receive(message('vote', { from: 2, to: 1, term: 2, index: 1, logTerm: 1 }))
   t.equal(leader.raft.role, Role.follower)
   t.equal(leader.raft.leadTransferee, 0)
 })
@@ -230,7 +230,7 @@ t.test('a transfer to a node that is removed or demoted is aborted', async t => 
     [ConfChangeType.addLearner, Transition.jointExplicit, 3, false]
   ]
   for (const [type, transition, target, ends] of rows) {
-    const leader = leaderOf(3)
+    const leader = createLeader(3)
     leader.raw.transferLeadership(3)
     leader.raw.applyConfChange(2, { transition, changes: [{ type, memberId: target }], context: NO_CONTEXT })
     t.equal(leader.raft.leadTransferee, ends ? 0 : 3, `type ${type} for ${target}`)
@@ -238,7 +238,7 @@ t.test('a transfer to a node that is removed or demoted is aborted', async t => 
 })
 
 t.test('a transfer to a demoted voter is aborted when the joint configuration is left', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   const demote = [{ type: ConfChangeType.addLearner, memberId: 3 }]
   const change = { transition: Transition.jointExplicit, changes: demote, context: NO_CONTEXT }
   leader.raw.applyConfChange(2, change)
@@ -249,9 +249,9 @@ t.test('a transfer to a demoted voter is aborted when the joint configuration is
 
 t.test('leadership is not transferred to a learner or an active backup', async t => {
   const options = { voters: [1, 2, 3], learners: [4] }
-  const leader = leaderOf(3, options)
+  const leader = createLeader(3, options)
   leader.raw.setGate({ members: [4], required: 1 })
-  leader.answer(message('appendResponse', { from: 4, to: 1, term: 1, index: 1 }))
+  leader.receive(message('appendResponse', { from: 4, to: 1, term: 1, index: 1 }))
   leader.raw.transferLeadership(4)
   t.same(leader.take(), [])
   t.equal(leader.raft.leadTransferee, 0)
@@ -259,7 +259,7 @@ t.test('leadership is not transferred to a learner or an active backup', async t
 })
 
 t.test('a request to transfer to a learner does not abort the current transfer', async t => {
-  const leader = leaderOf(3, { voters: [1, 2, 3], learners: [4] })
+  const leader = createLeader(3, { voters: [1, 2, 3], learners: [4] })
   leader.raw.transferLeadership(3)
   leader.raw.transferLeadership(4)
   t.equal(leader.raft.leadTransferee, 3)
@@ -278,7 +278,7 @@ t.test('a request for another target replaces the current transfer', async t => 
 })
 
 t.test('a request to transfer to the leader itself aborts the current transfer', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.transferLeadership(3)
   leader.raw.transferLeadership(1)
   t.equal(leader.raft.leadTransferee, 0)
@@ -287,7 +287,7 @@ t.test('a request to transfer to the leader itself aborts the current transfer',
 })
 
 t.test('the timeout for a new target starts with its request', async t => {
-  const leader = leaderOf(3)
+  const leader = createLeader(3)
   leader.raw.transferLeadership(3)
   leader.tick(6)
   leader.raw.transferLeadership(2)

@@ -223,11 +223,11 @@ t.test(
       unstable.truncateAndAppend(entries(row.offset, ...row.held))
       unstable.offsetInProgress = row.inProgress
       unstable.truncateAndAppend(entries(row.from, ...row.added))
-      const words = JSON.stringify(row)
-      t.equal(unstable.offset, row.offsetAfter, words)
-      t.same(unstable.entries, entries(...row.all), words)
-      t.equal(unstable.offsetInProgress, row.inProgressAfter, words)
-      t.same(unstable.nextEntries()[0]?.index ?? unstable.lastIndex! + 1, row.inProgressAfter, words)
+      const label = JSON.stringify(row)
+      t.equal(unstable.offset, row.offsetAfter, label)
+      t.same(unstable.entries, entries(...row.all), label)
+      t.equal(unstable.offsetInProgress, row.inProgressAfter, label)
+      t.same(unstable.nextEntries()[0]?.index ?? unstable.lastIndex! + 1, row.inProgressAfter, label)
     }
     // The same through a node: the overwritten suffix reaches the disk.
     const follower = node({ terms: [1], id: 2 }).becomeFollower(1, 1)

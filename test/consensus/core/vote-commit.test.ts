@@ -21,16 +21,16 @@ for (const type of ['vote', 'preVote'] as const) {
 
   t.test(`a rejected ${type} carries the sender's commit index, but a granted one does not`, async t => {
     const member = node({ ...WITH_COMMIT, terms: [1, 2, 2], commit: 2 })
-    const [denial] = member.answer(message(type, { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
+    const [denial] = member.receive(message(type, { from: 2, to: 1, term: 3, index: 2, logTerm: 2 }))
     t.same([denial!.reject, denial!.voteCommit, denial!.voteCommitTerm], [true, 2, 2])
-    const [consent] = member.answer(message(type, { from: 2, to: 1, term: 4, index: 3, logTerm: 2 }))
+    const [consent] = member.receive(message(type, { from: 2, to: 1, term: 4, index: 3, logTerm: 2 }))
     t.same([consent!.reject, consent!.voteCommit], [false, 0])
   })
 }
 
 t.test('the rejection of a stale pre-vote carries the commit index too', async t => {
   const member = node({ ...WITH_COMMIT, terms: [1, 2], term: 5, commit: 1 })
-  const [denial] = member.answer(message('preVote', { from: 2, to: 1, term: 3 }))
+  const [denial] = member.receive(message('preVote', { from: 2, to: 1, term: 3 }))
   t.same([denial!.reject, denial!.voteCommit, denial!.voteCommitTerm], [true, 1, 1])
 })
 
@@ -46,17 +46,17 @@ t.test('a commit index from a vote only counts if the log has that entry with th
   for (const [name, voteCommit, voteCommitTerm, committed] of CLAIMS) {
     const claim = { from: 2, to: 1, term: 4, voteCommit, voteCommitTerm }
     const asked = node({ ...WITH_COMMIT, terms: [1, 2, 2], commit: 1 })
-    asked.answer(message('vote', claim))
+    asked.receive(message('vote', claim))
     t.equal(asked.raft.log.committed, committed, `a vote claims ${name}`)
     const denied = node({ ...WITH_COMMIT, terms: [1, 2, 2], term: 3, commit: 1 }).becomeCandidate()
-    denied.answer(message('voteResponse', { ...claim, reject: true }))
+    denied.receive(message('voteResponse', { ...claim, reject: true }))
     t.equal(denied.raft.log.committed, committed, `a rejection claims ${name}`)
   }
 })
 
 t.test('a leader does not take its commit index from other nodes', async t => {
   const leader = node(WITH_COMMIT).becomeLeader()
-  leader.answer(message('vote', { from: 2, to: 1, term: 1, voteCommit: 1, voteCommitTerm: 1 }))
+  leader.receive(message('vote', { from: 2, to: 1, term: 1, voteCommit: 1, voteCommitTerm: 1 }))
   t.equal(leader.raft.log.committed, 0)
 })
 
@@ -69,15 +69,15 @@ for (const preVote of [true, false]) {
       member.raw.campaign()
       member.take()
       const { role, term } = member.raft
-      const answers = preVote ? ('preVoteResponse' as const) : ('voteResponse' as const)
-      const answer = { to: 1, term: preVote ? term + 1 : term }
-      member.answer(message(answers, { ...answer, from: 2 }))
+      const responseType = preVote ? ('preVoteResponse' as const) : ('voteResponse' as const)
+      const response = { to: 1, term: preVote ? term + 1 : term }
+      member.receive(message(responseType, { ...response, from: 2 }))
       t.equal(member.raft.role, role)
-      const denial = { ...answer, term, reject: true, voteCommit: 3, voteCommitTerm: 1 }
-      member.answer(message(answers, { ...denial, from: 3 }))
+      const denial = { ...response, term, reject: true, voteCommit: 3, voteCommitTerm: 1 }
+      member.receive(message(responseType, { ...denial, from: 3 }))
       t.equal(member.raft.log.committed, 3)
       t.equal(member.raft.role, Role.follower)
-      member.answer(message(answers, { ...answer, from: 4 }))
+      member.receive(message(responseType, { ...response, from: 4 }))
       t.equal(member.raft.role, Role.follower, 'votes granted later do not count')
       t.equal(member.raft.tracker.tallyVotes().granted, 0)
     }
@@ -89,7 +89,7 @@ t.test('a commit index from a stale term counts too', async t => {
     const ahead = node({ ...WITH_COMMIT, terms: [1, 2, 2], term: 5, commit: 1 })
     ahead.raw.campaign()
     ahead.take()
-    ahead.answer(
+    ahead.receive(
       message(type, {
         from: 2,
         to: 1,
@@ -106,7 +106,7 @@ t.test('a commit index from a stale term counts too', async t => {
 t.test('a candidate keeps campaigning when it learns of an ordinary committed entry', async t => {
   const member = node({ ...WITH_COMMIT, terms: [1, 1], commit: 1 }).becomeCandidate()
   const denial = { from: 2, to: 1, term: 2, reject: true, voteCommit: 2, voteCommitTerm: 1 }
-  member.answer(message('voteResponse', denial))
+  member.receive(message('voteResponse', denial))
   t.equal(member.raft.log.committed, 2)
   t.equal(member.raft.role, Role.candidate)
 })

@@ -13,7 +13,7 @@ interface Checkpoint {
   readonly state: readonly string[]
 }
 
-const PIECE_ENTRIES = 10
+const CHUNK_ENTRIES = 10
 
 /** A recording state machine that also supports checkpoints and state transfer. */
 export class CheckpointingRecorder extends Recorder {
@@ -22,7 +22,7 @@ export class CheckpointingRecorder extends Recorder {
   installs = 0
   aborts = 0
   /** Number of the first chunk at which a source fails. */
-  breaksAtPiece = Number.POSITIVE_INFINITY
+  failsAtChunk = Number.POSITIVE_INFINITY
   onCommit: () => Promise<void> = async () => {}
   #isInstalling = false
 
@@ -64,9 +64,9 @@ export class CheckpointingRecorder extends Recorder {
       position,
       manifest: Buffer.from(`${state.length}`),
       async *chunks() {
-        for (let at = 0, piece = 0; at < state.length; at += PIECE_ENTRIES, piece++) {
-          if (piece >= recorder.breaksAtPiece) throw new Error('the source broke')
-          yield Buffer.from(JSON.stringify(state.slice(at, at + PIECE_ENTRIES)))
+        for (let at = 0, chunk = 0; at < state.length; at += CHUNK_ENTRIES, chunk++) {
+          if (chunk >= recorder.failsAtChunk) throw new Error('the source broke')
+          yield Buffer.from(JSON.stringify(state.slice(at, at + CHUNK_ENTRIES)))
         }
       },
       release: () => {
@@ -80,8 +80,8 @@ export class CheckpointingRecorder extends Recorder {
     const received: string[] = []
     return {
       begin: async () => Buffer.alloc(0),
-      write: async piece => {
-        received.push(...(JSON.parse(piece.toString()) as string[]))
+      write: async chunk => {
+        received.push(...(JSON.parse(chunk.toString()) as string[]))
       },
       commit: async position => {
         this.#isInstalling = true

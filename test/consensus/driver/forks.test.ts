@@ -31,14 +31,14 @@ async function forkOfSolePrimary(histories: Histories): Promise<RollbackCluster>
   return world
 }
 
-async function expectFork(t: Test, world: RollbackCluster, witness: TestNode, kept: readonly string[]) {
+async function expectFork(t: Test, world: RollbackCluster, witness: TestNode, retained: readonly string[]) {
   await world.cluster.advance(2500)
   t.match(witness.status, {
     role: 'fatal',
     failure: /history has forked.*do not delete anything/,
     fork: { kind: 'diverged', head: { index: witness.status.last }, peer: world.cluster.leader!.name }
   })
-  t.strictSame(witness.machine.applied, ['common', ...kept], 'the witness keeps its own history')
+  t.strictSame(witness.machine.applied, ['common', ...retained], 'the witness keeps its own history')
   t.equal(witness.consensus.metrics.forks, 1)
 }
 

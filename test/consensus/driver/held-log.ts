@@ -33,13 +33,13 @@ export class HeldLog extends MemoryLogStorage implements LogStorage {
   }
 
   /** Completes the held writes. Later writes are still held. */
-  letGo(): void {
+  releaseWrites(): void {
     for (const { write } of this.#held.splice(0)) write()
   }
 
   release(): void {
     this.#holds = false
-    this.letGo()
+    this.releaseWrites()
   }
 
   refuse(error: unknown): void {

@@ -61,15 +61,15 @@ t.test('proposals wait during a leadership transfer, and are accepted if it fail
   const moved = outcome(cluster.a.consensus.transferLeadership(GROUP, 'b'))
   await cluster.settle()
   t.equal(cluster.a.status.isTransferring, true)
-  let answer: unknown
-  void cluster.propose(cluster.a, 'meanwhile').then(result => {
-    answer = result
+  let result: unknown
+  void cluster.propose(cluster.a, 'meanwhile').then(value => {
+    result = value
   })
   await cluster.settle()
-  t.equal(answer, undefined)
+  t.equal(result, undefined)
   await cluster.advance(1200)
   t.match(await moved, { code: 'AXONIQ-10003' })
-  t.equal(answer, 'result of meanwhile')
+  t.equal(result, 'result of meanwhile')
   t.equal(cluster.a.consensus.metrics.transfersFailed, 1)
 })
 

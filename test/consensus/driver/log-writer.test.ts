@@ -19,20 +19,20 @@ const response = (index: number) => {
 }
 
 class Group implements WritingGroup {
-  readonly stories: string[] = []
+  readonly events: string[] = []
 
   constructor(readonly id: number) {}
 
   stored(responses: readonly Message[]): void {
-    this.stories.push(`stored ${responses.map(({ index }) => index)}`)
+    this.events.push(`stored ${responses.map(({ index }) => index)}`)
   }
 
   diskFull(error: Error): void {
-    this.stories.push(`no room: ${error.message}`)
+    this.events.push(`disk full: ${error.message}`)
   }
 
   fail(reason: string): void {
-    this.stories.push(`failed: ${reason}`)
+    this.events.push(`failed: ${reason}`)
   }
 }
 
@@ -77,19 +77,19 @@ t.test(
     pass(7)
     t.equal(subject.writingMs, 7)
     t.equal(log.held, 1)
-    t.same(group.stories, [])
-    log.letGo()
+    t.same(group.events, [])
+    log.releaseWrites()
     await settled()
-    t.same(group.stories, ['stored 1'])
-    const [part] = log.appends[1]!
+    t.same(group.events, ['stored 1'])
+    const [append] = log.appends[1]!
     t.same(
-      part!.entries.map(({ index, term }) => `${index}/${term}`),
+      append!.entries.map(({ index, term }) => `${index}/${term}`),
       ['2/1', '3/2']
     )
-    t.same(part!.hardState, hard(2))
-    log.letGo()
+    t.same(append!.hardState, hard(2))
+    log.releaseWrites()
     await settled()
-    t.same(group.stories, ['stored 1', 'stored 4,3'])
+    t.same(group.events, ['stored 1', 'stored 4,3'])
     t.equal(subject.isIdle, true)
   }
 )
@@ -104,12 +104,12 @@ t.test("a response without a write waits for its group's latest write", async t 
   subject.write(group, hard(1), { entries: entries(2, 2, 1), responses: [] })
   t.equal(subject.joinPending(group, [response(6)]), true)
   t.equal(subject.joinPending(new Group(2), [response(7)]), false)
-  log.letGo()
+  log.releaseWrites()
   await settled()
-  t.same(group.stories, ['stored 5'])
-  log.letGo()
+  t.same(group.events, ['stored 5'])
+  log.releaseWrites()
   await settled()
-  t.same(group.stories, ['stored 5', 'stored 6'])
+  t.same(group.events, ['stored 5', 'stored 6'])
 })
 
 t.test(
@@ -122,7 +122,7 @@ t.test(
     subject.write(group, hard(2), { entries: entries(3, 4, 2), responses: [response(4)] })
     log.refuse(new StorageFullError('full'))
     await settled()
-    t.same(group.stories, ['no room: full'])
+    t.same(group.events, ['disk full: full'])
     t.equal(subject.refusal!.message, 'full')
     t.equal(log.held, 0, 'not before the retry')
     t.equal(retries.length, 1)
@@ -131,9 +131,9 @@ t.test(
       log.appends[1]![0]!.entries.map(({ index, term }) => `${index}/${term}`),
       ['1/1', '2/1', '3/2', '4/2']
     )
-    log.letGo()
+    log.releaseWrites()
     await settled()
-    t.same(group.stories, ['no room: full', 'stored 3,4'])
+    t.same(group.events, ['disk full: full', 'stored 3,4'])
     t.equal(subject.refusal, undefined)
   }
 )
@@ -147,12 +147,12 @@ t.test('any other failure stops the groups in the batch', async t => {
   subject.write(groups[2], hard(1), { entries: entries(1, 1, 1), responses: [] })
   log.refuse(new Error('gone'))
   await settled()
-  t.same(groups[0].stories, ['failed: its log cannot be written: gone'])
-  t.same(groups[1].stories, groups[0].stories)
+  t.same(groups[0].events, ['failed: its log cannot be written: gone'])
+  t.same(groups[1].events, groups[0].events)
   t.equal(ended(), 1)
-  log.letGo()
+  log.releaseWrites()
   await settled()
-  t.same(groups[2].stories, ['stored '])
+  t.same(groups[2].events, ['stored '])
 })
 
 t.test("a forgotten group's entries are not written and its responses are not delivered", async t => {
@@ -162,9 +162,9 @@ t.test("a forgotten group's entries are not written and its responses are not de
   subject.submit()
   subject.write(group, hard(1), { entries: entries(2, 2, 1), responses: [response(2)] })
   subject.forget(group)
-  log.letGo()
+  log.releaseWrites()
   await settled()
-  t.same(group.stories, [])
+  t.same(group.events, [])
   t.equal(log.appends.length, 1)
 })
 
@@ -175,7 +175,7 @@ t.test("a forgotten group's entries do not count towards the next batch", async 
   subject.submit()
   subject.write(gone, hard(1), { entries: entries(2, 9, 1), responses: [] })
   subject.forget(gone)
-  log.letGo()
+  log.releaseWrites()
   await settled()
   t.equal(subject.isIdle, true)
   t.equal(subject.fillingBytes, 0)

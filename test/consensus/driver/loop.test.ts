@@ -11,11 +11,11 @@ function loop(costMs = 0) {
     sliceMs: 2,
     flush: () => order.push('flush')
   })
-  const task = (name: string, turns: number): StepTask & ApplyTask => ({
+  const task = (name: string, steps: number): StepTask & ApplyTask => ({
     step: () => {
       order.push(name)
       nowMs += costMs
-      return --turns > 0
+      return --steps > 0
     },
     apply: () => {
       order.push(`apply ${name}`)

@@ -161,16 +161,16 @@ t.test('nothing is committed before an active backup has it', async t => {
   t.equal(cluster.a.status.gateRequired, 1)
   await cluster.propose(cluster.a, 'with backup')
   cluster.network.isolate('c')
-  let answer: unknown
-  void cluster.propose(cluster.a, 'without').then(result => {
-    answer = result
+  let result: unknown
+  void cluster.propose(cluster.a, 'without').then(value => {
+    result = value
   })
   await cluster.advance(5000)
-  t.equal(answer, undefined)
+  t.equal(result, undefined)
   t.equal(cluster.leader, cluster.a, 'the leader is unchanged')
   cluster.network.heal()
   await cluster.advance(1000)
-  t.equal(answer, 'result of without')
+  t.equal(result, 'result of without')
 })
 
 t.test('an append blocked by an unresponsive active backup fails with its name and a remedy', async t => {

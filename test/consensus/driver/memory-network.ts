@@ -91,14 +91,14 @@ export class MemoryNetwork {
 
 class MemoryStream implements PeerStream {
   other: MemoryStream | undefined
-  readonly #pieces: Buffer[] = []
+  readonly #chunks: Buffer[] = []
   #ended = false
   #error: Error | undefined
   #wake: () => void = () => {}
 
-  async write(piece: Buffer): Promise<void> {
+  async write(chunk: Buffer): Promise<void> {
     if (this.#error !== undefined) throw this.#error
-    this.other!.#pieces.push(piece)
+    this.other!.#chunks.push(chunk)
     this.other!.#wake()
   }
 
@@ -117,8 +117,8 @@ class MemoryStream implements PeerStream {
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     for (;;) {
       if (this.#error !== undefined) throw this.#error
-      const piece = this.#pieces.shift()
-      if (piece !== undefined) yield piece
+      const chunk = this.#chunks.shift()
+      if (chunk !== undefined) yield chunk
       else if (this.#ended) return
       else
         await new Promise<void>(resolve => {

@@ -9,7 +9,7 @@ async function underLoad(cluster: TestCluster, ms: number): Promise<void> {
     if (leader !== undefined && leader !== cluster.b) void outcome(cluster.propose(leader, `${passed}`))
     await cluster.settle()
     cluster.clock.advance(50)
-    cluster.b.log.letGo()
+    cluster.b.log.releaseWrites()
     await cluster.settle()
   }
   cluster.b.log.release()

@@ -44,7 +44,7 @@ const outcome = (promise: Promise<unknown>) =>
     (error: unknown) => error
   )
 
-const turn = () => new Promise(resolve => setImmediate(resolve))
+const nextTick = () => new Promise(resolve => setImmediate(resolve))
 
 t.test('the only member of a new group becomes leader after two writes', async t => {
   const log = new HeldLog()
@@ -58,7 +58,7 @@ t.test('the only member of a new group becomes leader after two writes', async t
     membership: { self: 1, conf: { voters: [1] }, members: [{ id: 1, node: 'node-1', role: 'PRIMARY' }] }
   })
   t.same(
-    log.appends.map(([part]) => part!.hardState.vote),
+    log.appends.map(([append]) => append!.hardState.vote),
     [1, 1],
     'each write includes the full hard state'
   )
@@ -66,8 +66,8 @@ t.test('the only member of a new group becomes leader after two writes', async t
 
 t.test('entries are applied once, in proposal order, and their results go to the proposers', async t => {
   const { consensus, machines, log } = await started()
-  const answers = await Promise.all(['a', 'b', 'c'].map(text => propose(consensus, 1, text)))
-  t.same(answers, ['result of a', 'result of b', 'result of c'])
+  const results = await Promise.all(['a', 'b', 'c'].map(text => propose(consensus, 1, text)))
+  t.same(results, ['result of a', 'result of b', 'result of c'])
   t.same(machines[0].applied, ['a', 'b', 'c'])
   t.same(machines[0].indexes, [3, 4, 5])
   t.match(consensus.applied(1), { index: 5, term: 2 })
@@ -79,19 +79,19 @@ t.test('while one batch is being fsynced, the next one fills with entries from a
   const { consensus, log, machines } = await started()
   log.hold()
   const first = propose(consensus, 1, 'a')
-  await turn()
+  await nextTick()
   const others = [propose(consensus, 2, 'b'), propose(consensus, 1, 'c'), propose(consensus, 2, 'd')]
-  await turn()
+  await nextTick()
   t.equal(log.held, 1, 'one write at a time')
   t.same(machines[0].applied, [], 'nothing is applied before it is durable')
-  log.letGo()
+  log.releaseWrites()
   await first
-  await turn()
+  await nextTick()
   t.same(
     log.appends.map(batch => batch.map(({ group, entries }) => `${group}: ${entries.map(e => e.index)}`)),
     [['1: 3'], ['2: 3,4', '1: 4']]
   )
-  log.letGo()
+  log.releaseWrites()
   await Promise.all(others)
   t.same(machines[0].applied, ['a', 'c'])
   t.same(machines[1].applied, ['b', 'd'])
@@ -105,9 +105,9 @@ t.test('a slow state machine neither delays log writes nor reorders entries', as
     release = resolve
   })
   const first = propose(consensus, 1, 'a')
-  await turn()
+  await nextTick()
   const second = propose(consensus, 1, 'b')
-  await turn()
+  await nextTick()
   t.equal(log.appends.length, 2, 'the second is written while the first waits')
   t.same(machines[0].applied, [])
   machines[0].slow = undefined
@@ -124,7 +124,7 @@ t.test("an unfinished apply round delays the group's next round, but not other g
   })
   const first = await propose(consensus, 1, 'a')
   const second = propose(consensus, 1, 'b')
-  await turn()
+  await nextTick()
   t.equal(first, 'result of a')
   t.same(machines[0].applied, ['a'])
   t.equal(await propose(consensus, 2, 'neighbour'), 'result of neighbour')
@@ -139,7 +139,7 @@ t.test(
     const { consensus, log, machines, clock } = await started()
     log.hold()
     const unknown = [propose(consensus, 1, 'a'), propose(consensus, 1, 'b')].map(outcome)
-    await turn()
+    await nextTick()
     const waiting = outcome(propose(consensus, 1, 'c'))
     log.refuse(new StorageFullError('the disk is full'))
     for (const error of await Promise.all(unknown)) {
@@ -151,10 +151,10 @@ t.test(
     clock.advance(250)
     t.equal(log.held, 1, 'the write is retried')
     log.refuse(new StorageFullError('the disk is full'))
-    await turn()
+    await nextTick()
     clock.advance(250)
     log.release()
-    await turn()
+    await nextTick()
     t.same(machines[0].applied, ['a', 'b', 'c'], 'entries that were already in the log are retained')
     t.equal(await propose(consensus, 1, 'e'), 'result of e')
   }
@@ -197,13 +197,13 @@ t.test('proposals beyond the queue limit are rejected until the queue drains', a
     name: 'StorageBusyError',
     message: /try again later/
   })
-  await turn()
-  log.letGo()
+  await nextTick()
+  log.releaseWrites()
   t.equal(await large, 'result of larger than the bound', 'the first one is never too large')
   const fits = [propose(consensus, 1, '12345'), propose(consensus, 2, '67890')]
   t.ok((await outcome(propose(consensus, 1, 'x'))) instanceof StorageBusyError)
   t.equal(consensus.queuedBytes, 10)
-  await turn()
+  await nextTick()
   log.release()
   await Promise.all(fits)
   t.equal(consensus.queuedBytes, 0)
@@ -264,10 +264,10 @@ t.test('a removed group rejects pending and new proposals, and its log is delete
   const { consensus, log, machines } = await started()
   log.hold()
   const written = outcome(propose(consensus, 1, 'a'))
-  await turn()
+  await nextTick()
   const waiting = outcome(propose(consensus, 1, 'b'))
   consensus.remove(1)
-  log.letGo()
+  log.releaseWrites()
   for (const error of [await waiting, await written])
     t.match(error, { code: 'AXONIQ-9100', message: /removed/ })
   t.match(await outcome(propose(consensus, 1, 'c')), { code: 'AXONIQ-1100' }, 'another node may accept it')
@@ -283,15 +283,15 @@ t.test('close completes pending proposals and rejects new ones', async t => {
   const { consensus, log, machines } = await started()
   log.hold()
   const first = propose(consensus, 1, 'a')
-  await turn()
+  await nextTick()
   const second = propose(consensus, 1, 'b')
   const closing = consensus.close()
   t.match(await outcome(propose(consensus, 1, 'c')), { code: 'AXONIQ-9100', message: /not running/ })
   t.equal(log.closed, false)
-  log.letGo()
+  log.releaseWrites()
   await first
-  await turn()
-  log.letGo()
+  await nextTick()
+  log.releaseWrites()
   await closing
   t.equal(await second, 'result of b')
   t.same(machines[0].applied, ['a', 'b'])
@@ -315,7 +315,7 @@ t.test('a write that fails for any reason other than a full disk stops the group
   const { consensus, log } = await started()
   log.hold()
   const written = outcome(propose(consensus, 1, 'a'))
-  await turn()
+  await nextTick()
   log.refuse(new Error('the disk is gone'))
   t.match(await written, { code: 'AXONIQ-9100', message: /cannot be written: the disk is gone/ })
   log.release()

@@ -23,9 +23,9 @@ t.test('a 5-second disk stall does not stop any group', async t => {
   )
   cluster.network.heal()
   for (let second = 1; second <= 5; second++) {
-    const answer = cluster.propose(b, `${second}`, 3)
+    const result = cluster.propose(b, `${second}`, 3)
     await cluster.advance(1000)
-    t.equal(await answer, `result of ${second}`, 'a group with another leader continues')
+    t.equal(await result, `result of ${second}`, 'a group with another leader continues')
   }
   for (const group of [1, 2]) {
     const leader = [b, c].find(({ consensus }) => consensus.status(group)?.role === 'leader')!
@@ -136,9 +136,9 @@ t.test('a disk that fills up during shutdown does not block it forever', async t
 })
 
 t.test('a member starts even if a full disk keeps it from applying its entries', async t => {
-  let room = () => {}
+  let freeSpace = () => {}
   const isFull = new Promise<void>(resolve => {
-    room = resolve
+    freeSpace = resolve
   })
   let slowRound: Promise<void> | undefined
   const machine = () => Object.assign(new Recorder(), { slowRound })
@@ -155,7 +155,7 @@ t.test('a member starts even if a full disk keeps it from applying its entries',
   await cluster.until(() => isStarted)
   await starting
   t.equal(c.consensus.isStuck(GROUP), true, 'reads go to other nodes')
-  room()
+  freeSpace()
   await cluster.until(() => c.machine.applied.length === 3)
   await cluster.advance(100)
   t.equal(c.consensus.isStuck(GROUP), false)

@@ -97,13 +97,13 @@ t.test('a failed transfer is retried, and the old state stays in place until the
   await cluster.propose(cluster.a, 'old')
   await cluster.advance(400)
   await leftBehind(t, cluster)
-  recorderOf(cluster.a).breaksAtPiece = 2
+  recorderOf(cluster.a).failsAtChunk = 2
   cluster.network.heal()
   await cluster.until(() => cluster.a.consensus.metrics.snapshotsFailed > 0)
   t.same(cluster.c.machine.applied, ['old'])
   t.equal(recorderOf(cluster.c).installs, 0)
   t.equal(recorderOf(cluster.a).openSources, 0)
-  recorderOf(cluster.a).breaksAtPiece = Number.POSITIVE_INFINITY
+  recorderOf(cluster.a).failsAtChunk = Number.POSITIVE_INFINITY
   await cluster.until(() => cluster.c.machine.applied.length === 51)
 })
 

@@ -123,7 +123,7 @@ export class TestCluster {
     return this.nodes.filter(node => node.isUp && node.status.role === 'leader').sort(byTerm)[0]
   }
 
-  foundingMembership(self: number): Membership {
+  initialMembership(self: number): Membership {
     const { roles = ['PRIMARY', 'PRIMARY', 'PRIMARY'], priorities = [] } = this.options
     const members: Member[] = roles.map((role, i) => ({
       id: i + 1,
@@ -136,7 +136,7 @@ export class TestCluster {
     return { self, conf: { ...EMPTY_CONF_STATE, voters: idsOf(true), learners: idsOf(false) }, members }
   }
 
-  async startNode(node: TestNode, self: number, membership = this.foundingMembership(self)): Promise<void> {
+  async startNode(node: TestNode, self: number, membership = this.initialMembership(self)): Promise<void> {
     this.#build(node)
     await node.consensus.open(new Map())
     for (let group = GROUP; group < GROUP + (this.options.groups ?? 1); group++) {

@@ -161,10 +161,10 @@ t.test('each write includes the full hard state, and a commit index alone is not
   await cluster.advance(2000)
   for (const { log, name } of cluster.nodes) {
     t.equal(log.appends.length, 2, name)
-    for (const [part] of log.appends) {
-      t.ok(part!.entries.length > 0)
-      t.match(part!.hardState, { term: 2, commit: Number })
-      t.ok(part!.hardState.commit >= part!.entries[0]!.index - 1)
+    for (const [append] of log.appends) {
+      t.ok(append!.entries.length > 0)
+      t.match(append!.hardState, { term: 2, commit: Number })
+      t.ok(append!.hardState.commit >= append!.entries[0]!.index - 1)
     }
   }
 })
@@ -319,7 +319,7 @@ t.test('a returning member can finish starting while new entries keep arriving',
     isStarted = true
   })
   for (const text of ['found by a probe', 'on its way to the disk']) {
-    cluster.b.log.letGo()
+    cluster.b.log.releaseWrites()
     await cluster.propose(cluster.a, text)
     await cluster.until(() => cluster.b.log.held > 0)
   }
@@ -327,7 +327,7 @@ t.test('a returning member can finish starting while new entries keep arriving',
     await cluster.propose(cluster.a, `${i}`)
     await cluster.advance(50)
     if (i === 10) replayed()
-    cluster.b.log.letGo()
+    cluster.b.log.releaseWrites()
     await cluster.settle()
   }
   t.equal(isStarted, true)

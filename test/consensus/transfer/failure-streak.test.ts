@@ -30,8 +30,8 @@ t.test('a success or a long partial transfer ends the streak, and other failures
     ['a stream that fails immediately', failure('broken'), 5, { count: 3, message: 'now', bytes: 5 }],
     ['a stream that fails after a long transfer', failure('broken'), GB, undefined]
   ] as const
-  for (const [name, result, bytes, wanted] of cases)
-    t.strictSame(updateStreak(TWICE, result, bytes), wanted, name)
+  for (const [name, result, bytes, expected] of cases)
+    t.strictSame(updateStreak(TWICE, result, bytes), expected, name)
   t.strictSame([isPastFailurePoint(TWICE, GB + 1000), isPastFailurePoint(TWICE, 2 * GB)], [false, true])
 })
 

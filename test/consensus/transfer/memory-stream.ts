@@ -2,7 +2,7 @@ import type { PeerStream } from '../../../src/consensus/ports.js'
 
 export interface StreamPairOptions {
   /** Number of frames that can be buffered in each direction. */
-  readonly room?: number
+  readonly capacity?: number
   /** Number of frames, in both directions combined, after which the stream fails. */
   readonly breakAt?: number
   /** Returns the bytes to deliver in place of a frame. */
@@ -52,8 +52,8 @@ class MemoryEnd implements PeerStream {
   async write(frame: Buffer): Promise<void> {
     this.peer.inbox.push(this.pair.carry(frame))
     this.peer.wake()
-    const room = this.pair.options.room ?? 8
-    while (this.peer.inbox.length > room) {
+    const capacity = this.pair.options.capacity ?? 8
+    while (this.peer.inbox.length > capacity) {
       await this.wait()
       if (this.pair.broken !== undefined) throw this.pair.broken
     }

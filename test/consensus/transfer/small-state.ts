@@ -19,11 +19,11 @@ export class SmallSource implements StateSource {
   readonly manifest: Buffer
   released = 0
   /** Number of chunks requested so far. */
-  asked = 0
+  requested = 0
 
   constructor(
     readonly count: number,
-    readonly pieceBytes = 10,
+    readonly chunkBytes = 10,
     manifestBytes = 4
   ) {
     this.manifest = Buffer.alloc(manifestBytes, 1)
@@ -31,8 +31,8 @@ export class SmallSource implements StateSource {
 
   async *chunks(have: Buffer): AsyncGenerator<Buffer> {
     for (let i = have.readUInt32BE(0); i < this.count; i++) {
-      this.asked++
-      yield Buffer.alloc(this.pieceBytes, i % 256)
+      this.requested++
+      yield Buffer.alloc(this.chunkBytes, i % 256)
     }
   }
 
@@ -43,23 +43,23 @@ export class SmallSource implements StateSource {
 
 /** A sink that retains the received chunks across attempts. */
 export class SmallSink implements StateSink {
-  readonly pieces: Buffer[] = []
+  readonly chunks: Buffer[] = []
   committed: GroupPosition | undefined
   aborts = 0
   /** Called before each chunk is stored. */
-  onWrite: (piece: number) => Promise<void> = async () => {}
+  onWrite: (chunk: number) => Promise<void> = async () => {}
   manifest: Buffer | undefined
 
   async begin(manifest: Buffer): Promise<Buffer> {
     this.manifest = manifest
     const have = Buffer.alloc(4)
-    have.writeUInt32BE(this.pieces.length, 0)
+    have.writeUInt32BE(this.chunks.length, 0)
     return have
   }
 
-  async write(piece: Buffer): Promise<void> {
-    await this.onWrite(this.pieces.length)
-    this.pieces.push(Buffer.from(piece))
+  async write(chunk: Buffer): Promise<void> {
+    await this.onWrite(this.chunks.length)
+    this.chunks.push(Buffer.from(chunk))
   }
 
   async commit(position: GroupPosition): Promise<void> {

@@ -61,7 +61,7 @@ class Nodes {
   }
 }
 
-const turn = () => new Promise(resolve => setImmediate(resolve))
+const nextTick = () => new Promise(resolve => setImmediate(resolve))
 
 t.test('a header round-trips through its encoding, and other bytes are not mistaken for one', async t => {
   t.same(decodeTransferHeader(encodeTransferHeader(HEADER)), HEADER)
@@ -77,7 +77,7 @@ t.test("a state is transferred in full and installed at its position, with the r
   )
   t.match(await sent, { ok: true, chunks: 300, bytes: 30_000, position: POSITION })
   t.match(await received, { ok: true, chunks: 300, bytes: 30_000, position: { index: 120 } })
-  t.equal(sink.pieces.length, 300)
+  t.equal(sink.chunks.length, 300)
   t.equal(sink.manifest?.length, 2_000_000, 'a manifest may be larger than a chunk')
   t.match(sink.committed, { ...POSITION, membership: { ...POSITION.membership, self: 2 } })
   t.equal(source.released, 1)
@@ -94,10 +94,10 @@ t.test('the number of chunks in flight never exceeds the window', async t => {
     go = resolve
   })
   sink.onWrite = () => held
-  const { source, sent } = nodes.attempt(new SmallSource(40), sink, { room: 1000 })
-  for (let i = 0; i < 20; i++) await turn()
+  const { source, sent } = nodes.attempt(new SmallSource(40), sink, { capacity: 1000 })
+  for (let i = 0; i < 20; i++) await nextTick()
   t.equal(nodes.sender.stats.sentChunks, 5)
-  t.equal(source.asked, 6, 'one more chunk was read ahead')
+  t.equal(source.requested, 6, 'one more chunk was read ahead')
   go()
   t.match(await sent, { ok: true, chunks: 40 })
 })
@@ -119,10 +119,10 @@ t.test(
       t.equal(received.ok, isCommitted)
       t.equal(first.source.released, 1)
       if (isCommitted) continue
-      const kept = sink.pieces.length
+      const retained = sink.chunks.length
       const second = nodes.attempt(new SmallSource(12), sink)
-      t.match(await second.sent, { ok: true, chunks: 12 - kept })
-      t.equal(sink.pieces.length, 12)
+      t.match(await second.sent, { ok: true, chunks: 12 - retained })
+      t.equal(sink.chunks.length, 12)
       t.equal(nodes.sender.stats.failures.broken, 1)
     }
   }
@@ -149,15 +149,15 @@ t.test('corruption of any frame in transit is detected', async t => {
 
 t.test('the sender receives the reason when the receiver rejects a state', async t => {
   const nodes = new Nodes()
-  const words = 'this node is not a follower'
+  const reason = 'this node is not a follower'
   const refuse = async () => {
-    throw new ServerError('AXONIQ-10001', words)
+    throw new ServerError('AXONIQ-10001', reason)
   }
   const accepting = nodes.attempt(new SmallSource(3), new SmallSink(), { accept: refuse })
-  t.match(await accepting.sent, { ok: false, reason: 'refused', message: words })
-  t.match(await accepting.received, { ok: false, reason: 'failed', message: words })
+  t.match(await accepting.sent, { ok: false, reason: 'refused', message: reason })
+  t.match(await accepting.received, { ok: false, reason: 'failed', message: reason })
   const installing = nodes.attempt(new SmallSource(3), new SmallSink(), { install: refuse })
-  t.match(await installing.sent, { ok: false, reason: 'refused', message: words })
+  t.match(await installing.sent, { ok: false, reason: 'refused', message: reason })
   t.equal(installing.sink.committed, undefined)
   t.equal(installing.sink.aborts, 1)
   const sink = new SmallSink()
@@ -218,9 +218,9 @@ t.test('every wait has a timeout', async t => {
     const sink = new SmallSink()
     const source = new SmallSource(100)
     const { sent } = nodes.attempt(source, sink, prepare({ sink, source }))
-    for (let i = 0; i < 20; i++) await turn()
+    for (let i = 0; i < 20; i++) await nextTick()
     nodes.clock.advance(ms - 2)
-    await turn()
+    await nextTick()
     t.equal(nodes.sender.stats.sending, 1, `${what}: the sender is still waiting`)
     nodes.clock.advance(2)
     t.match(await sent, { ok: false, reason: 'timeout' }, what)
@@ -231,10 +231,10 @@ t.test('every wait has a timeout', async t => {
 t.test('a transfer to a peer that reads nothing is aborted', async t => {
   const nodes = new Nodes({ stallMs: 1000 })
   const sink = new SmallSink()
-  const attempt = nodes.attempt(new SmallSource(100), sink, { room: 3 })
-  while (sink.pieces.length < 20) await Promise.resolve()
+  const attempt = nodes.attempt(new SmallSource(100), sink, { capacity: 3 })
+  while (sink.chunks.length < 20) await Promise.resolve()
   attempt.pair.b.paused = true
-  for (let i = 0; i < 20; i++) await turn()
+  for (let i = 0; i < 20; i++) await nextTick()
   nodes.clock.advance(1001)
   t.match(await attempt.sent, { ok: false, reason: 'timeout' })
   t.match(await attempt.received, { ok: false })
@@ -277,11 +277,11 @@ t.test("the rate limit applies to all of a node's streams combined", async t => 
   const attempts = [1, 2].map(() => nodes.attempt(new SmallSource(20, 100), new SmallSink()))
   const sentAfter: number[] = []
   for (let second = 0; second < 5; second++) {
-    for (let i = 0; i < 50; i++) await turn()
+    for (let i = 0; i < 50; i++) await nextTick()
     sentAfter.push(nodes.sender.stats.sentBytes)
     for (let i = 0; i < 10; i++) {
       nodes.clock.advance(100)
-      for (let k = 0; k < 5; k++) await turn()
+      for (let k = 0; k < 5; k++) await nextTick()
     }
   }
   for (const attempt of attempts) t.match(await attempt.sent, { ok: true })
@@ -306,12 +306,12 @@ t.test('closing aborts all streams, but waits for an installation in progress', 
       await commit()
     }
   })
-  for (let i = 0; i < 20; i++) await turn()
+  for (let i = 0; i < 20; i++) await nextTick()
   let isClosed = false
   const closing = nodes.receiver.close().then(() => {
     isClosed = true
   })
-  for (let i = 0; i < 5; i++) await turn()
+  for (let i = 0; i < 5; i++) await nextTick()
   t.equal(isClosed, false)
   finish()
   await closing

@@ -58,7 +58,7 @@ export const LEADING = [
       'a dropped configuration change stays pending',
       'raft.pendingConfIndex = pendingBefore;',
       '',
-      'late-answers'
+      'late-responses'
     ],
     [
       'configuration changes are not validated',
@@ -100,7 +100,7 @@ export const LEADING = [
       'a stale acknowledgement is processed',
       '!isUpdated && !(progress.match === index && progress.state === ProgressState.probe)',
       'false',
-      'late-answers'
+      'late-responses'
     ],
     ['an acknowledgement does not free the window', 'progress.inflights.freeTo(index);', '', 'flow-control'],
     [
@@ -119,7 +119,7 @@ export const LEADING = [
       'the snapshot state ends while entries are still missing',
       'progress.match + 1 >= raft.log.firstIndex',
       'true',
-      'late-answers'
+      'late-responses'
     ],
     [
       'a follower behind the commit index is not notified',
@@ -137,7 +137,7 @@ export const LEADING = [
       'a deferred commit is sent to a peer that responds late',
       'isPeer && !raft.options.deferCommitNotices &&',
       'isPeer &&',
-      'held-commits'
+      'deferred-commits'
     ],
     ['an acknowledgement triggers no further appends', 'sendAllAppends(raft, from);', '', 'flow-control'],
     [

@@ -242,7 +242,7 @@ export const LOG = [
       'a peer cannot be forced to receive a snapshot',
       'progress.needsSnapshot = isNeeded;',
       '',
-      'state-on-join'
+      'snapshot-on-join'
     ],
     ['applying does not resume after entries are loaded', 'this.raft.log.entriesLoaded();', '', 'loading']
   ])

@@ -71,7 +71,7 @@ export const REPLICATION = [
       'the sent commit index is not recorded',
       'progress.sentCommitTo(raft.log.committed);',
       '',
-      'held-commits'
+      'deferred-commits'
     ],
     [
       'a peer waiting for entries to load is never resumed',
@@ -97,16 +97,16 @@ export const REPLICATION = [
       'the commit of a configuration change is deferred',
       ' || log.hasUnappliedConfChange',
       '',
-      'held-commits'
+      'deferred-commits'
     ],
-    ['a commit is never deferred', '!options.deferCommitNotices ||', 'true ||', 'held-commits'],
-    ['the commit of several entries is deferred', 'log.committed === before + 1 && ', '', 'held-commits'],
-    ['a commit is deferred under load', ' && log.committed === log.lastIndex', '', 'held-commits'],
+    ['a commit is never deferred', '!options.deferCommitNotices ||', 'true ||', 'deferred-commits'],
+    ['the commit of several entries is deferred', 'log.committed === before + 1 && ', '', 'deferred-commits'],
+    ['a commit is deferred under load', ' && log.committed === log.lastIndex', '', 'deferred-commits'],
     [
       'the commit index is sent to peers that already have it',
       'id !== raft.id && progress.canBumpCommit(index)',
       'id !== raft.id',
-      'held-commits'
+      'deferred-commits'
     ]
   ]),
   ...mutationsOf('gate', [
@@ -126,13 +126,13 @@ export const REPLICATION = [
       'a peer keeps needing a snapshot after it was sent one',
       'this.needsSnapshot = false;\n        this.next',
       'this.next',
-      'state-on-join'
+      'snapshot-on-join'
     ],
     [
       'a configuration change forgets that a peer needs a snapshot',
       'copy.needsSnapshot = this.needsSnapshot;',
       '',
-      'state-on-join'
+      'snapshot-on-join'
     ],
     ['a stale rejection is processed while replicating', 'rejected <= this.match', 'false', 'progress'],
     ['a stale rejection is processed while probing', 'this.next - 1 !== rejected', 'false', 'progress'],
@@ -183,7 +183,7 @@ export const REPLICATION = [
       'a peer is sent a commit index that it cannot use',
       'commit > this.sentCommit && this.sentCommit < this.next - 1',
       'true',
-      'held-commits'
+      'deferred-commits'
     ],
     [
       'the snapshot state does not pause',

@@ -18,14 +18,16 @@ export function stepErrorText(error: StepError | undefined): string | undefined 
 }
 
 /** Creates a command that acts on the node named by its first argument. */
-export function told(tell: (node: InteractionNode, args: Arguments) => void): Command {
+export function nodeCommand(action: (node: InteractionNode, args: Arguments) => void): Command {
   return (environment, { args }) => {
-    tell(environment.node(args.id(0)), args)
+    action(environment.node(args.id(0)), args)
     return undefined
   }
 }
 
 /** Like `nodeCommand`, for an action that can return an error message. */
-export function asked(ask: (node: InteractionNode, args: Arguments) => string | undefined): Command {
-  return (environment, { args }) => ask(environment.node(args.id(0)), args)
+export function fallibleNodeCommand(
+  action: (node: InteractionNode, args: Arguments) => string | undefined
+): Command {
+  return (environment, { args }) => action(environment.node(args.id(0)), args)
 }

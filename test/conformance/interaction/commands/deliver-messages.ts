@@ -24,9 +24,9 @@ export const deliverMessages: Command = (environment, { args }) => {
 
 /** Returns the number of messages that were delivered or dropped. */
 export function deliver(environment: Environment, { id, isDropping }: Recipient, type?: MessageType): number {
-  const isWanted = (message: Message) =>
+  const matches = (message: Message) =>
     (type === undefined || message.type === type) && !(isDropping && staysLocal(message))
-  const messages = environment.take(id, isWanted)
+  const messages = environment.take(id, matches)
   for (const message of messages) {
     environment.output.printLine(`${isDropping ? 'dropped: ' : ''}${describeMessage(message)}`)
     // Messages can be dropped even if their recipient does not exist yet.

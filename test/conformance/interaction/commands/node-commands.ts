@@ -3,18 +3,21 @@ import type { Arguments } from '../../script/arguments.js'
 import { describeMessage } from '../describe.js'
 import type { Environment } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
-import { asked, type Command, stepErrorText, told } from './command.js'
+import { type Command, fallibleNodeCommand, nodeCommand, stepErrorText } from './command.js'
 
 /** Commands that act on a single node. */
 export const NODE_COMMANDS: readonly (readonly [string, Command])[] = [
-  ['campaign', told(({ raw }) => raw.campaign())],
-  ['forget-leader', told(({ raw }) => raw.forgetLeader())],
-  ['propose', asked(({ raw }, args) => stepErrorText(raw.propose([Buffer.from(args.word(1))])))],
+  ['campaign', nodeCommand(({ raw }) => raw.campaign())],
+  ['forget-leader', nodeCommand(({ raw }) => raw.forgetLeader())],
+  [
+    'propose',
+    fallibleNodeCommand(({ raw }, args) => stepErrorText(raw.propose([Buffer.from(args.word(1))])))
+  ],
   ['report-unreachable', reportUnreachable],
   ['send-snapshot', sendSnapshot],
-  ['set-randomized-election-timeout', told(setElectionTimeout)],
-  ['tick-election', told(node => tick(node, node.raw.raft.options.electionTicks))],
-  ['tick-heartbeat', told(node => tick(node, node.raw.raft.options.heartbeatTicks))],
+  ['set-randomized-election-timeout', nodeCommand(setElectionTimeout)],
+  ['tick-election', nodeCommand(node => tick(node, node.raw.raft.options.electionTicks))],
+  ['tick-heartbeat', nodeCommand(node => tick(node, node.raw.raft.options.heartbeatTicks))],
   ['transfer-leadership', transferLeadership]
 ]
 

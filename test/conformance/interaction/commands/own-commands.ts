@@ -2,17 +2,17 @@ import { InvariantError } from '../../../../src/consensus/core/invariant.js'
 import type { Arguments } from '../../script/arguments.js'
 import { type Environment, staysLocal } from '../environment.js'
 import type { InteractionNode } from '../interaction-node.js'
-import { asked, type Command, stepErrorText, told } from './command.js'
+import { type Command, fallibleNodeCommand, nodeCommand, stepErrorText } from './command.js'
 
 /** Commands that only Myelin's own scenarios use. */
 export const OWN_COMMANDS: readonly (readonly [string, Command])[] = [
-  ['cache-from', told(cacheFrom)],
+  ['cache-from', nodeCommand(cacheFrom)],
   ['log-state', showLogState],
-  ['offer-snapshot', asked(offerSnapshot)],
-  ['read-index', asked(readIndex)],
-  ['report-snapshot', told(reportSnapshot)],
+  ['offer-snapshot', fallibleNodeCommand(offerSnapshot)],
+  ['read-index', fallibleNodeCommand(readIndex)],
+  ['report-snapshot', nodeCommand(reportSnapshot)],
   ['restart', restart],
-  ['set-gate', told(setGate)]
+  ['set-gate', nodeCommand(setGate)]
 ]
 
 /** `set-gate ID members=(4,5) required=1` */

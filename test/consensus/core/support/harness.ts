@@ -1,6 +1,6 @@
-export { confirmRound, leaderOf } from './leading.js'
+export { confirmRound, createLeader } from './leading.js'
 export * from './messages.js'
 export { type Member, Network, network } from './network.js'
-export { type NodeOptions, PLAIN } from './node-options.js'
+export { BASIC_RAFT, type NodeOptions } from './node-options.js'
 export { seeded } from './random.js'
 export { node, TestNode } from './test-node.js'

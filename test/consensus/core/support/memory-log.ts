@@ -57,9 +57,9 @@ export class MemoryLog implements LogView {
     const first = entries[0]
     if (first === undefined) return
     if (first.index > this.lastIndex() + 1) throw new Error(`write at ${first.index} leaves a gap`)
-    const kept = this.#entries.slice(0, Math.max(0, first.index - this.firstIndex()))
+    const retained = this.#entries.slice(0, Math.max(0, first.index - this.firstIndex()))
     const skipped = Math.max(0, this.firstIndex() - first.index)
-    this.#entries = [...kept, ...entries.slice(skipped)]
+    this.#entries = [...retained, ...entries.slice(skipped)]
   }
 
   /** Replaces the log with a snapshot. */

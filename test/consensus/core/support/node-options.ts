@@ -32,7 +32,7 @@ export interface NodeOptions extends Partial<RaftDefaults> {
 }
 
 /** Basic Raft as in the paper, with every optional feature disabled. Election timeouts are in [10, 19] ticks. */
-export const PLAIN: RaftDefaults = {
+export const BASIC_RAFT: RaftDefaults = {
   ...RAFT_DEFAULTS,
   electionTicks: 10,
   electionTicksMax: 19,

@@ -17,7 +17,7 @@ import {
 } from '../../../../src/consensus/core/types.js'
 import type { MemoryLog } from './memory-log.js'
 import { confState } from './messages.js'
-import { fillDisk, type NodeOptions, PLAIN, settingsOf } from './node-options.js'
+import { BASIC_RAFT, fillDisk, type NodeOptions, settingsOf } from './node-options.js'
 import { seeded } from './random.js'
 
 interface Write {
@@ -71,7 +71,7 @@ export class TestNode {
   }
 
   /** Steps a message, runs all resulting work, and returns the outgoing messages. */
-  answer(message: Message): Message[] {
+  receive(message: Message): Message[] {
     this.raw.step(message)
     return this.take()
   }
@@ -231,7 +231,7 @@ export function node(options: NodeOptions = {}): TestNode {
   const confIndexes = disk.all().filter(({ index, kind }) => index > applied && kind !== EntryKind.normal)
   return new TestNode(
     {
-      ...PLAIN,
+      ...BASIC_RAFT,
       ...settingsOf(options),
       id,
       random,

@@ -1,7 +1,7 @@
 import { type Index, type MemberId, UNLIMITED } from '../../../src/consensus/core/types.js'
 
 /** Computes the committed index naively, by counting the voters at or above each acknowledged index. */
-export function countedCommitted(
+export function naiveCommittedIndex(
   voters: ReadonlySet<MemberId>,
   acknowledged: (id: MemberId) => Index | undefined
 ): Index {

@@ -4,16 +4,16 @@ import { StorageFullError } from '../../../src/storage/index.js'
 import { Recorder } from './recorder.js'
 import { GROUP, outcome, TestCluster } from './test-cluster.js'
 
-function withRules(rulesMax: number): Recorder {
+function withFeatureVersion(featureVersionMax: number): Recorder {
   const recorder = new Recorder()
-  recorder.featureVersionMax = rulesMax
+  recorder.featureVersionMax = featureVersionMax
   return recorder
 }
 
 t.test('the feature version is raised through the log once every member supports it', async t => {
   const versions = [2, 2, 1]
   let built = 0
-  const cluster = await TestCluster.start({ machine: () => withRules(versions[built++] ?? 2) })
+  const cluster = await TestCluster.start({ machine: () => withFeatureVersion(versions[built++] ?? 2) })
   await cluster.advance(3000)
   for (const { machine } of cluster.nodes) t.same(machine.usedRules, [1])
   cluster.crash(cluster.c)
@@ -29,12 +29,12 @@ t.test('the feature version is raised through the log once every member supports
 t.test(
   'a node that does not support the current feature version stops the group and reports why',
   async t => {
-    let rulesMax = 2
-    const cluster = await TestCluster.start({ machine: () => withRules(rulesMax) })
+    let featureVersionMax = 2
+    const cluster = await TestCluster.start({ machine: () => withFeatureVersion(featureVersionMax) })
     await cluster.advance(3000)
     const position = cluster.c.consensus.applied(GROUP)
     t.equal(position.membership!.rules, 2)
-    rulesMax = 1
+    featureVersionMax = 1
     cluster.crash(cluster.c)
     await t.rejects(
       cluster.restartAt(cluster.c, { position, state: [] }),
@@ -73,13 +73,13 @@ t.test('a leader with a full disk transfers leadership to a member with free spa
   await cluster.advance(700)
   const full = new StorageFullError('the disk is full')
   const append = t.capture(cluster.a.log, 'append', () => Promise.reject(full))
-  const unknown = outcome(cluster.propose(cluster.a, 'finds no room'))
+  const unknown = outcome(cluster.propose(cluster.a, 'hits a full disk'))
   await cluster.until(() => cluster.leader !== cluster.a)
   t.match(await unknown, { code: 'AXONIQ-9100', message: /^outcome unknown/ })
   t.equal(await cluster.propose(cluster.leader!, 'y'), 'result of y')
   append.restore()
   await cluster.until(() => cluster.a.machine.applied.at(-1) === 'y')
-  t.same(cluster.a.machine.applied, ['x', 'finds no room', 'y'])
+  t.same(cluster.a.machine.applied, ['x', 'hits a full disk', 'y'])
 })
 
 t.test('a leader that is low on disk space transfers leadership, unless the others are low too', async t => {
@@ -123,12 +123,12 @@ t.test('a member with a full disk does not accumulate duplicate responses', asyn
   const before = cluster.network.sent.length
   append.restore()
   await cluster.until(() => cluster.b.machine.applied.length === 1)
-  const answers = cluster.network.sent
+  const responses = cluster.network.sent
     .slice(before)
     .filter(({ from }) => from === 'b')
     .flatMap(({ messages }) => messages)
     .filter(({ message }) => message.type === MessageType.appendResponse)
-  t.ok(answers.length < 10, `${answers.length} responses`)
+  t.ok(responses.length < 10, `${responses.length} responses`)
 })
 
 t.test(

@@ -7,7 +7,7 @@ import { confState, message, node, typesOf } from './support/harness.js'
 t.test('an acknowledgement below the match index does not end probing', async t => {
   const leader = node({ terms: [1, 1, 1] }).becomeLeader()
   const acknowledge = (index: number) =>
-    leader.answer(message('appendResponse', { from: 2, to: 1, term: 2, index }))
+    leader.receive(message('appendResponse', { from: 2, to: 1, term: 2, index }))
   acknowledge(4)
   leader.raw.reportUnreachable(2)
   const progress = leader.raft.tracker.progress.get(2)!
@@ -22,9 +22,9 @@ t.test('an acknowledgement below the first index does not end the snapshot state
   const leader = node({ terms: [1, 1, 1, 1, 1], commit: 5, applied: 5 }).becomeLeader()
   leader.disk.compact(5, confState([1, 2, 3]))
   const refusal = { from: 2, to: 1, term: 2, index: 5, reject: true, hint: 0, logTerm: 0 }
-  t.same(typesOf(leader.answer(message('appendResponse', refusal))), ['snapshot'])
+  t.same(typesOf(leader.receive(message('appendResponse', refusal))), ['snapshot'])
   const late = message('appendResponse', { from: 2, to: 1, term: 2, index: 3 })
-  t.notOk(typesOf(leader.answer(late)).includes('snapshot'), 'the snapshot is not resent')
+  t.notOk(typesOf(leader.receive(late)).includes('snapshot'), 'the snapshot is not resent')
   t.equal(leader.raft.tracker.progress.get(2)!.pendingSnapshot, 5)
 })
 
@@ -33,7 +33,7 @@ t.test(
   async t => {
     const leader = node({ uncommittedBytesMax: 10 }).becomeLeader()
     const acknowledge = () =>
-      leader.answer(message('appendResponse', { from: 2, to: 1, term: 1, index: leader.raft.log.lastIndex }))
+      leader.receive(message('appendResponse', { from: 2, to: 1, term: 1, index: leader.raft.log.lastIndex }))
     acknowledge()
     t.equal(leader.propose('0123456789'), undefined)
     leader.settle()

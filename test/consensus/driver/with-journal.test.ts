@@ -69,14 +69,14 @@ t.test('a hundred groups share each fsync, and a busy group does not starve the 
   const { syncs } = node.journal.stats
   await Promise.all(node.machines.map((_, i) => node.propose(i + 1, 'x')))
   t.equal(node.journal.stats.syncs, syncs + 1)
-  const answered: number[] = []
+  const completed: number[] = []
   const proposals = Array.from({ length: 5000 }, (_, i) => node.propose(1, `${i} ${'x'.repeat(500)}`))
   for (let group = 2; group <= groups; group++) {
-    proposals.push(node.propose(group, 'y').then(() => answered.push(node.machines[0].applied.length)))
+    proposals.push(node.propose(group, 'y').then(() => completed.push(node.machines[0].applied.length)))
   }
   await Promise.all(proposals)
-  t.equal(answered.length, groups - 1)
-  t.ok(Math.max(...answered) < 2500, `${Math.max(...answered)} entries of the busy group came first`)
+  t.equal(completed.length, groups - 1)
+  t.ok(Math.max(...completed) < 2500, `${Math.max(...completed)} entries of the busy group came first`)
   t.ok(node.journal.stats.syncs <= syncs + 15, `${node.journal.stats.syncs - syncs} fsyncs`)
   await node.consensus.close()
 })

@@ -6,12 +6,12 @@ import type { Mutation } from './mutation.js'
 const CORE = 'dist/src/consensus/core'
 
 /** A temporary copy of the compiled repository, to which one mutation at a time is applied. */
-export class Workshop {
+export class Sandbox {
   readonly root: string
 
   constructor(private readonly repository: string) {
     this.root = mkdtempSync(join(tmpdir(), 'myelin-mutants-'))
-    for (const part of [
+    for (const path of [
       'dist/src',
       'dist/test',
       'dist/plugins',
@@ -19,21 +19,21 @@ export class Workshop {
       'test/scenarios',
       'test/simulation'
     ])
-      this.#copy(part)
-    for (const part of ['node_modules', 'proto']) symlinkSync(join(repository, part), join(this.root, part))
+      this.#copy(path)
+    for (const path of ['node_modules', 'proto']) symlinkSync(join(repository, path), join(this.root, path))
   }
 
   /** Returns the mutated code. Throws unless `find` occurs exactly once. */
   static mutate(code: string, { file, name, find, replace }: Mutation): string {
-    const places = code.split(find).length - 1
-    if (places !== 1) throw new Error(`${file}: "${name}" matches ${places} times, expected 1`)
+    const matches = code.split(find).length - 1
+    if (matches !== 1) throw new Error(`${file}: "${name}" matches ${matches} times, expected 1`)
     return code.replace(find, () => (replace === '' && find.endsWith(';') ? ';' : replace))
   }
 
   async with<T>(mutation: Mutation, use: () => Promise<T>): Promise<T> {
     const path = join(this.root, CORE, `${mutation.file}.js`)
     const original = readFileSync(path, 'utf8')
-    writeFileSync(path, Workshop.mutate(original, mutation))
+    writeFileSync(path, Sandbox.mutate(original, mutation))
     try {
       return await use()
     } finally {
@@ -45,10 +45,10 @@ export class Workshop {
     rmSync(this.root, { recursive: true, force: true })
   }
 
-  #copy(part: string): void {
-    const target = join(this.root, part)
+  #copy(path: string): void {
+    const target = join(this.root, path)
     mkdirSync(join(target, '..'), { recursive: true })
-    cpSync(join(this.repository, part), target, { recursive: true })
+    cpSync(join(this.repository, path), target, { recursive: true })
   }
 }
 

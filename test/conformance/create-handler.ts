@@ -8,7 +8,7 @@ const QUORUM_COMMANDS = new Set(['committed', 'vote'])
 const CONF_CHANGE_COMMANDS = new Set(['simple', 'enter-joint', 'leave-joint'])
 
 /** Creates a new handler for a script, chosen according to the script's commands. */
-export function handlerFor(script: Script): ScriptHandler {
+export function createHandler(script: Script): ScriptHandler {
   const commands = directivesOf(script).map(({ command }) => command)
   if (commands.some(command => QUORUM_COMMANDS.has(command))) return new QuorumHandler()
   if (commands.some(command => CONF_CHANGE_COMMANDS.has(command))) return new ConfChangeHandler()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { apply, change } from './conf-changes.js'
-import { describeAppend, heartbeatAnswer, only, progressOf, refuse } from './peers.js'
+import { describeAppend, only, progressOf, rejectAppend, respondToHeartbeat } from './peers.js'
 import { confState, node, snapshotMeta, type TestNode, typesOf } from './support/harness.js'
 
 /** Creates a leader that has just added node 4 and still has its entire log. */
@@ -12,12 +12,12 @@ function joining(): TestNode {
 }
 
 /** Returns what the leader sends after the empty node rejects the first append. */
-const answerTo = (leader: TestNode) =>
-  refuse(leader, 4, progressOf(leader, 4).next - 1, { index: 0, term: 0 })
+const sentAfterRejection = (leader: TestNode) =>
+  rejectAppend(leader, 4, progressOf(leader, 4).next - 1, { index: 0, term: 0 })
 
 t.test('a new member catches up from the log if it goes back far enough', async t => {
   const leader = joining()
-  t.same(only(answerTo(leader), 'append', 4).map(describeAppend), ['0@0 [1@1 2@1 3@1 4@2]'])
+  t.same(only(sentAfterRejection(leader), 'append', 4).map(describeAppend), ['0@0 [1@1 2@1 3@1 4@2]'])
 })
 
 t.test('a new member that needs a snapshot gets it once, even if others join in the meantime', async t => {
@@ -26,9 +26,9 @@ t.test('a new member that needs a snapshot gets it once, even if others join in 
   leader.raw.setNeedsSnapshot(9, true)
   apply(leader, change(['addLearner', 5]))
   leader.settle()
-  t.same(typesOf(answerTo(leader)), ['snapshot'])
+  t.same(typesOf(sentAfterRejection(leader)), ['snapshot'])
   leader.raw.reportSnapshot(4, false)
-  const sent = only(heartbeatAnswer(leader, 4), 'append', 4)
+  const sent = only(respondToHeartbeat(leader, 4), 'append', 4)
   t.same(
     sent.map(describeAppend),
     ['0@0 [1@1 2@1 3@1 4@2]'],
@@ -40,7 +40,7 @@ t.test('a member does not wait for a snapshot that cannot be sent', async t => {
   const leader = joining()
   leader.disk.offered = undefined
   leader.raw.setNeedsSnapshot(4, true)
-  t.same(answerTo(leader), [])
+  t.same(sentAfterRejection(leader), [])
   leader.raw.setNeedsSnapshot(4, false)
-  t.equal(only(heartbeatAnswer(leader, 4), 'append', 4).length, 1)
+  t.equal(only(respondToHeartbeat(leader, 4), 'append', 4).length, 1)
 })

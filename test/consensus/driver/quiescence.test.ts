@@ -5,18 +5,19 @@ import { TestCluster, type TestNode } from './test-cluster.js'
 const GROUPS = 6
 const LAST = GROUPS
 
-const restingOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.quiescentGroups)
+const quiescentCounts = ({ nodes }: TestCluster) =>
+  nodes.map(({ consensus }) => consensus.metrics.quiescentGroups)
 const changesOf = ({ nodes }: TestCluster) => nodes.map(({ consensus }) => consensus.metrics.leaderChanges)
 const ledBy = ({ consensus }: TestNode) =>
   consensus.groups().filter(group => consensus.status(group)?.role === 'leader').length
 
 /** Starts a cluster in which a leads all groups, and all but the first are quiescent. */
-async function atRest(t: Test): Promise<TestCluster> {
+async function quiescentCluster(t: Test): Promise<TestCluster> {
   const options = { limits: { awakeGroupsMin: 1 }, timing: { balanceMs: 0 } }
   const cluster = await TestCluster.start({ groups: GROUPS, options })
   t.teardown(() => cluster.close())
   for (const group of cluster.a.consensus.groups().slice(1)) cluster.a.consensus.campaign(group)
-  await cluster.until(() => restingOf(cluster).every(count => count === GROUPS - 1))
+  await cluster.until(() => quiescentCounts(cluster).every(count => count === GROUPS - 1))
   return cluster
 }
 
@@ -29,26 +30,26 @@ async function heartbeatsIn(cluster: TestCluster, ms: number): Promise<number> {
 }
 
 t.test('an idle group sends a fifth of the heartbeats, and keeps its leader', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   const changes = changesOf(cluster)
   t.equal(await heartbeatsIn(cluster, 30_000), 20)
   t.same(changesOf(cluster), changes)
 })
 
 t.test('a quiescent group responds without waiting for a tick, and stays awake while in use', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   const changes = changesOf(cluster)
   await cluster.b.consensus.readBarrier(LAST)
   for (let i = 0; i < 6; i++) {
     t.equal(await cluster.propose(cluster.a, 'x', LAST), 'result of x')
     await cluster.advance(500)
   }
-  t.same(restingOf(cluster), [4, 4, 4])
+  t.same(quiescentCounts(cluster), [4, 4, 4])
   t.same(changesOf(cluster), changes)
 })
 
 t.test('a leader that goes silent is replaced in time, and steps down', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   cluster.network.isolate('a')
   await cluster.advance(5000)
   t.equal(ledBy(cluster.b) + ledBy(cluster.c), GROUPS)
@@ -57,26 +58,26 @@ t.test('a leader that goes silent is replaced in time, and steps down', async t 
 })
 
 t.test('groups quiesce even with one follower down, and its return causes no leader change', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   const [a, b] = changesOf(cluster)
   cluster.crash(cluster.c)
   await cluster.advance(9000)
-  t.match(restingOf(cluster), [5, 5])
+  t.match(quiescentCounts(cluster), [5, 5])
   t.match(cluster.a.consensus.status(LAST)!.peers, [{ isActive: true }, { isActive: false }])
   await cluster.restart(cluster.c)
   await cluster.advance(6000)
-  t.same(restingOf(cluster), [5, 5, 5])
+  t.same(quiescentCounts(cluster), [5, 5, 5])
   t.match(changesOf(cluster), [a, b])
 })
 
 t.test('a group that fails on its leader elects a new one, even though that node is still live', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   cluster.a.consensus.remove(LAST)
   await t.resolves(cluster.until(() => ledBy(cluster.b) + ledBy(cluster.c) === 1, 15_000))
 })
 
 t.test('a follower on an older version, which ignores the quiesce flag, gets all heartbeats', async t => {
-  const cluster = await atRest(t)
+  const cluster = await quiescentCluster(t)
   cluster.network.filter = (_from, to, { message }) => {
     if (to === 'b' && message.type === MessageType.heartbeat) message.logTerm = 0
     return true

@@ -33,19 +33,19 @@ t.test('groups that start concurrently share the cache for the entries they are 
   const { cache, start } = await starting(2 * 3.5 * logBytes)
   const groups = Array.from({ length: GROUPS }, (_, i) => i + 1)
   let bytesMax = 0
-  const foundations = await Promise.all(
+  const initialStates = await Promise.all(
     groups.map(async group => {
-      const foundation = await start(group)
+      const initialState = await start(group)
       bytesMax = Math.max(bytesMax, cache.bytes)
-      return foundation
+      return initialState
     })
   )
-  const kept = foundations.filter(foundation => foundation.cachedEntries.length > 0)
+  const cached = initialStates.filter(initialState => initialState.cachedEntries.length > 0)
   t.ok(bytesMax <= 3.5 * logBytes, `${bytesMax} bytes`)
-  t.equal(cache.bytes, kept.length * logBytes, 'memory is reserved only for cached entries')
-  t.ok(kept.length < GROUPS)
+  t.equal(cache.bytes, cached.length * logBytes, 'memory is reserved only for cached entries')
+  t.ok(cached.length < GROUPS)
   t.ok(
-    kept.every(foundation => foundation.cachedEntries.length === ENTRIES),
+    cached.every(initialState => initialState.cachedEntries.length === ENTRIES),
     'a group caches either all of its entries or none'
   )
 

@@ -6,9 +6,9 @@ import { pathToFileURL } from 'node:url'
  * `run-tests.js DIRECTORY [NAME]`: runs all tests under a directory in this process, which is much cheaper than one process per file. If
  * NAME is given, runs only the test file with that name, without the extension.
  */
-const folder = resolve(process.argv[2]!)
+const directory = resolve(process.argv[2]!)
 const chosen = process.argv[3]
-const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
+const files = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter(
   name => name.endsWith('.test.js') && (chosen === undefined || name === `${chosen}.test.js`)
 )
-for (const file of files.sort()) await import(pathToFileURL(resolve(folder, file)).href)
+for (const file of files.sort()) await import(pathToFileURL(resolve(directory, file)).href)
