@@ -5,7 +5,7 @@ import { recorded, until } from './call-recorder.js'
 const KiB = 1024
 const MiB = 1024 * KiB
 
-t.test('the number of open calls is bounded on both sides', async t => {
+t.test('limits the number of open calls on both sides', async t => {
   const { open, openServed, pipe } = recorded({ callsMax: 2 })
   const first = await openServed()
   await openServed()
@@ -14,14 +14,14 @@ t.test('the number of open calls is bounded on both sides', async t => {
   t.match(third.heard.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: true })
   Object.assign(pipe().calls.limits, { callsMax: 3 })
   const fourth = open()
-  await until('the other node refuses the call', () => fourth.heard.isOver)
+  await until('the peer rejects the call', () => fourth.heard.isOver)
   t.match(fourth.heard.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: true })
   first.call.cancel()
   await openServed()
   t.same(pipe().counters, { calls: 5, failed: 2 })
 })
 
-t.test('a call that exceeds the limit of bytes waiting for another node fails, others go on', async t => {
+t.test('fails only the call that overflows the send queue', async t => {
   const { openServed, open, pipe } = recorded({ waitingBytesMax: 2 * MiB })
   const greedy = await openServed()
   const other = await openServed()
@@ -33,14 +33,14 @@ t.test('a call that exceeds the limit of bytes waiting for another node fails, o
   await until('the service receives the cancel', () => greedy.served.cancelled)
   t.equal(pipe().calls.waitingBytes, 0)
   other.call.write(Buffer.from('still here'))
-  await until('the other call goes on', () => other.served.messages.length === 1)
+  await until('the other call continues', () => other.served.messages.length === 1)
 
   pipe().isStuck = true
   other.call.write(Buffer.alloc(1))
   await new Promise(resolve => setImmediate(resolve))
   for (let i = 0; i < 30; i++) other.call.write(Buffer.alloc(100 * KiB))
   const early = open()
-  await until('the other call has failed, too', () => other.heard.isOver)
+  await until('the other call has also failed', () => other.heard.isOver)
   for (let i = 0; i < 30; i++) open().call.write(Buffer.alloc(100 * KiB))
   const last = open()
   await until('refused', () => last.heard.isOver)
@@ -49,7 +49,7 @@ t.test('a call that exceeds the limit of bytes waiting for another node fails, o
   pipe().release()
 })
 
-t.test('bytes held for paused readers are limited, and so is the size of one message', async t => {
+t.test('limits the bytes buffered for paused readers, and the size of one message', async t => {
   const { openServed, pipe } = recorded({ heldBytesMax: 1.5 * MiB, messageBytesMax: 1.2 * MiB })
   const other = await openServed()
   const large = await openServed()
@@ -66,10 +66,10 @@ t.test('bytes held for paused readers are limited, and so is the size of one mes
   t.equal(slow.filter(({ heard }) => heard.isOver).length, 1)
   t.ok(pipe().served.heldBytes < 1.5 * MiB)
   other.call.write(Buffer.from('x'))
-  await until('the other call goes on', () => other.served.messages.length === 1)
+  await until('the other call continues', () => other.served.messages.length === 1)
 })
 
-t.test('a caller that cancels a call which has just exceeded a limit gets no failure', async t => {
+t.test('reports no failure to a caller that cancels a call just after it exceeded a limit', async t => {
   const { openServed } = recorded({ waitingBytesMax: 2 * MiB })
   const { heard, call, served } = await openServed()
   for (let i = 0; i < 40; i++) call.write(Buffer.alloc(100 * KiB))
@@ -79,7 +79,7 @@ t.test('a caller that cancels a call which has just exceeded a limit gets no fai
   t.equal(heard.isOver, false)
 })
 
-t.test('a service that exceeds the limit of bytes waiting for a caller fails, others go on', async t => {
+t.test('fails only the call whose service overflows the send queue', async t => {
   const { openServed, pipe } = recorded({ waitingBytesMax: 2 * MiB })
   const greedy = await openServed()
   const other = await openServed()
@@ -87,33 +87,36 @@ t.test('a service that exceeds the limit of bytes waiting for a caller fails, ot
   for (let i = 0; i < 40; i++) greedy.served.call.write(Buffer.alloc(100 * KiB))
   await until('the service receives the cancel', () => greedy.served.cancelled)
   const { calls, served } = pipe()
-  t.ok(served.waitingBytes < MiB, `${served.waitingBytes} bytes wait`)
+  t.ok(served.waitingBytes < MiB, `${served.waitingBytes} bytes are queued`)
   other.served.call.write(Buffer.from('still here'))
-  await until('the other call goes on', () => other.heard.messages.length === 1)
+  await until('the other call continues', () => other.heard.messages.length === 1)
   greedy.call.resume()
-  await until('the caller is told', () => greedy.heard.isOver)
+  await until('the caller is notified', () => greedy.heard.isOver)
   t.match(greedy.heard.failure, { error: { code: 'AXONIQ-1900' }, isUnprocessed: false })
-  await until('nothing is left over', () => served.waitingBytes + calls.heldBytes === 0)
+  await until('all buffers are empty', () => served.waitingBytes + calls.heldBytes === 0)
   t.equal(served.openCalls, 1)
 })
 
-t.test('refusals for a caller that does not read are limited, but one large answer is allowed', async t => {
-  const { nodes, openServed, pipe } = recorded({ waitingBytesMax: 100 * KiB, messageBytesMax: 2 * MiB })
-  nodes.methodsOf('b').serve([])
-  const { call, served } = await openServed()
-  call.pause()
-  served.call.write(Buffer.alloc(2 * MiB))
-  t.ok(pipe().served.waitingBytes > MiB)
-  await openServed()
-  const opening = (id: number) => {
-    const writer = beginFrame(FrameKind.callOpen, KiB)
-    writer.varint(id)
-    for (const text of [`/no.Such/${'x'.repeat(900)}`, 'default', '']) writer.text(text)
-    return openFrame(writer.finish())
+t.test(
+  'limits the rejections queued for a caller that does not read, but allows one large response',
+  async t => {
+    const { nodes, openServed, pipe } = recorded({ waitingBytesMax: 100 * KiB, messageBytesMax: 2 * MiB })
+    nodes.methodsOf('b').serve([])
+    const { call, served } = await openServed()
+    call.pause()
+    served.call.write(Buffer.alloc(2 * MiB))
+    t.ok(pipe().served.waitingBytes > MiB)
+    await openServed()
+    const opening = (id: number) => {
+      const writer = beginFrame(FrameKind.callOpen, KiB)
+      writer.varint(id)
+      for (const text of [`/no.Such/${'x'.repeat(900)}`, 'default', '']) writer.text(text)
+      return openFrame(writer.finish())
+    }
+    const flood = () => {
+      for (let id = 10; id < 10_000; id++) pipe().served.onFrame(opening(id))
+    }
+    t.throws(flood, { name: 'MalformedFrameError', message: /is not reading its responses/ })
+    t.ok(pipe().served.waitingBytes < 2.3 * MiB)
   }
-  const flood = () => {
-    for (let id = 10; id < 10_000; id++) pipe().served.onFrame(opening(id))
-  }
-  t.throws(flood, { name: 'MalformedFrameError', message: /is not reading its responses/ })
-  t.ok(pipe().served.waitingBytes < 2.3 * MiB)
-})
+)

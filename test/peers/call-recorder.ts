@@ -19,17 +19,17 @@ export class CallRecorder implements NodeCallListener {
   }
 
   onMessage(message: Buffer): void {
-    if (this.isOver) throw new Error('a message came after the end')
+    if (this.isOver) throw new Error('received a message after the call ended')
     this.messages.push(message)
   }
 
   onEnd(): void {
-    if (this.isOver) throw new Error('a second end came')
+    if (this.isOver) throw new Error('the call ended twice')
     this.ended = true
   }
 
   onFail(error: ServerError, isUnprocessed: boolean): void {
-    if (this.isOver) throw new Error('a second end came')
+    if (this.isOver) throw new Error('the call ended twice')
     this.failure = { error, isUnprocessed }
   }
 
@@ -81,7 +81,7 @@ export class RecordedCall implements StreamListener {
   }
 }
 
-/** Node a calls the recording service of node b. */
+/** Creates two linked nodes, where node a calls a recording service on node b. */
 export function recorded(limits: Partial<CallLimits> = {}) {
   const service = new ServiceRecorder()
   const nodes = linkNodes(['a', 'b'], { b: [service.method(path)] }, limits)
@@ -98,7 +98,7 @@ export function recorded(limits: Partial<CallLimits> = {}) {
   return { service, nodes, open, openServed, pipe: () => nodes.pipeOf('a', 'b') }
 }
 
-/** Writes until the other side is behind. Returns the number of messages. */
+/** Writes until the call applies backpressure. Returns the number of messages written. */
 export function writeUntilBehind(
   call: OutgoingCall | StreamCall,
   message: Buffer,
@@ -109,11 +109,11 @@ export function writeUntilBehind(
   return count
 }
 
-/** Waits until the condition holds. Throws with `what` when that takes too long. */
+/** Waits until the condition holds. Throws an error that names `what` on timeout. */
 export async function until(what: string, holds: () => boolean, timeoutMs = 10_000): Promise<void> {
   const end = Date.now() + timeoutMs
   while (!holds()) {
-    if (Date.now() > end) throw new Error(`${what}: not within ${timeoutMs} ms`)
+    if (Date.now() > end) throw new Error(`Timed out after ${timeoutMs} ms waiting until ${what}`)
     await sleep(1)
   }
 }

@@ -1,7 +1,7 @@
 import type { CallMetadata, StreamCall, StreamListener, UnaryCall } from '../../src/wire/grpc/index.js'
 import { ALL_RIGHTS, ServerError } from '../../src/wire/index.js'
 
-/** A client's call, and all that it receives. */
+/** A client's call that records everything it receives. */
 export class Caller implements StreamCall, UnaryCall {
   readonly context = 'default'
   readonly metadata: CallMetadata = { get: () => undefined }
@@ -9,9 +9,9 @@ export class Caller implements StreamCall, UnaryCall {
   readonly messages: Buffer[] = []
   cancelled = false
   isPaused = false
-  /** False when the client reads nothing. */
+  /** Whether the client is reading. If not, writes report backpressure. */
   takes = true
-  /** OK, or the code of the error. */
+  /** `OK` or the error code, once the call has ended. */
   outcome: string | undefined
   error: Error | undefined
   #cancelListener: (() => void) | undefined
@@ -25,7 +25,7 @@ export class Caller implements StreamCall, UnaryCall {
     this.#listener = open?.(this)
   }
 
-  /** The messages as text. */
+  /** The received messages, as strings. */
   get heard(): string[] {
     return this.messages.map(message => message.toString())
   }

@@ -17,7 +17,7 @@ function echo(options = { anyContext }): GrpcMethod {
   return unaryMethod(path, request => request, options)
 }
 
-t.test('a unary call gets its answer, and the service sees the caller and the context', async t => {
+t.test('a unary call returns its response, and the service sees the caller and the context', async t => {
   const seen: unknown[] = []
   const method = unaryMethod(
     path,
@@ -39,24 +39,29 @@ t.test('a unary call gets its answer, and the service sees the caller and the co
   t.equal(nodes.pipeOf('a', 'b').calls.openCalls + nodes.pipeOf('a', 'b').served.openCalls, 0)
 })
 
-t.test('the code, message and status of a failure arrive; other errors become AXONIQ-0001', async t => {
-  const errors = [
-    new ServerError('AXONIQ-2000', 'sequence 3 is taken'),
-    new ServerError('AXONIQ-1100', 'no leader', { status: GrpcStatus.ABORTED }),
-    new Error('a bug')
-  ]
-  const method = unaryMethod(path, ([at]) => Promise.reject(errors[at!]), { anyContext })
-  const nodes = linkNodes(['a', 'b'], { b: [method] })
-  const failure = (at: number) =>
-    callNode(nodes.callsOf('a'), 'b', { path }, Buffer.from([at]), { timeoutMs: 5000 }).catch(error => error)
-  t.match(await failure(0), { code: 'AXONIQ-2000', message: 'sequence 3 is taken', isUnprocessed: false })
-  t.match(await failure(1), { code: 'AXONIQ-1100', status: GrpcStatus.ABORTED })
-  const other = await failure(2)
-  t.match(other, { code: 'AXONIQ-0001', message: 'a bug' })
-  t.ok(other instanceof ServerError && other instanceof NodeCallError)
-})
+t.test(
+  'propagates the code, message and status of a failure, and maps other errors to AXONIQ-0001',
+  async t => {
+    const errors = [
+      new ServerError('AXONIQ-2000', 'sequence 3 is taken'),
+      new ServerError('AXONIQ-1100', 'no leader', { status: GrpcStatus.ABORTED }),
+      new Error('a bug')
+    ]
+    const method = unaryMethod(path, ([at]) => Promise.reject(errors[at!]), { anyContext })
+    const nodes = linkNodes(['a', 'b'], { b: [method] })
+    const failure = (at: number) =>
+      callNode(nodes.callsOf('a'), 'b', { path }, Buffer.from([at]), { timeoutMs: 5000 }).catch(
+        error => error
+      )
+    t.match(await failure(0), { code: 'AXONIQ-2000', message: 'sequence 3 is taken', isUnprocessed: false })
+    t.match(await failure(1), { code: 'AXONIQ-1100', status: GrpcStatus.ABORTED })
+    const other = await failure(2)
+    t.match(other, { code: 'AXONIQ-0001', message: 'a bug' })
+    t.ok(other instanceof ServerError && other instanceof NodeCallError)
+  }
+)
 
-t.test('messages of any size arrive whole and in order, in both directions', async t => {
+t.test('delivers messages of any size intact and in order, in both directions', async t => {
   const { openServed } = recorded()
   const { heard, call, served } = await openServed()
   const sizes = [0, 1, 15_000, 17_000, MiB - 64, MiB, 3 * MiB + 7, 0, 5]
@@ -73,7 +78,7 @@ t.test('messages of any size arrive whole and in order, in both directions', asy
   t.equal(heard.messages.length, messages.length)
 })
 
-t.test('all messages of one turn of the event loop are sent in one write', async t => {
+t.test('sends all messages of one tick in a single write', async t => {
   const { nodes, openServed, pipe } = recorded()
   await openServed()
   const before = pipe().writes
@@ -87,7 +92,7 @@ t.test('all messages of one turn of the event loop are sent in one write', async
   t.equal(pipe().writes - before, 1)
 })
 
-t.test('a reader that pauses delays its own call only, in both directions', async t => {
+t.test('a paused reader delays only its own call, in both directions', async t => {
   const { openServed, pipe } = recorded()
   const slow = await openServed()
   const quick = await openServed()
@@ -96,17 +101,17 @@ t.test('a reader that pauses delays its own call only, in both directions', asyn
   const message = Buffer.alloc(10 * KiB)
   const there = writeUntilBehind(slow.call, message)
   const back = writeUntilBehind(slow.served.call, message)
-  t.ok(there < 30 && back < 30, `${there} and ${back} messages are under way`)
+  t.ok(there < 30 && back < 30, `${there} and ${back} messages are in flight`)
   for (let i = 0; i < 20; i++) slow.call.write(message)
   t.equal(
     pipe().calls.queuedBytes,
     20 * message.length,
-    'messages beyond the window wait on the sending node'
+    'messages beyond the window are queued on the sending node'
   )
   quick.call.write(Buffer.from('one'))
   quick.served.call.write(Buffer.from('two'))
   await until(
-    'the other call goes on',
+    'the other call continues',
     () => quick.served.messages.length + quick.heard.messages.length === 2
   )
   t.equal(slow.served.messages.length + slow.heard.messages.length, 0)
@@ -114,23 +119,23 @@ t.test('a reader that pauses delays its own call only, in both directions', asyn
   slow.served.call.resume()
   slow.call.resume()
   await until('all have arrived', () => slow.served.messages.length === there + 20)
-  await until('both senders are told to continue', () => slow.heard.drains === 1 && slow.served.drains === 1)
+  await until('both senders receive a drain event', () => slow.heard.drains === 1 && slow.served.drains === 1)
   t.equal(slow.heard.messages.length, back)
-  // The last credit is sent one turn later.
+  // The last credit is sent one tick later.
   const { calls, served } = pipe()
-  await until('nothing is left over', () =>
+  await until('all buffers are empty', () =>
     [calls, served].every(side => side.waitingBytes + side.heldBytes === 0)
   )
 })
 
-t.test('empty messages count for flow control, too', async t => {
+t.test('empty messages count toward flow control', async t => {
   const { openServed } = recorded()
   const { call, served } = await openServed()
   served.call.pause()
   t.ok(writeUntilBehind(call, Buffer.alloc(0)) < 10_000)
 })
 
-t.test('a caller that pauses at every message receives a long answer completely', async t => {
+t.test('a caller that pauses after every message still receives all of a long response', async t => {
   const list = Array.from({ length: 2000 }, (_, i) => Buffer.from(`${i}`.padEnd(1000)))
   const nodes = linkNodes(['a', 'b'], { b: [listMethod(path, () => list, { anyContext })] })
   const heard = new CallRecorder()
@@ -154,7 +159,7 @@ t.test('a caller that pauses at every message receives a long answer completely'
   t.strictSame(heard.messages, list)
 })
 
-t.test('whatever both sides do, every message arrives before the end of its call', async t => {
+t.test('delivers every message before the end of its call, for any interleaving', async t => {
   const step = fc.record({
     size: fc.oneof(fc.nat(2000), fc.nat(400_000)),
     pauses: fc.boolean(),
@@ -194,7 +199,7 @@ t.test('whatever both sides do, every message arrives before the end of its call
         )
           throw new Error('messages are missing or out of order')
       const { calls, served: there } = pipe()
-      await until('nothing is left over', () =>
+      await until('all buffers are empty', () =>
         [calls, there].every(side => side.openCalls + side.waitingBytes + side.heldBytes === 0)
       )
     }),
@@ -202,7 +207,7 @@ t.test('whatever both sides do, every message arrives before the end of its call
   )
 })
 
-t.test('a cancelled call ends on the other side, and its caller receives nothing more', async t => {
+t.test('a cancelled call ends on the peer, and its caller receives nothing more', async t => {
   const { openServed, pipe } = recorded()
   const { heard, call, served } = await openServed()
   served.call.write(Buffer.from('too late'))
@@ -216,20 +221,20 @@ t.test('a cancelled call ends on the other side, and its caller receives nothing
   t.equal(pipe().calls.openCalls + pipe().served.openCalls, 0)
 })
 
-t.test('a broken connection ends its calls; only unsent calls have certainly not run', async t => {
+t.test('a lost connection fails its calls, and only unsent calls are reported as unprocessed', async t => {
   const { nodes, open, openServed } = recorded()
   const begun = await openServed()
   const complete = await openServed()
   complete.call.pause()
   complete.served.call.write(Buffer.from('answer'))
   complete.served.call.end()
-  await until('the answer is here', () => nodes.pipeOf('a', 'b').calls.heldBytes > 0)
+  await until('the response is buffered', () => nodes.pipeOf('a', 'b').calls.heldBytes > 0)
   const fresh = open()
   fresh.call.write(Buffer.from('request'))
   fresh.call.end()
   nodes.cut('a', 'b')
   const late = open()
-  t.equal(late.heard.failure, undefined, 'the failure is reported in a later turn')
+  t.equal(late.heard.failure, undefined, 'the failure is reported asynchronously')
   await until('all have failed', () => late.heard.isOver)
   t.match(begun.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
   t.match(fresh.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
@@ -239,33 +244,30 @@ t.test('a broken connection ends its calls; only unsent calls have certainly not
   t.match(
     complete.heard,
     { ended: true, messages: [Buffer.from('answer')] },
-    'an answer that had arrived completely is delivered'
+    'a fully received response is still delivered'
   )
   nodes.mend('a', 'b')
   await openServed()
 })
 
-t.test(
-  'calls are refused with certainty while their method is not served, or their context is missing',
-  async t => {
-    const nodes = linkNodes(['a', 'b'])
-    const failure = () =>
-      callNode(nodes.callsOf('a'), 'b', { path, context: 'x' }, Buffer.alloc(1), { timeoutMs: 5000 }).catch(
-        e => e
-      )
-    t.match(await failure(), { code: 'AXONIQ-1500', isUnprocessed: true })
-    nodes.methodsOf('b').serve([echo({ anyContext: false })], {
-      refusal: context => (context === 'default' ? undefined : unknownContextError(context))
-    })
-    t.match(await failure(), { code: 'AXONIQ-1302', isUnprocessed: true })
-    nodes.methodsOf('b').serve([])
-    t.match(await failure(), { code: 'AXONIQ-0001', status: GrpcStatus.UNIMPLEMENTED, isUnprocessed: true })
-    nodes.methodsOf('b').serve([echo()])
-    t.same(await failure(), Buffer.alloc(1))
-  }
-)
+t.test('rejects a call as unprocessed if its method is not served or its context is missing', async t => {
+  const nodes = linkNodes(['a', 'b'])
+  const failure = () =>
+    callNode(nodes.callsOf('a'), 'b', { path, context: 'x' }, Buffer.alloc(1), { timeoutMs: 5000 }).catch(
+      e => e
+    )
+  t.match(await failure(), { code: 'AXONIQ-1500', isUnprocessed: true })
+  nodes.methodsOf('b').serve([echo({ anyContext: false })], {
+    refusal: context => (context === 'default' ? undefined : unknownContextError(context))
+  })
+  t.match(await failure(), { code: 'AXONIQ-1302', isUnprocessed: true })
+  nodes.methodsOf('b').serve([])
+  t.match(await failure(), { code: 'AXONIQ-0001', status: GrpcStatus.UNIMPLEMENTED, isUnprocessed: true })
+  nodes.methodsOf('b').serve([echo()])
+  t.same(await failure(), Buffer.alloc(1))
+})
 
-t.test('a service or a listener that throws ends its own call', async t => {
+t.test('an exception in a service or listener ends only its own call', async t => {
   const nodes = linkNodes(['a', 'b'], {
     b: [
       {
@@ -298,7 +300,7 @@ t.test('a service or a listener that throws ends its own call', async t => {
   t.equal(bad.isOver, false)
 })
 
-t.test('a call without an answer fails after the timeout of its caller', async t => {
+t.test('a call without a response times out', async t => {
   const { nodes, service } = recorded()
   const clock = new ManualClock()
   const answer = callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 700, clock })

@@ -15,7 +15,7 @@ import {
 
 const address = { host: 'b.example', port: 8224 }
 
-t.test('greetings are the same after encoding and decoding', t => {
+t.test('handshake frames survive an encoding round trip', t => {
   const names = {
     lane: 2,
     node: 'a',
@@ -33,17 +33,20 @@ t.test('greetings are the same after encoding and decoding', t => {
   const gone = { node: 'b', incarnation: 7, members: [{ group: 0, id: 3 }] }
   t.strictSame(decodeGone(openFrame(encodeGone(gone)).body), gone)
   t.equal(decodeRefusal(openFrame(encodeRefusal('not you')).body), 'not you')
-  t.ok(decodeRefusal(openFrame(encodeRefusal('ö'.repeat(5000))).body).length > 100, 'long reasons are cut')
+  t.ok(
+    decodeRefusal(openFrame(encodeRefusal('ö'.repeat(5000))).body).length > 100,
+    'long reasons are truncated'
+  )
   t.end()
 })
 
-t.test('a frame of another protocol version is refused', t => {
+t.test('rejects a frame with an incompatible protocol version', t => {
   t.throws(() => openFrame(Buffer.from([0x20, 4])), /version 32/)
   t.throws(() => openFrame(Buffer.alloc(0)), MalformedFrameError)
   t.end()
 })
 
-t.test('numbers beyond the safe integers are refused', t => {
+t.test('rejects numbers outside the safe integer range', t => {
   const tooLarge = Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f])
   const welcome = Buffer.concat([Buffer.from([0x10, 2, 1, 0x62]), tooLarge])
   t.throws(() => decodeWelcome(openFrame(welcome).body), /safe integer range/)
@@ -56,7 +59,7 @@ t.test('numbers beyond the safe integers are refused', t => {
   t.end()
 })
 
-t.test('a list of removed members is limited, and invalid greetings are refused', t => {
+t.test('rejects an oversized list of removed members and an invalid hello', t => {
   const members = Array.from({ length: 4096 }, (_, i) => ({ group: i, id: i + 1 }))
   const frame = encodeGone({ node: 'b', incarnation: 1, members })
   t.strictSame(decodeGone(openFrame(frame).body).members, members)

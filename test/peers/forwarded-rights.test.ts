@@ -13,7 +13,7 @@ const PATH = '/test.Store/Copy'
 const CONTEXTS = ['default', 'orders', 'secret']
 const ROLES = ['PUBLISH_EVENTS@default', 'PUBLISH_EVENTS@orders', 'READ_EVENTS@secret']
 
-/** A method of the leader that answers with the contexts in which its caller may append. */
+/** Returns a leader-routed method that responds with the contexts in which its caller may append. */
 function methodOf(kind: GrpcMethod['kind']): GrpcMethod {
   const common = { path: PATH, place: 'leader', operation: 'APPEND_EVENT' } as const
   const allowed = ({ rights }: ServerCall) =>
@@ -53,13 +53,13 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
     if (placed.kind === 'unary') placed.handle(Buffer.from('?'), caller)
     caller.send('?')
     caller.halfClose()
-    await eventually(() => caller.isOver, 'an answer')
+    await eventually(() => caller.isOver, 'a response arrives')
     return caller.heard[0]
   }
   return { links, ask, deleteAll }
 }
 
-/** The token `shop` is that of an application. All others are known only to an authenticator of the caller's node. */
+/** The token `shop` belongs to an application. All other tokens are known only to an authenticator on the caller's node. */
 async function rightsOf(token: string, roles = ROLES): Promise<CallRights> {
   const { gate } = accessControl(
     { shop: ROLES },
@@ -69,7 +69,7 @@ async function rightsOf(token: string, roles = ROLES): Promise<CallRights> {
 }
 
 for (const kind of ['unary', 'clientStream', 'serverStream', 'bidiStream'] as const) {
-  t.test(`a forwarded call cannot do more than its caller: ${kind}`, async t => {
+  t.test(`a forwarded call has no more rights than its caller: ${kind}`, async t => {
     const { ask } = twoNodes(methodOf(kind))
     for (const node of ['leader', 'follower']) {
       t.equal(await ask(node, await rightsOf('shop')), 'default,orders')
@@ -79,7 +79,7 @@ for (const kind of ['unary', 'clientStream', 'serverStream', 'bidiStream'] as co
   })
 }
 
-t.test('the serving node uses the current roles of an application, and gets no secret', async t => {
+t.test("the serving node uses an application's current roles and receives no secret", async t => {
   const { ask, deleteAll } = twoNodes(methodOf('unary'))
   const rights = await rightsOf('shop')
   t.equal(encodeCaller({ rights, context: 'default' }), '{"id":"application/shop","name":"shop"}')
@@ -87,13 +87,13 @@ t.test('the serving node uses the current roles of an application, and gets no s
   t.equal(await ask('follower', rights), '')
 })
 
-t.test('a serving node without access control still keeps to the rights of a caller', async t => {
+t.test("a serving node without access control still enforces the caller's rights", async t => {
   const { ask } = twoNodes(methodOf('unary'), false)
   t.equal(await ask('follower', await rightsOf('shop')), 'default,orders')
   t.equal(await ask('follower', ALL_RIGHTS), CONTEXTS.join())
 })
 
-t.test('a caller with more roles than a frame takes keeps those for the context of its call', async t => {
+t.test('a caller whose roles do not fit in a frame keeps those for the context of its call', async t => {
   const many = Array.from({ length: 1000 }, (_, index) => `WRITE@tenant-${index}`)
   t.equal(
     await twoNodes(methodOf('unary')).ask('follower', await rightsOf('other', [...many, ...ROLES])),
@@ -101,7 +101,7 @@ t.test('a caller with more roles than a frame takes keeps those for the context 
   )
 })
 
-t.test('a call of version 0.2.0, which names no caller, may do only what its node has checked', async t => {
+t.test('a call from version 0.2.0, which has no caller, is limited to what its node authorized', async t => {
   for (const [anyContext, allowed] of [
     [false, 'orders'],
     [true, '']

@@ -18,7 +18,7 @@ export const READ = '/test.Store/Read'
 export const LIST = '/test.Store/List'
 export const TRACK = '/test.Store/Track'
 
-/** Where a node believes that a context is led and stored. Tests change it. */
+/** One node's view of which nodes lead and store a context. Tests modify it. */
 export class Places implements RouteResolver {
   leader: string | undefined
   store: string | undefined
@@ -51,15 +51,15 @@ export class Places implements RouteResolver {
   }
 }
 
-/** A node with a service that stores only while it leads, as the event store does. */
+/** A node whose service accepts appends only while the node is the leader, like the event store. */
 export class StoreNode {
   readonly places: Places
   readonly forwarding: Forwarding
   readonly served: GrpcMethod[]
   isLeader = false
-  /** Runs when a complete append has arrived, before the service accepts or refuses it. */
+  /** Runs when a complete append has arrived, before the service accepts or rejects it. */
   onAppend: () => void = () => {}
-  /** Number of appends whose cancel the service received. */
+  /** Number of appends that the service saw cancelled. */
   droppedAppends = 0
   readonly streams: TrackedStream[] = []
   readonly #placed: readonly GrpcMethod[]
@@ -190,7 +190,7 @@ export class StoreNodes {
   readonly b: StoreNode
   readonly c: StoreNode
 
-  /** Node a leads, and all nodes know that; a and b store the context. */
+  /** Initially node a is the leader and all nodes know it. Nodes a and b store the context. */
   constructor(options: Partial<ForwardingOptions> = {}) {
     const names = ['a', 'b', 'c']
     this.links = linkNodes(names)
@@ -212,13 +212,13 @@ export class StoreNodes {
     return [this.a, this.b, this.c]
   }
 
-  /** The nodes in `told` learn the new leader at once. The others still believe in the old one. */
+  /** Changes the leader. Only the nodes in `notified` learn of it; the others keep their stale view. */
   elect(leader: StoreNode | undefined, told: readonly StoreNode[] = this.all): void {
     for (const node of this.all) node.isLeader = node === leader
     for (const { places } of told) places.learn({ leader: leader?.name })
   }
 
-  /** Resolves when all work is done that does not wait for a timer. */
+  /** Resolves once all work that is not waiting for a timer has finished. */
   async settle(): Promise<void> {
     for (let i = 0; i < 30; i++) await new Promise(resolve => setImmediate(resolve))
   }

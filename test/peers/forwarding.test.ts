@@ -17,7 +17,7 @@ t.test('an append through any node is stored once, by the leader', async t => {
   t.equal(nodes.a.figure('calls'), 0, 'the leader calls no other node')
 })
 
-t.test('an append is sent to the leader only when the client has finished it', async t => {
+t.test('forwards an append to the leader only after the client has half-closed', async t => {
   const nodes = new StoreNodes()
   const caller = nodes.b.open(APPEND)
   caller.send('1')
@@ -28,7 +28,7 @@ t.test('an append is sent to the leader only when the client has finished it', a
   t.equal(nodes.b.figure('kept'), 0)
 })
 
-t.test('an append is stored once, whenever the leader changes in the course of it', async t => {
+t.test('an append is stored once, no matter at which point the leader changes', async t => {
   const steps = ['opened', 'sent', 'halfClosed', 'arrived', 'never'] as const
   for (const changeAt of steps) {
     for (const told of ['at once', 'later']) {
@@ -51,7 +51,7 @@ t.test('an append is stored once, whenever the leader changes in the course of i
         caller.halfClose()
         at('halfClosed')
         await nodes.advance(500)
-        const words = `${changeAt}, through ${name}, told ${told}`
+        const words = `${changeAt}, through ${name}, notified ${told}`
         t.equal(caller.outcome, 'OK', words)
         t.same(nodes.stored, ['1 2'], words)
       }
@@ -59,7 +59,7 @@ t.test('an append is stored once, whenever the leader changes in the course of i
   }
 })
 
-t.test('without a leader an append waits for the next one, and is refused after a time limit', async t => {
+t.test('an append waits for a leader to be elected, and is rejected after a timeout', async t => {
   for (const name of ['a', 'b'] as const) {
     const nodes = new StoreNodes()
     nodes.elect(undefined)
@@ -82,7 +82,7 @@ t.test('without a leader an append waits for the next one, and is refused after 
   }
 })
 
-t.test('an append that has waited is released when the service throws an error', async t => {
+t.test('releases a buffered append when the service throws', async t => {
   const nodes = new StoreNodes()
   nodes.elect(undefined)
   nodes.b.onAppend = () => {
@@ -95,7 +95,7 @@ t.test('an append that has waited is released when the service throws an error',
   t.equal(nodes.b.droppedAppends, 1)
 })
 
-t.test('an append whose connection breaks has an unknown outcome, and is not repeated', async t => {
+t.test('an append whose connection is lost has an unknown outcome and is not retried', async t => {
   const nodes = new StoreNodes()
   nodes.a.onAppend = () => {
     nodes.links.cut('a', 'c')
@@ -110,7 +110,7 @@ t.test('an append whose connection breaks has an unknown outcome, and is not rep
   t.equal(nodes.c.figure('calls'), 1)
 })
 
-/** Node c sends an append to a while `waitingBytes` wait for a client of c on the same connection. The limit is 1 MiB. */
+/** Sends an append from node c to node a while `waitingBytes` are queued for c on the same connection. The limit is 1 MiB. */
 async function appendBeside(waitingBytes: number) {
   const nodes = new StoreNodes()
   nodes.c.places.learn({ store: 'a' })
@@ -122,7 +122,7 @@ async function appendBeside(waitingBytes: number) {
   const { call } = nodes.a.streams[0]!
   call.write(Buffer.from('1'))
   await nodes.settle()
-  // The first MiB of a large event is sent, the rest waits.
+  // The first MiB of a large event is sent, and the rest is queued.
   call.write(Buffer.alloc(MiB + waitingBytes))
   await nodes.settle()
   const append = nodes.c.append('x'.repeat(100_000))
@@ -130,15 +130,15 @@ async function appendBeside(waitingBytes: number) {
   return { outcome: append.outcome, stored: nodes.stored.length }
 }
 
-t.test('an append is confirmed although events fill the connection to its node', async t => {
+t.test('an append is acknowledged even when events fill the connection to its node', async t => {
   t.same(await appendBeside(1.1 * MiB), { outcome: 'OK', stored: 1 })
 })
 
-t.test('an append whose confirmation can not be sent has an unknown outcome', async t => {
+t.test('an append whose acknowledgment cannot be sent has an unknown outcome', async t => {
   t.same(await appendBeside(2 * MiB), { outcome: 'AXONIQ-10003', stored: 1 })
 })
 
-t.test('when the leader can not be reached, the append is sent to the next leader', async t => {
+t.test('sends an append to the next leader when the current one is unreachable', async t => {
   const nodes = new StoreNodes()
   nodes.links.stop('a')
   const caller = nodes.c.append('1')
@@ -151,11 +151,11 @@ t.test('when the leader can not be reached, the append is sent to the next leade
 
 t.test('a node does not forward a call that another node has forwarded to it', async t => {
   const nodes = new StoreNodes()
-  // Node c still names an old leader, node b knows the current one.
+  // Node c still routes to an old leader, while node b knows the current one.
   nodes.c.places.learn({ leader: 'b' })
   const caller = nodes.c.append('1')
   await nodes.advance(1000)
-  t.equal(caller.outcome, undefined, 'b refuses, and c asks again')
+  t.equal(caller.outcome, undefined, 'b rejects the call and c retries')
   t.equal(nodes.b.figure('calls'), 0)
   t.ok(nodes.c.figure('repeated') >= 5)
   nodes.c.places.learn({ leader: 'a' })
@@ -163,7 +163,7 @@ t.test('a node does not forward a call that another node has forwarded to it', a
   t.match(caller, { outcome: 'OK', heard: ['stored by a'] })
 })
 
-t.test('an invalid append is refused at once, by the node of the client', async t => {
+t.test("the client's node rejects an invalid append immediately", async t => {
   const nodes = new StoreNodes()
   const caller = nodes.b.open(APPEND)
   for (let i = 0; i < 6; i++) caller.send('event')
@@ -172,7 +172,7 @@ t.test('an invalid append is refused at once, by the node of the client', async 
   t.equal(nodes.b.figure('kept'), 0)
 })
 
-t.test('the bytes kept for other nodes are limited', async t => {
+t.test('limits the size of the retry buffer', async t => {
   const nodes = new StoreNodes({ retryBufferBytesMax: 2000 })
   nodes.elect(undefined)
   const [first, second] = [nodes.b.append('x'.repeat(1500)), nodes.b.append('y'.repeat(1500))]
@@ -194,7 +194,7 @@ t.test('an unfinished append of one client does not block the appends of others'
   t.equal(other.outcome, 'OK')
 })
 
-t.test('the bytes of reads that wait for a node are limited', async t => {
+t.test('limits the bytes of reads that are waiting for a node', async t => {
   const nodes = new StoreNodes({ retryBufferBytesMax: 200 })
   nodes.c.places.learn({ store: undefined })
   const [first, second] = [nodes.c.read(), nodes.c.read()]
@@ -205,7 +205,7 @@ t.test('the bytes of reads that wait for a node are limited', async t => {
   t.equal(nodes.c.figure('kept'), 0)
 })
 
-t.test('a caller that leaves during its append receives nothing more', async t => {
+t.test('a caller that cancels during its append receives nothing more', async t => {
   const nodes = new StoreNodes()
   const caller = nodes.b.append('1')
   caller.cancel()
@@ -218,10 +218,10 @@ t.test('a caller that leaves during its append receives nothing more', async t =
   refused.send('2')
   refused.halfClose()
   await nodes.advance(WAIT_MS)
-  t.equal(nodes.a.figure('kept'), 0, 'also when its own node has refused the append meanwhile')
+  t.equal(nodes.a.figure('kept'), 0, 'even if its own node has rejected the append in the meantime')
 })
 
-t.test('a read is answered by its own node if that stores the context, else by another one', async t => {
+t.test('serves a read locally if the node stores the context, and otherwise forwards it', async t => {
   const nodes = new StoreNodes()
   t.same(nodes.b.read().heard, ['read from b'])
   const far = nodes.c.read()
@@ -239,7 +239,7 @@ t.test('a read is answered by its own node if that stores the context, else by a
   t.equal(none.outcome, 'AXONIQ-1400')
 })
 
-t.test('a list from a lost node is repeated on another node, if no part of it has arrived', async t => {
+t.test('retries a list on another node if its node is lost before the first response', async t => {
   const nodes = new StoreNodes()
   const listed = (node: StoreNode) => node.streams.at(-1)!
   const caller = nodes.c.open(LIST)
@@ -274,7 +274,7 @@ t.test('a list from a lost node is repeated on another node, if no part of it ha
   t.match(list, { outcome: 'OK', heard: ['1'] })
 })
 
-t.test('a read that one node refuses is answered by another one', async t => {
+t.test('retries a read on another node after a rejection', async t => {
   for (const refusing of ['a', 'b'] as const) {
     const nodes = new StoreNodes()
     let turn = 0
@@ -285,11 +285,11 @@ t.test('a read that one node refuses is answered by another one', async t => {
     const caller = nodes.c.read()
     await nodes.settle()
     t.same(caller.heard, [`read from ${refusing === 'a' ? 'b' : 'a'}`])
-    t.ok(nodes.c.figure('calls') <= 2, 'no node is asked again after a refusal')
+    t.ok(nodes.c.figure('calls') <= 2, 'no node is tried again after it rejected the read')
   }
 })
 
-t.test('reads through a node without the context are spread over the nodes that store it', async t => {
+t.test('balances forwarded reads across the nodes that store the context', async t => {
   const nodes = new StoreNodes()
   let turn = 0
   nodes.c.places.nodeFor = () => (turn++ % 2 === 0 ? 'a' : 'b')
@@ -301,7 +301,7 @@ t.test('reads through a node without the context are spread over the nodes that 
   )
 })
 
-t.test('a forwarded stream slows down the faster side, in both directions', async t => {
+t.test('a proxied stream propagates backpressure in both directions', async t => {
   const nodes = new StoreNodes()
   const caller = nodes.c.open(TRACK)
   caller.send('from 0')
@@ -316,7 +316,7 @@ t.test('a forwarded stream slows down the faster side, in both directions', asyn
     if (!served.heard.includes('(drain)')) break
     served.heard.length = 0
   }
-  t.ok(written < 100, `${written} events of 10 KB are under way to a client that reads nothing`)
+  t.ok(written < 100, `${written} events of 10 KB are in flight to a client that is not reading`)
   caller.drain()
   await nodes.settle()
   t.ok(served.heard.includes('(drain)'))
@@ -327,7 +327,7 @@ t.test('a forwarded stream slows down the faster side, in both directions', asyn
     caller.send(event)
     sent++
   }
-  t.ok(sent < 100, `${sent} requests of 10 KB are under way to a node that takes none`)
+  t.ok(sent < 100, `${sent} requests of 10 KB are in flight to a node that is not reading`)
   served.call.resume()
   await nodes.settle()
   t.equal(caller.isPaused, false)
@@ -360,7 +360,7 @@ t.test('a stream from the leader ends when another node becomes the leader', asy
   }
 })
 
-t.test('a stream from the copy of its own node ends when that copy is behind', async t => {
+t.test('a stream from the local replica ends when that replica falls behind', async t => {
   const nodes = new StoreNodes()
   nodes.b.places.learn({ store: 'b' })
   const caller = nodes.b.open(TRACK)
@@ -372,7 +372,7 @@ t.test('a stream from the copy of its own node ends when that copy is behind', a
   t.equal(caller.outcome, 'OK')
 })
 
-t.test('a node that stops ends all forwarded streams, also those that begin meanwhile', async t => {
+t.test('a stopping node ends all proxied streams, including those opened during shutdown', async t => {
   const nodes = new StoreNodes()
   const before = nodes.c.open(TRACK)
   before.send('from 0')
@@ -388,7 +388,7 @@ t.test('a node that stops ends all forwarded streams, also those that begin mean
   t.same(nodes.b.streams[0]!.heard, ['from 0', '(half-close)'])
 })
 
-t.test('a stream waits for a node that serves it, and keeps the requests of its caller', async t => {
+t.test('a stream buffers its requests while it waits for a node to serve it', async t => {
   const nodes = new StoreNodes()
   nodes.c.places.learn({ store: undefined })
   const caller = nodes.c.open(TRACK)

@@ -13,20 +13,20 @@ const event = {
   snapshot: false
 }
 
-t.test('a message is unchanged after encoding and decoding', async t => {
+t.test('a message survives an encoding round trip', async t => {
   const bytes = encodeMessage(Event, event)
   t.ok(Buffer.isBuffer(bytes))
   t.match(decodeMessage(Event, bytes), { ...event, payload: { type: 't', revision: '' } })
   t.equal(String(decodeMessage(Event, bytes).payload?.data), 'x')
 })
 
-t.test('a decoder refuses bytes that cannot occur in a valid message', async t => {
+t.test('a decoder rejects bytes that cannot occur in a valid message', async t => {
   const bytes = encodeMessage(Event, event)
   const cases: ReadonlyArray<readonly [string, Buffer]> = [
     ['a zero tag in the middle', Buffer.concat([bytes, Buffer.of(0), bytes])],
-    ['a stray end of group', Buffer.concat([bytes, Buffer.of(0x0c), bytes])],
-    ['an embedded message that reaches beyond its end', Buffer.from('32020a05414141414141', 'hex')],
-    ['a cut-off message', bytes.subarray(0, bytes.length - 5)]
+    ['a stray end-group tag', Buffer.concat([bytes, Buffer.of(0x0c), bytes])],
+    ['an embedded message that overruns its length', Buffer.from('32020a05414141414141', 'hex')],
+    ['a truncated message', bytes.subarray(0, bytes.length - 5)]
   ]
   for (const [name, damaged] of cases) {
     t.throws(() => decodeMessage(Event, damaged), MalformedMessageError, name)

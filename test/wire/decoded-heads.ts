@@ -2,7 +2,7 @@ import type { Command } from '../../src/wire/generated/command.js'
 import type { MetaDataValue, ProcessingInstruction } from '../../src/wire/generated/common.js'
 import { formatJavaDouble } from '../../src/wire/scan/java-double.js'
 
-/** The values that the scanners should return, taken from decoded messages. */
+/** The values that the scanners should return, derived from fully decoded messages. */
 export function routingKeyOf(command: Command): string {
   const found = command.processingInstructions.find(({ key }) => key === 0)
   if (found === undefined) return command.messageIdentifier
@@ -26,7 +26,7 @@ export function metaDataText(
   return Object.fromEntries(Object.entries(metaData).map(([key, { data }]) => [key, valueText(data)]))
 }
 
-/** The decoder clamps numbers to the safe range, but the scan of metadata does not. */
+/** Clamps numbers to the safe integer range, as the decoder does and the metadata scan does not. */
 export function clamped(
   metaData: ReadonlyMap<string, string | undefined>
 ): Record<string, string | undefined> {

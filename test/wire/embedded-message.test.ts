@@ -22,13 +22,13 @@ t.test('an embedded message is extracted unchanged, including its unknown fields
   t.pass()
 })
 
-t.test('a missing message is undefined, and an empty one is an empty buffer', async t => {
+t.test('an absent message is undefined, and an empty one is an empty buffer', async t => {
   const request = { token: 'token', instant: 5, event: undefined }
   t.equal(readEmbeddedMessage(encodeMessage(RescheduleEventRequest, request), 3), undefined)
   t.same(readEmbeddedMessage(field(3, Buffer.alloc(0)), 3), Buffer.alloc(0))
 })
 
-t.test('a message that is split over several fields is merged as a decoder merges it', async t => {
+t.test('merges multiple occurrences of a field the way a decoder does', async t => {
   fc.assert(
     fc.property(events, events, (one, two) => {
       const request = Buffer.concat([
@@ -48,11 +48,11 @@ t.test('a message that is split over several fields is merged as a decoder merge
   t.pass()
 })
 
-t.test('a length beyond the end is refused with an explanation', async t => {
+t.test('rejects a length that overruns the message', async t => {
   t.throws(() => readEmbeddedMessage(Buffer.from([18, 5, 1]), 2), MalformedMessageError)
 })
 
-/** Field numbers below 16. */
+/** Encodes a length-delimited field. The field number must be below 16. */
 function field(number: number, message: Buffer): Buffer {
   const length: number[] = []
   let rest = message.length

@@ -35,7 +35,7 @@ t.test('only known codes are recognized', async t => {
   t.notOk(isErrorCode('toString'))
 })
 
-t.test('a call ends with the gRPC status of the error, and its description begins with the code', async t => {
+t.test('an error maps to its gRPC status and a description that starts with the code', async t => {
   t.strictSame(toCallStatus(new ServerError('AXONIQ-2000', 'Expected 4, got 7')), {
     status: GrpcStatus.OUT_OF_RANGE,
     description: '[AXONIQ-2000] Expected 4, got 7',
@@ -53,7 +53,7 @@ t.test('errors without a code are reported as AXONIQ-0001, including malformed m
   })
 })
 
-t.test('a long description is cut so that it fits into the trailers', async t => {
+t.test('truncates a long description to fit in the trailers', async t => {
   const { description } = toCallStatus(new Error('x'.repeat(100_000)))
   t.equal(description.length, 700)
   t.ok(description.endsWith('…'))

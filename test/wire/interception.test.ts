@@ -19,14 +19,14 @@ function chainOf(...hooks: Omit<Interceptor, 'name'>[]) {
   return { log, ...chainInterceptors(interceptors, { messageBytesMax: 1000, clock: new ManualClock(), log }) }
 }
 
-t.test('nothing runs without an interceptor, and nothing is read or copied unasked', async t => {
+t.test('nothing runs without an interceptor, and messages are decoded and copied only on demand', async t => {
   const { event, snapshot, command, query, subscriptionRequest } = chainOf({ event() {} })
   t.notOk(snapshot ?? command ?? query ?? subscriptionRequest)
   const unreadable = Buffer.of(0xff)
   t.equal(event!(unreadable, ORIGIN), unreadable)
 })
 
-t.test('each interceptor sees the changes before it, and all other bytes stay', async t => {
+t.test('each interceptor sees the earlier changes, and all other bytes are preserved', async t => {
   const unknown = text(99, 'of a later version')
   const sent = Buffer.concat([testEvent('order', 7), unknown])
   const original = decodeMessage(Event, Buffer.from(sent))
@@ -58,16 +58,16 @@ t.test('each interceptor sees the changes before it, and all other bytes stay', 
     }
   })
   t.same([changed.includes(unknown), changed.includes('old')], [true, false])
-  t.same(decodeMessage(Event, sent), original, 'a next leader would get the event as it was sent')
+  t.same(decodeMessage(Event, sent), original, 'a retry on the next leader would get the original event')
 })
 
-t.test('an interceptor that would have no effect is an error', async t => {
+t.test('rejects an interceptor that would have no effect', async t => {
   t.throws(() => chainOf({ onEvent() {} } as never), /needs a method named event/)
   const { event } = chainOf({ event: ({ metaData }) => void (metaData as Map<string, string>).set('a', 'b') })
   t.throws(() => event!(testEvent('order', 0), ORIGIN), { code: 'AXONIQ-6100' })
 })
 
-t.test('a faulty interceptor fails every message, and is logged once', async t => {
+t.test('a failing interceptor fails every message and is logged once', async t => {
   for (const faulty of [() => JSON.parse('{'), async () => JSON.parse('{')]) {
     const { event, log } = chainOf({ event: faulty })
     for (let i = 0; i < 2; i++) t.throws(() => event!(testEvent('a', 0), ORIGIN), { code: 'AXONIQ-6100' })
@@ -75,12 +75,12 @@ t.test('a faulty interceptor fails every message, and is logged once', async t =
   }
 })
 
-t.test('a message cannot grow beyond what its receiver takes', async t => {
+t.test('an interceptor cannot grow a message beyond the maximum message size', async t => {
   const { command } = chainOf({ command: message => message.setMetaData('a', 'x'.repeat(1000)) })
   t.throws(() => command!(text(2, 'Ship'), ORIGIN), { code: 'AXONIQ-4004', message: /max-message-size/ })
 })
 
-t.test('a subscription goes on with the query that was intercepted, and no other', async t => {
+t.test('a subscription proceeds with the intercepted query and no other', async t => {
   const { subscriptionRequest } = chainOf({
     query: message => message.setMetaData('seen', message.head.query)
   })
@@ -92,7 +92,7 @@ t.test('a subscription goes on with the query that was intercepted, and no other
   t.notOk(request.includes('Hidden'))
 })
 
-t.test('no method of a server takes a message past the interceptors', async t => {
+t.test('no server method lets a message bypass the interceptors', async t => {
   const plugins = t.testdir({
     'strict.mjs': `import { Interceptor } from 'myelin/plugin'
       const check = message => message.head.sequenceNumber === 0 || message.refuse('no')

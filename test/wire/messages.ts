@@ -8,7 +8,7 @@ import type {
 import type { Event } from '../../src/wire/generated/event.js'
 import type { QueryRequest, QueryResponse } from '../../src/wire/generated/query.js'
 
-/** Random messages for properties that must hold for every message. */
+/** Generators of random messages for property-based tests. */
 const text = fc.oneof(fc.string({ maxLength: 40 }), fc.string({ unit: 'binary', maxLength: 12 }), fc.uuid())
 const int64 = fc.oneof(
   fc.maxSafeInteger(),
@@ -111,7 +111,7 @@ export const unknownFields = fc
     Buffer.concat(parts.map(part => (part[0] === 0xa2 ? part.subarray(0, 3 + (part[2] as number)) : part)))
   )
 
-/** Kinds of damage to encoded messages. */
+/** Applies one kind of corruption to an encoded message. */
 export function damaged(
   message: Buffer,
   how: { at: number; byte: number; cut: boolean; insert: boolean }

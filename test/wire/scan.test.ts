@@ -34,7 +34,7 @@ import {
 } from './messages.js'
 import { isWellFormed } from './strict-fields.js'
 
-/** A scan does not check the inside of answers and their errors, so damage there is not detected. */
+/** A scan does not validate the contents of responses and their errors, so it does not detect corruption there. */
 const runs = { numRuns: Number(process.env.FC_RUNS ?? 600) }
 
 interface Subject<T> {
@@ -127,26 +127,29 @@ function holds<T>(name: string, subject: Subject<T>): void {
     t.pass('the results were equal for every message')
   })
 
-  t.test(`${name}: damaged bytes are refused as malformed, or read as the decoder reads them`, async t => {
-    let refused = 0
-    fc.assert(
-      fc.property(messages, fc.array(damages, { minLength: 1, maxLength: 3 }), (message, hows) => {
-        const bytes = hows.reduce(damaged, encodeMessage(codec, message))
-        const scanned = attempt(() => scan(bytes))
-        const decoded = attempt(() => decodeMessage(codec, bytes))
-        if (scanned === undefined) refused++
-        if (!isWellFormed(bytes)) assert.equal(scanned, undefined, 'malformed bytes are refused')
-        if (scanned !== undefined && decoded !== undefined) {
-          assert.deepStrictEqual(scanned.value, expected(decoded.value))
-        }
-      }),
-      runs
-    )
-    t.ok(refused > 50, 'enough messages were damaged')
-  })
+  t.test(
+    `${name}: corrupt bytes are either rejected as malformed or read as the decoder reads them`,
+    async t => {
+      let refused = 0
+      fc.assert(
+        fc.property(messages, fc.array(damages, { minLength: 1, maxLength: 3 }), (message, hows) => {
+          const bytes = hows.reduce(damaged, encodeMessage(codec, message))
+          const scanned = attempt(() => scan(bytes))
+          const decoded = attempt(() => decodeMessage(codec, bytes))
+          if (scanned === undefined) refused++
+          if (!isWellFormed(bytes)) assert.equal(scanned, undefined, 'malformed bytes are rejected')
+          if (scanned !== undefined && decoded !== undefined) {
+            assert.deepStrictEqual(scanned.value, expected(decoded.value))
+          }
+        }),
+        runs
+      )
+      t.ok(refused > 50, 'enough messages were corrupted')
+    }
+  )
 }
 
-/** Returns undefined if the bytes are refused. Any error except MalformedMessageError is a bug. */
+/** Returns undefined if the bytes are rejected. Any error other than `MalformedMessageError` is a bug. */
 function attempt<T>(read: () => T): { value: T } | undefined {
   try {
     return { value: read() }
@@ -162,7 +165,7 @@ holds('QueryRequest', queryRequestSubject)
 holds('CommandResponse', commandResponseSubject)
 holds('QueryResponse', queryResponseSubject)
 
-t.test('events that are read one after the other from one buffer have the same values as alone', async t => {
+t.test('scanning consecutive events in one buffer gives the same values as scanning each alone', async t => {
   const few = fc.constantFrom('', 'order-1', 'order-2', 'order-10')
   const sequences = fc.array(fc.tuple(events, few), { maxLength: 8 })
   fc.assert(
@@ -183,7 +186,7 @@ t.test('events that are read one after the other from one buffer have the same v
   t.pass('the results were equal for every event')
 })
 
-t.test('a message that passes the check can be decoded by its readers', async t => {
+t.test('a message that passes validation can be decoded by its readers', async t => {
   const checks: ReadonlyArray<readonly [Codec<unknown>, fc.Arbitrary<unknown>, (bytes: Buffer) => unknown]> =
     [
       [Event, events, bytes => checkEvents([bytes])],
@@ -201,52 +204,38 @@ t.test('a message that passes the check can be decoded by its readers', async t 
       }),
       { numRuns: 3000 }
     )
-    t.ok(refused > 50, 'enough messages were damaged')
+    t.ok(refused > 50, 'enough messages were corrupted')
   }
 })
 
-t.test(
-  'an event with text that is not UTF-8 is refused, because client libraries would end their stream there',
-  t => {
-    const texts = [
-      'message',
-      'aggregate',
-      'kind',
-      'class',
-      'version',
-      'key',
-      'value',
-      'other',
-      'inner',
-      'old'
-    ]
-    const [messageIdentifier, aggregateIdentifier, aggregateType, type, revision, key, text, other] = texts
-    const bytes = encodeMessage(Event, {
-      messageIdentifier: messageIdentifier!,
-      aggregateIdentifier: aggregateIdentifier!,
-      aggregateSequenceNumber: 0,
-      aggregateType: aggregateType!,
-      timestamp: 0,
-      payload: { type: type!, revision: revision!, data: Buffer.from([0xff]) },
-      metaData: {
-        [key!]: { data: { $case: 'textValue', value: text! } },
-        [other!]: {
-          data: { $case: 'bytesValue', value: { type: 'inner', revision: 'old', data: Buffer.from([0xff]) } }
-        }
-      },
-      snapshot: false
-    })
-    checkEvents([bytes])
-    for (const each of texts) {
-      const damaged = Buffer.from(bytes)
-      damaged[damaged.indexOf(each) + 1] = 0xff
-      t.throws(() => checkEvents([damaged]), MalformedMessageError, each)
-    }
-    t.end()
+t.test('rejects an event with invalid UTF-8, which would end the stream in client libraries', t => {
+  const texts = ['message', 'aggregate', 'kind', 'class', 'version', 'key', 'value', 'other', 'inner', 'old']
+  const [messageIdentifier, aggregateIdentifier, aggregateType, type, revision, key, text, other] = texts
+  const bytes = encodeMessage(Event, {
+    messageIdentifier: messageIdentifier!,
+    aggregateIdentifier: aggregateIdentifier!,
+    aggregateSequenceNumber: 0,
+    aggregateType: aggregateType!,
+    timestamp: 0,
+    payload: { type: type!, revision: revision!, data: Buffer.from([0xff]) },
+    metaData: {
+      [key!]: { data: { $case: 'textValue', value: text! } },
+      [other!]: {
+        data: { $case: 'bytesValue', value: { type: 'inner', revision: 'old', data: Buffer.from([0xff]) } }
+      }
+    },
+    snapshot: false
+  })
+  checkEvents([bytes])
+  for (const each of texts) {
+    const damaged = Buffer.from(bytes)
+    damaged[damaged.indexOf(each) + 1] = 0xff
+    t.throws(() => checkEvents([damaged]), MalformedMessageError, each)
   }
-)
+  t.end()
+})
 
-t.test('random bytes cause no other exception than MalformedMessageError', async t => {
+t.test('random bytes cause no exception other than MalformedMessageError', async t => {
   const scans = [
     scanEvent,
     scanEventPayloadType,
@@ -266,20 +255,20 @@ t.test('random bytes cause no other exception than MalformedMessageError', async
   t.pass('no other error was thrown')
 })
 
-t.test('invalid fields are refused with their number and offset', async t => {
+t.test('reports the field number and offset of an invalid field', async t => {
   const cases: ReadonlyArray<readonly [string, number[], number]> = [
     ['a zero tag', [0x00], 0],
-    ['an eleven-byte number', [0x18, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1], 3],
-    ['a number that is cut off', [0x18, 0x80], 3],
+    ['an eleven-byte varint', [0x18, 255, 255, 255, 255, 255, 255, 255, 255, 255, 255, 1], 3],
+    ['a truncated varint', [0x18, 0x80], 3],
     ['a length beyond the end', [0x12, 5, 65], 2],
     ['a length of four gibibytes', [0x12, 255, 255, 255, 255, 15], 2],
     ['a length of 2^63', [0x12, 255, 255, 255, 255, 255, 255, 255, 255, 127], 2],
-    ['the end of a group without its beginning', [0x1c], 3],
-    ['a group without an end', [0xa3, 0x06, 8, 1], 1],
+    ['an end-group tag without a start', [0x1c], 3],
+    ['an unterminated group', [0xa3, 0x06, 8, 1], 1],
     ['groups that overlap', [0x0b, 0x13, 0x0c, 0x14], 1],
     ['wire type 6', [0x0e], 1],
     ['wire type 7', [0x0f], 1],
-    ['a fixed64 that is cut off', [0x09, 1, 2, 3], 1],
+    ['a truncated fixed64', [0x09, 1, 2, 3], 1],
     ['a tag beyond 32 bits', [0x88, 0x80, 0x80, 0x80, 0x80, 0x01], 0],
     ['groups nested ten thousand deep', new Array<number>(10_000).fill(0x0b), 1]
   ]
@@ -295,7 +284,7 @@ t.test('invalid fields are refused with their number and offset', async t => {
   }
 })
 
-t.test('numbers beyond the safe range are clamped to it, by scans and by decoders', async t => {
+t.test('both scans and decoders clamp numbers to the safe integer range', async t => {
   const maximum = [255, 255, 255, 255, 255, 255, 255, 255, 127]
   const minimum = [128, 128, 128, 128, 128, 128, 128, 128, 128, 1]
   const largest = Buffer.from([0x18, ...maximum, 0x28, ...minimum])
@@ -313,7 +302,7 @@ t.test('metadata numbers keep every digit', async t => {
   t.equal(scanRequestMetaData(command).get('A'), '9223372036854775807')
 })
 
-t.test('doubles are written as Java writes them', async t => {
+t.test('formats doubles the way Java does', async t => {
   const expected: ReadonlyArray<readonly [number, string]> = [
     [1, '1.0'],
     [-1.5, '-1.5'],

@@ -25,7 +25,7 @@ const tokens = fc.oneof(
   fc.constantFrom(-1, 0, 2 ** 31 - 1, 2 ** 31, 2 ** 32)
 )
 
-t.test('an event with its token has exactly the bytes that an encoder writes', async t => {
+t.test('wrapping an event with its token produces the same bytes as the encoder', async t => {
   fc.assert(
     fc.property(tokens, events, (token, event) => {
       const bytes = encodeMessage(Event, event)
@@ -65,13 +65,13 @@ t.test('a wrapped message keeps its bytes and the instruction id', async t => {
   t.strictSame(wrapMessage(20, Buffer.alloc(200)).subarray(0, 4), Buffer.of(0xa2, 0x01, 0xc8, 0x01))
 })
 
-t.test('marking an event as a snapshot changes nothing else, and can be repeated', async t => {
+t.test('marking an event as a snapshot is idempotent and changes nothing else', async t => {
   fc.assert(
     fc.property(events, unknownFields, (event, unknown) => {
       const bytes = Buffer.concat([encodeMessage(Event, event), unknown, Buffer.of(0x40, 0)])
       const marked = markSnapshot(bytes)
       assert.deepStrictEqual(decodeMessage(Event, marked), { ...decodeMessage(Event, bytes), snapshot: true })
-      assert.ok(marked.includes(unknown), 'unknown fields are kept')
+      assert.ok(marked.includes(unknown), 'unknown fields are preserved')
       assert.deepStrictEqual(markSnapshot(marked), marked)
     }),
     runs
@@ -85,7 +85,7 @@ t.test('a new timestamp replaces the old one', async t => {
       const bytes = Buffer.concat([encodeMessage(Event, event), unknown])
       const changed = withTimestamp(bytes, timestamp)
       assert.deepStrictEqual(decodeMessage(Event, changed), { ...decodeMessage(Event, bytes), timestamp })
-      assert.ok(changed.includes(unknown), 'unknown fields are kept')
+      assert.ok(changed.includes(unknown), 'unknown fields are preserved')
       assert.deepStrictEqual(withTimestamp(changed, timestamp), changed)
     }),
     runs
@@ -93,7 +93,7 @@ t.test('a new timestamp replaces the old one', async t => {
   t.pass('no other field of any event has changed')
 })
 
-t.test('each processing instruction of the server is set once, and the others are unchanged', async t => {
+t.test("sets each of the server's processing instructions once, and leaves the others unchanged", async t => {
   fc.assert(
     fc.property(
       queryRequests,
@@ -111,7 +111,7 @@ t.test('each processing instruction of the server is set once, and the others ar
         ]
         const after = decodeMessage(QueryRequest, changed)
         assert.deepStrictEqual(after, { ...before, processingInstructions: [...others, ...added] })
-        assert.ok(changed.includes(unknown), 'unknown fields are kept')
+        assert.ok(changed.includes(unknown), 'unknown fields are preserved')
       }
     ),
     runs
@@ -126,7 +126,7 @@ t.test('each processing instruction of the server is set once, and the others ar
   t.pass('no other field of any query has changed')
 })
 
-t.test('every function that splices messages refuses damaged bytes', async t => {
+t.test('every splicing function rejects corrupt bytes', async t => {
   const cutOff = Buffer.of(0x12, 9, 65)
   t.throws(() => markSnapshot(cutOff), MalformedMessageError)
   t.throws(() => withTimestamp(cutOff, 1), MalformedMessageError)

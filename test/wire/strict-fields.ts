@@ -1,6 +1,6 @@
 /**
- * The protobuf encoding rules, written down as plainly as possible and without regard to speed: true if the bytes are a
- * sequence of well-formed fields. The scanners are held against it.
+ * Returns whether the bytes are a sequence of well-formed fields. This is a deliberately simple, slow implementation of the protobuf
+ * encoding rules, which serves as the oracle for the scanners.
  */
 export function isWellFormed(bytes: Buffer): boolean {
   try {

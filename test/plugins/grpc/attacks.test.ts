@@ -4,7 +4,7 @@ import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { frame as http2Frame, preface } from '../../hostile/support/raw-connection.js'
 import { request as beginCall, connect, eventually, exchange, frame, recorder, serve } from './fixture.js'
 
-/** POST to /test.Service/Chat as gRPC: the path and the type spelt out, the rest from the static table. */
+/** Headers of a gRPC POST to /test.Service/Chat: path and content type as literals, the rest from the static table. */
 const request = Buffer.concat([
   Buffer.of(0x83, 0x86, 0x04, 18),
   Buffer.from('/test.Service/Chat'),
@@ -16,7 +16,7 @@ const open = (id: number): Buffer => http2Frame(1, 4, id, request)
 const reset = (id: number): Buffer => http2Frame(3, 0, id, Buffer.of(0, 0, 0, 8))
 const half = http2Frame(9, 0, 1, Buffer.alloc(1000))
 
-/** What an attacker sends again and again, by the reason that ends its connection. src/wire/http2/README.md lists all reasons. */
+/** What an attacker sends repeatedly, keyed by the reason for which its connection is closed (see src/wire/http2/README.md). */
 const attacks: Readonly<Record<string, (round: number) => Buffer>> = {
   resets: round =>
     Buffer.concat(
@@ -45,7 +45,11 @@ t.test('an attacker is disconnected and counted, and other clients are served', 
     if (reason !== 'greeting') socket.write(Buffer.concat([preface, settings]))
     const attacked = repeat(socket, bytes)
     while (!socket.closed) {
-      t.match(await exchange(good, echo.path, [Buffer.of(1)]), { status: '0' }, `served beside ${reason}`)
+      t.match(
+        await exchange(good, echo.path, [Buffer.of(1)]),
+        { status: '0' },
+        `served during the attack: ${reason}`
+      )
       await new Promise(resolve => setTimeout(resolve, 50))
     }
     await attacked
@@ -54,11 +58,11 @@ t.test('an attacker is disconnected and counted, and other clients are served', 
   await eventually(() => server.connections.open === 1, 'only the good connection is left')
   t.ok(
     chat.calls.every(({ told }) => told.join() === 'cancel'),
-    'the services of an attacker received the cancel'
+    "the attacker's calls were cancelled in their services"
   )
 })
 
-/** Sends as fast as the server reads, until it closes. */
+/** Sends as fast as the server reads, until the server closes the connection. */
 async function repeat(socket: Socket, bytes: (round: number) => Buffer): Promise<void> {
   socket.on('error', () => {})
   socket.resume()
@@ -69,7 +73,7 @@ async function repeat(socket: Socket, bytes: (round: number) => Buffer): Promise
   }
 }
 
-t.test('unfinished messages of one client do not block other clients', async t => {
+t.test('incomplete messages from one client do not block other clients', async t => {
   const echo = unaryMethod('/test.Service/Echo', message => message)
   const server = await serve(t, [echo], { transport: 'own', reassemblyBytesMax: 1_000_000 })
   const unfinished = beginCall(connect(t, server.port), echo.path)

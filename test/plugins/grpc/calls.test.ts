@@ -63,7 +63,7 @@ t.test('a grpc-js client can make all four kinds of calls', async t => {
   t.strictSame(chat.calls[0]?.told, ['halfClose'])
 })
 
-t.test('errors reach a grpc-js client with status, text and code', async t => {
+t.test('errors reach a grpc-js client with their status, message and code', async t => {
   const server = await serve(t, [
     unaryMethod('/test.Service/Conflict', () => {
       throw new ServerError('AXONIQ-2000', 'Expected 4 – got 100 %, \ud800 "x"')
@@ -81,7 +81,7 @@ t.test('errors reach a grpc-js client with status, text and code', async t => {
   const failure = (path: string): Promise<ServiceError> =>
     new Promise((resolve, reject) => {
       client.makeUnaryRequest(path, identity, identity, Buffer.of(0x12, 9), error =>
-        error ? resolve(error) : reject(new Error('it succeeded'))
+        error ? resolve(error) : reject(new Error('the call unexpectedly succeeded'))
       )
     })
   const conflict = await failure('/test.Service/Conflict')
@@ -96,7 +96,7 @@ t.test('errors reach a grpc-js client with status, text and code', async t => {
   t.match(malformed.details, /malformed/)
 })
 
-t.test('an error that a listener throws ends its own call only, and releases it', async t => {
+t.test('an exception in a listener ends and releases only its own call', async t => {
   const chat = recorder('/test.Service/Chat', 'bidiStream', () => ({
     onMessage() {
       throw new ServerError('AXONIQ-1900', 'full')
@@ -111,7 +111,7 @@ t.test('an error that a listener throws ends its own call only, and releases it'
   t.match(await exchange(session, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
 })
 
-t.test('a context that does not exist is refused before the handler runs', async t => {
+t.test('rejects a nonexistent context before the handler runs', async t => {
   const seen: string[] = []
   const note = unaryMethod('/test.Service/Note', (message, call) => {
     seen.push(call.context)
@@ -139,7 +139,7 @@ t.test('a context that does not exist is refused before the handler runs', async
   t.match(await call('/test.Service/Any', { 'axoniq-context': 'lost' }), { status: '0' })
 })
 
-t.test('a node may serve the events of a context and refuse its messages', async t => {
+t.test('a node can serve the events of a context while rejecting its messages', async t => {
   const messages = unaryMethod('/test.Service/Messages', message => message)
   const events = unaryMethod('/test.Service/Events', message => message, { place: 'store' })
   const refusal = (context: string, use: ContextUse) =>
@@ -153,7 +153,7 @@ t.test('a node may serve the events of a context and refuse its messages', async
   t.match(await exchange(session, events.path, [Buffer.of(1)]), { status: '0' })
 })
 
-t.test('very old clients can use the old service names', async t => {
+t.test('very old clients can use the legacy service names', async t => {
   const dispatch = unaryMethod(
     '/io.axoniq.axonserver.grpc.command.CommandService/Dispatch',
     (message, call) => Buffer.concat([message, Buffer.from(call.path)])
@@ -173,14 +173,14 @@ t.test('a method that no plugin serves is UNIMPLEMENTED', async t => {
   t.match(await exchange(connect(t, server.port), '/test.Service/Other', [Buffer.of(1)]), { status: '12' })
 })
 
-t.test('two services with the same path are refused with a reason', async t => {
+t.test('rejects two services with the same path', async t => {
   await t.rejects(serve(t, [echo, echo]), {
     message: /Two plugins serve the gRPC method \/test.Service\/Echo/
   })
   await t.rejects(serve(t, [unaryMethod('Echo', message => message)]), { message: /not a valid gRPC path/ })
 })
 
-t.test('a call ends at its deadline, and its service is told', async t => {
+t.test('a call ends at its deadline, and its service is notified', async t => {
   let cancelled = 0
   const slow = {
     kind: 'unary' as const,
@@ -197,7 +197,7 @@ t.test('a call ends at its deadline, and its service is told', async t => {
   t.match(await answered, { status: '4' })
   await eventually(
     () => cancelled === 1 && chat.calls[0]?.told.includes('cancel') === true,
-    'both services were told'
+    'both services were notified'
   )
   t.equal(chat.calls[0]?.call.cancelled, true)
   t.equal(server.methods.methods[0]?.counters.active, 0)
@@ -226,7 +226,7 @@ t.test('compressed messages are accepted up to the size limit', async t => {
   t.match(await send(text, 'gzip', 7), { status: '13' }, 'an unknown flag')
 })
 
-t.test('a service sees the first value of each header, and the peer', async t => {
+t.test('a service sees the first value of each header, and the peer address', async t => {
   let seen: readonly (string | undefined)[] = []
   const look = unaryMethod('/test.Service/Look', (message, call) => {
     seen = [

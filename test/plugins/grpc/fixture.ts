@@ -120,7 +120,7 @@ export interface Answer {
   readonly resetCode: number
 }
 
-/** Resolves with the whole answer when the stream has closed. */
+/** Resolves with the complete response once the stream has closed. */
 export function answer(stream: ClientHttp2Stream): Promise<Answer> {
   return new Promise(resolve => {
     const chunks: Buffer[] = []
@@ -154,7 +154,7 @@ function cut(bytes: Buffer): Buffer[] {
   return messages
 }
 
-/** Makes one call with these messages, and a half-close after them. */
+/** Makes one call that sends these messages and then half-closes. */
 export function exchange(
   session: ClientHttp2Session,
   path: string,
@@ -167,11 +167,11 @@ export function exchange(
   return answered
 }
 
-/** Waits until the condition holds; fails the test by throwing if it does not within five seconds. */
+/** Waits until the condition holds. Throws after five seconds. */
 export async function eventually(condition: () => boolean, what: string): Promise<void> {
   const deadline = Date.now() + 5000
   while (!condition()) {
-    if (Date.now() > deadline) throw new Error(`It never happened: ${what}`)
+    if (Date.now() > deadline) throw new Error(`Timed out waiting until ${what}`)
     await new Promise(resolve => setTimeout(resolve, 5))
   }
 }

@@ -15,7 +15,7 @@ import {
 } from './fixture.js'
 
 t.test(
-  'a caller that does not read pauses the writer at the limit, and gets everything in the end',
+  'a client that does not read applies backpressure to the writer, and eventually receives everything',
   async t => {
     const total = 20_000
     let sent = 0
@@ -38,9 +38,9 @@ t.test(
     const stream = request(session, '/test.Service/Feed')
     stream.pause()
     stream.end(frame(Buffer.of(1)))
-    await eventually(() => refusals > 0, 'the writer was stopped')
+    await eventually(() => refusals > 0, 'the writer got backpressure')
     await new Promise(resolve => setTimeout(resolve, 100))
-    t.ok(sent < 500, `only ${sent} of ${total} were taken while nobody read`)
+    t.ok(sent < 500, `only ${sent} of ${total} were accepted while the client was not reading`)
     const answered = answer(stream)
     stream.resume()
     const { messages, status } = await answered
@@ -54,7 +54,7 @@ t.test(
   }
 )
 
-t.test('a paused call pauses its caller, and loses no message', async t => {
+t.test('a paused call applies backpressure to its client and loses no messages', async t => {
   const total = 3000
   const take = recorder('/test.Service/Take', 'clientStream', ({ call }) => {
     call.pause()
@@ -80,14 +80,14 @@ t.test('a paused call pauses its caller, and loses no message', async t => {
   await eventually(() => take.calls.length === 1, 'the call is open')
   await new Promise(resolve => setTimeout(resolve, 200))
   t.equal(take.calls[0]?.messages.length, 0, 'no message is delivered while the call is paused')
-  t.ok(accepted < 1000, `the caller could send ${accepted} of ${total}`)
+  t.ok(accepted < 1000, `the client was able to send ${accepted} of ${total}`)
   take.calls[0]?.call.resume()
   t.match(await answered, { status: '0' })
   t.equal(take.calls[0]?.messages.length, total)
   t.strictSame(take.calls[0]?.told, ['halfClose'])
 })
 
-t.test('a listener may pause and resume while it handles a message', async t => {
+t.test('a listener can pause and resume while it handles a message', async t => {
   const take = recorder('/test.Service/Take', 'bidiStream', ({ call, messages }) => ({
     onMessage() {
       call.pause()
@@ -127,7 +127,7 @@ t.test('a list is sent as fast as its caller reads, and ends when it fails or is
   await eventually(() => activeCalls(server) === 0, 'the call has ended')
 })
 
-t.test('messages written in one turn are sent together and in order', async t => {
+t.test('messages written in one tick are sent together and in order', async t => {
   const chat = recorder('/test.Service/Chat', 'bidiStream', ({ call }) => ({
     onMessage(message) {
       for (let index = 0; index < 100; index++) call.write(Buffer.concat([message, Buffer.of(index)]))
@@ -150,7 +150,7 @@ t.test('messages written in one turn are sent together and in order', async t =>
   })
 })
 
-t.test('a stop waits for open calls, and cancels the rest after a time limit', async t => {
+t.test('shutdown waits for open calls and cancels the rest after a timeout', async t => {
   const slow = recorder('/test.Service/Slow', 'bidiStream', ({ call }) => ({
     onMessage: () => void setTimeout(() => call.end(), 100)
   }))
@@ -173,7 +173,7 @@ t.test('a stop waits for open calls, and cancels the rest after a time limit', a
   t.equal(again.port, port, 'the port is free')
 })
 
-t.test('a stop without calls is immediate', async t => {
+t.test('shutdown is immediate when no calls are open', async t => {
   const server = await serve(t, [], { drainMs: 10_000 })
   const session = connect(t, server.port)
   await new Promise<void>(resolve => session.ping(() => resolve()))
@@ -182,7 +182,7 @@ t.test('a stop without calls is immediate', async t => {
   t.ok(Date.now() - begun < 2000)
 })
 
-t.test('a port that is in use ends the start with a reason', async t => {
+t.test('startup fails with a clear error if the port is in use', async t => {
   const server = await serve(t, [])
   await t.rejects(serve(t, [], { port: server.port }), {
     message: `Port ${server.port} for gRPC is already in use by another process. Stop that process, or set axoniq.axonserver.port to a free port.`
@@ -191,12 +191,12 @@ t.test('a port that is in use ends the start with a reason', async t => {
   await t.rejects(other.start(), { message: /cannot be opened/ })
 })
 
-t.test('more connections than allowed are refused and counted', async t => {
+t.test('rejects and counts connections over the limit', async t => {
   const server = await serve(t, [], { connectionsMax: 2 })
   const sessions = [connect(t, server.port), connect(t, server.port)]
   await Promise.all(sessions.map(session => new Promise<void>(resolve => session.ping(() => resolve()))))
   const third = connect(t, server.port)
   await new Promise(resolve => third.on('close', resolve))
-  await eventually(() => server.connections.dropped === 1, 'the refused connection was counted')
+  await eventually(() => server.connections.dropped === 1, 'the rejected connection was counted')
   t.equal(server.connections.open, 2)
 })

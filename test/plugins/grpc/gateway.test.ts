@@ -38,7 +38,7 @@ const asking = (service: string): Buffer => encodeMessage(HealthCheckRequest, { 
 const statusIn = (bytes: Buffer | undefined): ServingStatus =>
   decodeMessage(HealthCheckResponse, bytes ?? Buffer.alloc(0)).status
 
-t.test('gRPC health answers for the server and for each service', async t => {
+t.test('gRPC health reports on the server and on each service', async t => {
   const { port } = await gateway(t, { gate: { refusal: unknownContextError } })
   const session = connect(t, port)
   for (const service of ['', eventStore, 'grpc.health.v1.Health']) {
@@ -51,7 +51,7 @@ t.test('gRPC health answers for the server and for each service', async t => {
   })
 })
 
-t.test('a health check that is down, or fails, makes the server NOT_SERVING', async t => {
+t.test('a health check that is down or throws makes the server NOT_SERVING', async t => {
   let health: Health = { status: 'UP' }
   const checks = [
     { name: 'disk', check: () => health },
@@ -68,18 +68,18 @@ t.test('a health check that is down, or fails, makes the server NOT_SERVING', as
   const watching = request(session, watch)
   watching.on('data', (bytes: Buffer) => seen.push(statusIn(bytes.subarray(5))))
   watching.end(frame(asking('')))
-  await eventually(() => seen.length === 1, 'the first status came')
+  await eventually(() => seen.length === 1, 'the first status arrives')
   clock.advance(5000)
   health = { status: 'DOWN' }
   t.equal(await overall(), ServingStatus.NOT_SERVING)
   clock.advance(5000)
-  await eventually(() => seen.length === 2, 'the watcher is told')
+  await eventually(() => seen.length === 2, 'the watcher is notified')
   t.strictSame(seen, [ServingStatus.SERVING, ServingStatus.NOT_SERVING])
   const service = await exchange(session, check, [asking(eventStore)])
   t.equal(statusIn(service.messages[0]), ServingStatus.SERVING, 'its services are still SERVING')
 })
 
-t.test('watchers are told of a stop before the server stops', async t => {
+t.test('watchers are notified before the server shuts down', async t => {
   const started = await gateway(t)
   const session = connect(t, started.port)
   const known = request(session, watch)
@@ -95,7 +95,7 @@ t.test('watchers are told of a stop before the server stops', async t => {
   t.strictSame(
     [ofKnown?.status, ofUnknown?.status],
     ['0', '0'],
-    'the streams of watchers end, and do not delay the stop'
+    'the watch streams end and do not delay shutdown'
   )
 })
 
@@ -163,7 +163,7 @@ t.test('the gateway logs its start and stop, and counts calls', async t => {
   ])
 })
 
-t.test('a service that fails to finish, or never finishes, does not prevent the stop', async t => {
+t.test('a service that fails or hangs during shutdown does not prevent it', async t => {
   const clock = new ManualClock()
   const told: string[] = []
   const named = (name: string, leave: () => Promise<void>): GrpcService => ({
@@ -189,7 +189,7 @@ t.test('a service that fails to finish, or never finishes, does not prevent the 
   finish()
 })
 
-t.test('watchers share the health checks, and too many of them keep no other caller out', async t => {
+t.test('watchers share the health checks, and a flood of them does not lock out other callers', async t => {
   let runs = 0
   const checks = [{ name: 'counted', check: (): Health => ({ status: 'UP', details: { runs: ++runs } }) }]
   const clock = new ManualClock()
@@ -210,7 +210,7 @@ t.test('watchers share the health checks, and too many of them keep no other cal
   session.destroy()
 })
 
-t.test('methods that need no token take only small messages, compressed or not', async t => {
+t.test('methods that require no token accept only small messages, compressed or not', async t => {
   const session = connect(t, (await gateway(t)).port)
   const compressed = (service: string) =>
     answer(request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1)))

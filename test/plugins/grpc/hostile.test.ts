@@ -20,7 +20,7 @@ const echo = unaryMethod('/test.Service/Echo', message => message)
 const megabyte = 1024 * 1024
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-t.test('a message of 5 MiB is refused, and the connection stays open', async t => {
+t.test('rejects a 5 MiB message and keeps the connection open', async t => {
   const take = recorder('/test.Service/Take', 'clientStream')
   const server = await serve(t, [echo, take.method])
   const session = connect(t, server.port)
@@ -38,7 +38,7 @@ t.test('a message of 5 MiB is refused, and the connection stays open', async t =
   t.equal(activeCalls(server), 0)
 })
 
-t.test('a broken connection is never taken for a half-close', async t => {
+t.test('a lost connection is never mistaken for a half-close', async t => {
   const append = recorder('/test.Service/Append', 'clientStream', ({ call }) => ({
     onHalfClose: () => call.end()
   }))
@@ -52,7 +52,7 @@ t.test('a broken connection is never taken for a half-close', async t => {
     if (round % 3 === 0) socket.destroy()
     else if (round % 3 === 1) socket.resetAndDestroy()
     else session.destroy()
-    await eventually(() => append.calls[round]?.told.length === 1, 'the listener was told')
+    await eventually(() => append.calls[round]?.told.length === 1, 'the listener was notified')
   }
   t.strictSame(
     append.calls.map(({ told }) => told.join()),
@@ -60,7 +60,7 @@ t.test('a broken connection is never taken for a half-close', async t => {
   )
   t.ok(append.calls.every(({ call }) => call.cancelled))
   t.equal(activeCalls(server), 0)
-  await eventually(() => server.connections.open === 0, 'all connections are gone')
+  await eventually(() => server.connections.open === 0, 'all connections are closed')
 })
 
 t.test('a reset stream is cancelled once, and an earlier half-close is still reported', async t => {
@@ -70,7 +70,7 @@ t.test('a reset stream is cancelled once, and an earlier half-close is still rep
   const stream = request(session, '/test.Service/Append')
   stream.write(frame(Buffer.of(1)))
   await eventually(() => append.calls[0]?.messages.length === 1, 'the message arrived')
-  // Not close(8): Node's client sends a half-close before that reset.
+  // Do not use close(8), because the Node.js client would half-close before that reset.
   stream.destroy()
   await eventually(() => append.calls[0]?.told.length === 1, 'the call was cancelled')
   append.calls[0]?.call.write(Buffer.of(1))
@@ -86,7 +86,7 @@ t.test('a reset stream is cancelled once, and an earlier half-close is still rep
   t.match(server.methods.methods[0]?.counters, { calls: 2, active: 0, cancelled: 2, errors: 0 })
 })
 
-t.test("a call that Node's own gRPC client cancels is never taken for a half-close", async t => {
+t.test('a cancellation by the Node.js gRPC client is never mistaken for a half-close', async t => {
   const append = recorder('/test.Service/Append', 'clientStream', ({ call }) => ({
     onHalfClose: () => {
       call.write(Buffer.of(1))
@@ -117,26 +117,29 @@ t.test("a call that Node's own gRPC client cancels is never taken for a half-clo
   t.strictSame(finished, new Array(rounds).fill(null), 'calls that finish at the same time all succeed')
 })
 
-t.test("a call that other clients on Node's HTTP/2 cancel is not taken for a half-close either", async t => {
-  const append = recorder('/test.Service/Append', 'clientStream', ({ call }) => ({
-    onHalfClose: () => call.end()
-  }))
-  const server = await serve(t, [append.method])
-  const session = connect(t, server.port)
-  for (const headers of [{ 'user-agent': 'connect-es/1.7.0' }, {}]) {
-    const count = append.calls.length
-    const stream = request(session, '/test.Service/Append', headers)
-    stream.write(frame(Buffer.of(1)))
-    await eventually(() => append.calls[count]?.messages.length === 1, 'the message arrived')
-    stream.close(8)
-    await eventually(() => append.calls[count]?.told.length === 1, 'the call ended')
+t.test(
+  'a cancellation by any other Node.js HTTP/2 client is not mistaken for a half-close either',
+  async t => {
+    const append = recorder('/test.Service/Append', 'clientStream', ({ call }) => ({
+      onHalfClose: () => call.end()
+    }))
+    const server = await serve(t, [append.method])
+    const session = connect(t, server.port)
+    for (const headers of [{ 'user-agent': 'connect-es/1.7.0' }, {}]) {
+      const count = append.calls.length
+      const stream = request(session, '/test.Service/Append', headers)
+      stream.write(frame(Buffer.of(1)))
+      await eventually(() => append.calls[count]?.messages.length === 1, 'the message arrived')
+      stream.close(8)
+      await eventually(() => append.calls[count]?.told.length === 1, 'the call ended')
+    }
+    t.strictSame(
+      append.calls.flatMap(({ told }) => told),
+      ['cancel', 'cancel']
+    )
+    t.match(await exchange(session, '/test.Service/Append', [Buffer.of(1)]), { status: '0' })
   }
-  t.strictSame(
-    append.calls.flatMap(({ told }) => told),
-    ['cancel', 'cancel']
-  )
-  t.match(await exchange(session, '/test.Service/Append', [Buffer.of(1)]), { status: '0' })
-})
+)
 
 t.test('a stream that ends in the middle of a message is an error, not a shorter stream', async t => {
   const append = recorder('/test.Service/Append', 'clientStream')
@@ -151,7 +154,7 @@ t.test('a stream that ends in the middle of a message is an error, not a shorter
   t.strictSame(append.calls[0]?.told, ['cancel'])
 })
 
-t.test('a unary call needs exactly one message, and so does a server-streaming one', async t => {
+t.test('unary and server-streaming calls require exactly one request message', async t => {
   const feed = recorder('/test.Service/Feed', 'serverStream')
   const server = await serve(t, [echo, feed.method])
   const session = connect(t, server.port)
@@ -166,7 +169,7 @@ t.test('a unary call needs exactly one message, and so does a server-streaming o
 })
 
 t.test(
-  'a connection that does not speak HTTP/2 is closed, at the latest after an unanswered ping, and others go on',
+  'closes a connection that does not speak HTTP/2, at the latest after a keepalive timeout, without affecting others',
   async t => {
     const server = await serve(t, [echo], { keepAliveMs: 100, keepAliveTimeoutMs: 200 })
     const session = connect(t, server.port)
@@ -206,7 +209,7 @@ t.test(
   }
 )
 
-t.test('HTTP/2 that is not gRPC is refused', async t => {
+t.test('rejects HTTP/2 requests that are not gRPC', async t => {
   const server = await serve(t, [echo])
   const session = connect(t, server.port)
   const stream = request(session, '/test.Service/Echo', { 'content-type': 'text/html' })
@@ -215,7 +218,7 @@ t.test('HTTP/2 that is not gRPC is refused', async t => {
   t.equal(await status, 415)
 })
 
-t.test('pings are answered, however many a client sends', async t => {
+t.test('acknowledges pings, however many a client sends', async t => {
   const server = await serve(t, [echo])
   const session = connect(t, server.port)
   await once(session, 'connect')
@@ -225,7 +228,7 @@ t.test('pings are answered, however many a client sends', async t => {
   t.match(await exchange(session, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
 })
 
-t.test('a thousand calls that are opened and reset at once leave nothing open', async t => {
+t.test('a thousand calls that are opened and immediately reset leave nothing open', async t => {
   const chat = recorder('/test.Service/Chat', 'bidiStream')
   const server = await serve(t, [chat.method, echo])
   const session = connect(t, server.port)
@@ -236,12 +239,12 @@ t.test('a thousand calls that are opened and reset at once leave nothing open', 
   }
   await eventually(
     () => chat.calls.every(({ told }) => told.length === 1) && activeCalls(server) === 0,
-    'all services were told'
+    'all services were notified'
   )
   t.match(await exchange(session, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
 })
 
-t.test('a caller on a dead connection is dropped when it answers no ping', async t => {
+t.test('disconnects a client on a dead connection when it does not acknowledge a ping', async t => {
   const chat = recorder('/test.Service/Chat', 'bidiStream')
   const server = await serve(t, [chat.method], { keepAliveMs: 50, keepAliveTimeoutMs: 100 })
   const line = await deadLine(t, server.port)
@@ -249,7 +252,7 @@ t.test('a caller on a dead connection is dropped when it answers no ping', async
   await eventually(() => chat.calls[0]?.messages.length === 1, 'the call is open')
   line.cut()
   await eventually(() => chat.calls[0]?.told.includes('cancel') === true, 'the call was cancelled')
-  await eventually(() => server.connections.open === 0, 'the connection is gone')
+  await eventually(() => server.connections.open === 0, 'the connection is closed')
 })
 
 /** A proxy that can stop forwarding without closing its connections. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 
-/** Services must see the same calls over every transport. The suites of this folder run over our own, and here over grpc-js. */
+/** Services must behave the same on both transports. These suites use the built-in transport by default, and are rerun here on grpc-js. */
 const suites = ['calls', 'flow', 'gateway', 'hostile', 'plugin', 'sessions']
 const env = { ...process.env, MYELIN_GRPC_TRANSPORT: 'grpc-js' }
 

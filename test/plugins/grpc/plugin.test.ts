@@ -68,7 +68,7 @@ t.test('the plugin serves the services of other plugins, for contexts that exist
   t.strictSame(await kernel.stop(), [])
 })
 
-t.test('the limit for messages comes from the properties', async t => {
+t.test('the message size limit comes from the properties', async t => {
   const kernel = await Kernel.start(options(t, ['--axoniq.axonserver.max-message-size=10KB']))
   t.teardown(() => kernel.stop())
   const session = connect(t, kernel.services.get(GrpcEndpoint).port)
@@ -76,7 +76,7 @@ t.test('the limit for messages comes from the properties', async t => {
   t.match(await exchange(session, echo.path, [Buffer.alloc(10_241)]), { status: '8' })
 })
 
-t.test('a start with TLS is refused when no plugin provides it', async t => {
+t.test('refuses to start with TLS enabled if no plugin provides it', async t => {
   await t.rejects(Kernel.start(options(t, ['--axoniq.axonserver.ssl.enabled=true'])), {
     message: /ssl\.enabled/
   })

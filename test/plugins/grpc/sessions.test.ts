@@ -9,37 +9,43 @@ const echo = unaryMethod('/test.Service/Echo', message => message)
 const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 const settings = Buffer.from('000000040000000000', 'hex')
 
-t.test('without pings, connections without HTTP/2 are closed, and silent clients stay open', async t => {
-  const server = await serve(t, [echo], { keepAliveMs: 0, sessionCheckMs: 50 })
-  const silent = connect(t, server.port)
-  await once(silent, 'connect')
-  const attacks = {
-    nothing: '',
-    'a preface alone': preface.toString('hex'),
-    'a frame larger than allowed': 'ffffff000000000001',
-    'DATA on stream 0': '00000100000000000041',
-    'headers that are not HPACK': '000004010400000001ffffffff',
-    noise: Buffer.from(Array.from({ length: 5000 }, (_, index) => (index * 7919) & 255)).toString('hex')
+t.test(
+  'with keepalive disabled, closes connections that do not speak HTTP/2 but keeps idle clients',
+  async t => {
+    const server = await serve(t, [echo], { keepAliveMs: 0, sessionCheckMs: 50 })
+    const silent = connect(t, server.port)
+    await once(silent, 'connect')
+    const attacks = {
+      nothing: '',
+      'a preface alone': preface.toString('hex'),
+      'a frame larger than allowed': 'ffffff000000000001',
+      'DATA on stream 0': '00000100000000000041',
+      'headers that are not HPACK': '000004010400000001ffffffff',
+      noise: Buffer.from(Array.from({ length: 5000 }, (_, index) => (index * 7919) & 255)).toString('hex')
+    }
+    for (const [name, hex] of Object.entries(attacks)) {
+      const socket = connectTcp(server.port, '127.0.0.1')
+      socket.on('error', () => {})
+      const greeting = hex === '' || hex.startsWith(preface.toString('hex')) ? [] : [preface, settings]
+      socket.write(Buffer.concat([...greeting, Buffer.from(hex, 'hex')]))
+      socket.resume()
+      await once(socket, 'close')
+      await eventually(() => server.connections.open === 1, `the connection with ${name} is closed`)
+    }
+    t.equal(server.transport.ended, 6)
+    const gone = connectTcp(server.port, '127.0.0.1')
+    gone.write(Buffer.concat([preface, settings, Buffer.from(attacks['DATA on stream 0'], 'hex')]))
+    await once(gone, 'data')
+    gone.destroy()
+    await eventually(
+      () => server.connections.open === 1,
+      'a misbehaving client is removed after it disconnects'
+    )
+    t.match(await exchange(silent, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
   }
-  for (const [name, hex] of Object.entries(attacks)) {
-    const socket = connectTcp(server.port, '127.0.0.1')
-    socket.on('error', () => {})
-    const greeting = hex === '' || hex.startsWith(preface.toString('hex')) ? [] : [preface, settings]
-    socket.write(Buffer.concat([...greeting, Buffer.from(hex, 'hex')]))
-    socket.resume()
-    await once(socket, 'close')
-    await eventually(() => server.connections.open === 1, `the connection with ${name} is closed`)
-  }
-  t.equal(server.transport.ended, 6)
-  const gone = connectTcp(server.port, '127.0.0.1')
-  gone.write(Buffer.concat([preface, settings, Buffer.from(attacks['DATA on stream 0'], 'hex')]))
-  await once(gone, 'data')
-  gone.destroy()
-  await eventually(() => server.connections.open === 1, 'a broken caller that has left is forgotten')
-  t.match(await exchange(silent, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
-})
+)
 
-t.test('a caller that closes before it has sent a request is removed at once', async t => {
+t.test('a client that closes before sending a request is removed immediately', async t => {
   const server = await serve(t, [echo])
   for (const greeting of [Buffer.alloc(0), preface, Buffer.concat([preface, settings])]) {
     const socket = connectTcp({ port: server.port, host: '127.0.0.1', allowHalfOpen: true })
@@ -48,10 +54,10 @@ t.test('a caller that closes before it has sent a request is removed at once', a
     await once(socket, 'end')
     await eventually(() => server.connections.open === 0, 'the server has closed its side')
   }
-  t.equal(server.transport.ended, 0, 'the regular check was not needed')
+  t.equal(server.transport.ended, 0, 'the periodic check was not needed')
 })
 
-t.test('a suspended caller stays connected when pings are off', async t => {
+t.test('a suspended client stays connected when keepalive is disabled', async t => {
   const server = await serve(t, [echo], { keepAliveMs: 0, sessionCheckMs: 30 })
   const socket = connectTcp(server.port, '127.0.0.1')
   t.teardown(() => socket.destroy())
@@ -61,7 +67,7 @@ t.test('a suspended caller stays connected when pings are off', async t => {
     received += chunk.toString('hex')
   })
   const pings = () => received.split('0000080600').length - 1
-  // Node's HTTP/2 sessions stop without an event after a violation, so the server tests them with a ping.
+  // A Node.js HTTP/2 session stalls without emitting an event after a protocol error, so the server probes it with a ping.
   const expected = testTransport === 'grpc-js' ? 1 : 0
   await eventually(() => pings() >= expected, 'the ping was sent')
   await new Promise(resolve => setTimeout(resolve, 300))
@@ -69,7 +75,7 @@ t.test('a suspended caller stays connected when pings are off', async t => {
   t.equal(pings(), expected, 'there was only one ping')
 })
 
-t.test('a caller may ping without limit, as gRPC for Java does while it reads', async t => {
+t.test('a client can ping at a high rate, as grpc-java does while reading', async t => {
   const server = await serve(t, [echo])
   const session = connect(t, server.port)
   for (let sent = 0; sent < 300; sent++) await new Promise(resolve => session.ping(resolve))

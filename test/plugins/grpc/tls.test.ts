@@ -6,7 +6,7 @@ import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { eventually, exchange, recorder, serve } from './fixture.js'
 
-t.test('a connection may use TLS, and its records may split frames at any place', async t => {
+t.test('serves TLS connections whose records split frames at arbitrary offsets', async t => {
   const { key, certificate: cert } = new TestAuthority(t.testdir()).issue()
 
   const take = recorder('/test.Service/Take', 'clientStream', ({ call, messages }) => ({

@@ -29,40 +29,43 @@ function slowConnection(onFrame: (frames: FrameSocket) => void = () => {}) {
   return { frames, heard, leaving, receive }
 }
 
-t.test('a writer that was behind is told when there is space, whatever it wrote meanwhile', async t => {
-  const { frames, heard, leaving } = slowConnection()
-  t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), true)
-  t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), false)
-  leaving.shift()!()
-  frames.write(encodePing())
-  while (leaving.length > 0) leaving.shift()!()
-  await until('all bytes are written', () => frames.unsentBytes === 0)
-  t.equal(heard.drains, 1)
-})
+t.test(
+  'a backpressured writer receives a drain event, regardless of what it wrote in the meantime',
+  async t => {
+    const { frames, heard, leaving } = slowConnection()
+    t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), true)
+    t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), false)
+    leaving.shift()!()
+    frames.write(encodePing())
+    while (leaving.length > 0) leaving.shift()!()
+    await until('all bytes are written', () => frames.unsentBytes === 0)
+    t.equal(heard.drains, 1)
+  }
+)
 
-t.test('pings of a caller that reads nothing do not fill the memory', async t => {
+t.test('pings from a peer that does not read cannot exhaust memory', async t => {
   const { frames, heard, leaving, receive } = slowConnection()
   receive(...Array<Buffer>(10_000).fill(encodePing()), encodeEnd())
   await until('all pings are read', () => heard.frames === 1)
-  t.ok(frames.unsentBytes < KiB, `${frames.unsentBytes} bytes wait`)
+  t.ok(frames.unsentBytes < KiB, `${frames.unsentBytes} bytes are unsent`)
   leaving.shift()!()
   receive(encodePing())
-  await until('the next ping is answered', () => leaving.length === 1)
+  await until('the next ping gets a pong', () => leaving.length === 1)
 })
 
-t.test('a node that has paused a connection keeps sending signs of life', async t => {
+t.test('a paused connection keeps sending pongs', async t => {
   const { frames, leaving } = slowConnection()
   frames.pause()
   t.equal(leaving.length, 1)
   for (const sign of ['second', 'third']) {
     leaving.shift()!()
-    await until(`the ${sign} sign of life`, () => leaving.length === 1)
+    await until(`the ${sign} pong is sent`, () => leaving.length === 1)
   }
 })
 
-t.test('frames after the one that ended the connection are not read', async t => {
+t.test('ignores frames after the one that closed the connection', async t => {
   const { heard, receive } = slowConnection(frames => frames.destroy())
   receive(encodeEnd(), encodeEnd())
-  await until('the connection has ended', () => heard.isOver)
+  await until('the connection has closed', () => heard.isOver)
   t.equal(heard.frames, 1)
 })

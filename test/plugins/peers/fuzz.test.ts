@@ -40,7 +40,7 @@ const stream: StreamMethod = {
   }
 }
 
-/** The bytes of valid calls on one connection, without the greeting. */
+/** Returns the bytes of valid calls on one connection, without the handshake. */
 async function callBytes(payloadBytes: number): Promise<Buffer> {
   const parts: Buffer[] = []
   const write = (written: readonly Buffer[]) => {
@@ -74,7 +74,7 @@ function greeting(lane: number): Buffer {
   return framed(encodeHello({ ...names, lane: lane as Lane, address, header: Buffer.alloc(3) }))
 }
 
-/** A greeting, and valid frames of its lane. */
+/** Returns a hello followed by valid frames for its lane. */
 async function validStream(lane: number): Promise<Buffer> {
   if (lane >= 4) return Buffer.concat([greeting(lane), await callBytes(3000), framed(encodePing())])
   if (lane === 3)
@@ -90,7 +90,7 @@ function mutated(bytes: Buffer): Buffer {
 }
 
 t.test(
-  'damaged frames of calls are accepted or refused as malformed, without other errors or open calls',
+  'corrupt call frames are either accepted or rejected as malformed, and leave no calls open',
   async t => {
     const methods = new ServedMethods('b')
     methods.serveNodes(() => [echo, stream])
@@ -111,15 +111,15 @@ t.test(
         }
         calls.onBroken('over')
         if (calls.openCalls + calls.waitingBytes + calls.heldBytes !== 0)
-          throw new Error('something is left over')
+          throw new Error('a call or buffer was leaked')
       }),
       { numRuns: isFull ? 50_000 : 5000 }
     )
-    t.ok(refused > 100, `${refused} refused`)
+    t.ok(refused > 100, `${refused} rejected`)
   }
 )
 
-t.test('garbage and damaged streams do not disturb other connections', async t => {
+t.test('garbage and corrupt streams do not affect other connections', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)
@@ -133,7 +133,7 @@ t.test('garbage and damaged streams do not disturb other connections', async t =
       const message = Buffer.alloc(100, answers)
       const options = { timeoutMs: 10_000 }
       const answer = await callNode(a.network.calls, 'b', { path: echo.path }, message, options)
-      if (!answer.equals(message)) throw new Error('another answer came')
+      if (!answer.equals(message)) throw new Error('received the wrong response')
       answers++
     }
   })()
@@ -158,10 +158,10 @@ t.test('garbage and damaged streams do not disturb other connections', async t =
   for (let i = 0; i < strangers; i += 20) await Promise.all(Array.from({ length: 20 }, attack))
   isOver = true
   await calling
-  t.ok(answers > 50, `${answers} answers`)
+  t.ok(answers > 50, `${answers} responses`)
   t.equal(a.transport.peers[0]!.losses, 0)
   t.strictSame(a.recorder.unreachables, [])
-  await until('only the connections of the other node are left', () => b.network.openConnections <= 4)
+  await until('only the connections of the legitimate peer remain', () => b.network.openConnections <= 4)
   const { open, waitingBytes, heldBytes } = b.network.inboundCalls
   t.equal(open + waitingBytes + heldBytes, 0)
 })

@@ -4,7 +4,7 @@ import { silentLogger } from '../../../src/kernel/index.js'
 import { beginFrame, callNode, FrameKind, lengthPrefix } from '../../../src/peers/index.js'
 import { type Addresses, startNode, until, vote } from './transports.js'
 
-/** Starts two nodes with these tokens. Tells whether a message from one arrives at the other. */
+/** Starts two nodes with the given tokens and reports whether a message from one reaches the other. */
 async function meeting(t: Parameters<typeof startNode>[0], callers: string[], listeners: string[]) {
   const addresses: Addresses = new Map()
   const lines: string[] = []
@@ -22,18 +22,18 @@ async function meeting(t: Parameters<typeof startNode>[0], callers: string[], li
   return { hasArrived: listener.recorder.messages.length === 1, lines }
 }
 
-t.test('nodes with the same common token can communicate', async t => {
+t.test('nodes with the same internal token can communicate', async t => {
   t.ok((await meeting(t, ['secret'], ['secret'])).hasArrived)
   t.ok((await meeting(t, [], [])).hasArrived)
 })
 
-t.test('while the token is changed, each node accepts the old and the new one', async t => {
+t.test('during token rotation, each node accepts both the old and the new token', async t => {
   t.ok((await meeting(t, ['new', 'old'], ['old'])).hasArrived)
   t.ok((await meeting(t, ['old'], ['new', 'old'])).hasArrived)
   t.ok((await meeting(t, ['new'], ['new', 'old'])).hasArrived)
 })
 
-t.test('a node without the common token is refused, and the listening side logs why', async t => {
+t.test('rejects a node without the internal token, and the listener logs the reason', async t => {
   for (const [callers, listeners, words] of [
     [['wrong'], ['secret'], /caller does not have this node's internal token/],
     [[], ['secret'], /access control is disabled on this node/],
@@ -41,11 +41,11 @@ t.test('a node without the common token is refused, and the listening side logs 
   ] as const) {
     const { hasArrived, lines } = await meeting(t, [...callers], [...listeners])
     t.notOk(hasArrived)
-    await until('the refusal is in the log', () => lines.some(line => words.test(line)))
+    await until('the rejection is logged', () => lines.some(line => words.test(line)))
   }
 })
 
-t.test('a node that has not proved the common token can not answer calls', async t => {
+t.test('a node that has not proved the internal token cannot respond to calls', async t => {
   const message = beginFrame(FrameKind.callMessage, 64)
   message.varint(1)
   message.u8(0)

@@ -5,7 +5,7 @@ import { recordBytesMax } from '../../../src/consensus/wire/index.js'
 import { FRAME_BYTES_MAX } from '../../../src/peers/index.js'
 import { append, heartbeat } from './transports.js'
 
-t.test('messages are taken once, in order, in batches of one frame, and counted in bytes', t => {
+t.test('dequeues each message once, in order and in frame-sized batches, and tracks the queued bytes', t => {
   const step = fc.oneof(fc.nat(300_000), fc.constant(-1))
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), steps => {
@@ -41,7 +41,7 @@ t.test('messages are taken once, in order, in batches of one frame, and counted 
   t.end()
 })
 
-t.test('an empty queue accepts a message over the limit, but no other message beside it', t => {
+t.test('an empty queue accepts an oversized message, but then no other', t => {
   const queue = new LaneQueue(1000)
   t.equal(queue.add(append(1, 1, Buffer.alloc(5_000_000))), true)
   t.equal(queue.add(append(1, 2)), false)

@@ -8,7 +8,7 @@ import { encodePing, encodeWelcome, Lane, lengthPrefix } from '../../../src/peer
 import { TcpProxy } from './tcp-proxy.js'
 import { type Addresses, append, heartbeat, startNode, until, vote } from './transports.js'
 
-t.test('the end of a process is reported once, and messages arrive after its return', async t => {
+t.test('reports a process exit once, and delivers messages after the restart', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const first = await startNode(t, 'b', addresses)
@@ -16,7 +16,7 @@ t.test('the end of a process is reported once, and messages arrive after its ret
   a.transport.send('b', [append(1, 1), vote(1, 1)])
   await until('connected', () => first.recorder.messages.length === 2)
   await first.network.close()
-  await until('the end is reported', () => a.recorder.ends.length > 0)
+  await until('the exit is reported', () => a.recorder.ends.length > 0)
   t.strictSame(a.recorder.unreachables, [['b', undefined]])
   for (let index = 2; index < 50; index++) {
     a.transport.send('b', [append(1, index)])
@@ -29,11 +29,11 @@ t.test('the end of a process is reported once, and messages arrive after its ret
       ['b', undefined],
       ['b', 1]
     ],
-    'each group once'
+    'each group is reported once'
   )
   const second = await startNode(t, 'b', addresses, { port })
   a.transport.send('b', [vote(1, 2)])
-  await until('reached again', () => second.recorder.messages.length > 0)
+  await until('the node is reachable again', () => second.recorder.messages.length > 0)
   await until('connected', () => a.transport.peers[0]!.connected)
   a.transport.send('b', [append(1, 50)])
   await until('appends arrive', () =>
@@ -41,10 +41,10 @@ t.test('the end of a process is reported once, and messages arrive after its ret
   )
   t.strictSame(a.recorder.ends, ['b'])
   await second.network.close()
-  await until('a second end is reported, too', () => a.recorder.ends.length === 2)
+  await until('a second exit is also reported', () => a.recorder.ends.length === 2)
 })
 
-t.test('a node that restarted between two attempts is reported as ended', async t => {
+t.test('reports an exit for a node that restarted between two connection attempts', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const first = await startNode(t, 'b', addresses)
@@ -60,62 +60,56 @@ t.test('a node that restarted between two attempts is reported as ended', async 
   t.strictSame(a.recorder.ends, ['b'])
 })
 
-t.test(
-  'a connection that was reset on the way is opened again at once, and no node is reported as ended',
-  async t => {
-    const addresses: Addresses = new Map()
-    const a = await startNode(t, 'a', addresses)
-    const b = await startNode(t, 'b', addresses)
-    const proxy = await TcpProxy.start(t, b.network.port)
-    addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-    a.transport.send('b', [vote(1, 1)])
-    await until('connected', () => a.transport.peers[0]?.connected === true)
-    const start = Date.now()
-    proxy.breakAll()
-    await until(
-      'connected again',
-      () => a.transport.peers[0]!.connects === 4 && a.transport.peers[0]!.connected
-    )
-    t.ok(Date.now() - start < 500, `${Date.now() - start} ms`)
-    a.transport.send('b', [append(1, 1)])
-    await until('appends arrive', () => b.recorder.messages.length === 2)
-    t.strictSame(a.recorder.ends, [])
-    t.strictSame(a.recorder.unreachables, [['b', undefined]])
-  }
-)
+t.test('reconnects immediately after a connection reset, without reporting an exit', async t => {
+  const addresses: Addresses = new Map()
+  const a = await startNode(t, 'a', addresses)
+  const b = await startNode(t, 'b', addresses)
+  const proxy = await TcpProxy.start(t, b.network.port)
+  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
+  a.transport.send('b', [vote(1, 1)])
+  await until('connected', () => a.transport.peers[0]?.connected === true)
+  const start = Date.now()
+  proxy.breakAll()
+  await until(
+    'connected again',
+    () => a.transport.peers[0]!.connects === 4 && a.transport.peers[0]!.connected
+  )
+  t.ok(Date.now() - start < 500, `${Date.now() - start} ms`)
+  a.transport.send('b', [append(1, 1)])
+  await until('appends arrive', () => b.recorder.messages.length === 2)
+  t.strictSame(a.recorder.ends, [])
+  t.strictSame(a.recorder.unreachables, [['b', undefined]])
+})
 
-t.test(
-  'a connection that loses all bytes is noticed, and is replaced when the network works again',
-  async t => {
-    const addresses: Addresses = new Map()
-    const times = { keepAliveMs: 50, keepAliveTimeoutMs: 150, connectTimeoutMs: 200, retryMsMax: 100 }
-    const a = await startNode(t, 'a', addresses, times)
-    const b = await startNode(t, 'b', addresses)
-    const proxy = await TcpProxy.start(t, b.network.port)
-    addresses.set('b', { host: '127.0.0.1', port: proxy.port })
-    a.transport.send('b', [vote(1, 1)])
-    await until('connected', () => a.transport.peers[0]?.connected === true)
-    await sleep(400)
-    t.equal(a.transport.peers[0]!.losses, 0, 'a connection that answers is left alone')
-    const start = Date.now()
-    proxy.swallows = true
-    a.transport.send('b', [append(1, 1), heartbeat(1, 1)])
-    await until('noticed', () => a.recorder.unreachables.length > 0)
-    t.ok(Date.now() - start < 1500, `${Date.now() - start} ms`)
-    t.strictSame(a.recorder.ends, [], 'a silent node is not reported as ended')
-    await sleep(300)
-    t.equal(a.transport.peers[0]!.connected, false, 'the network is still cut')
-    proxy.swallows = false
-    proxy.breakAll()
-    await until('connected again', () => a.transport.peers[0]!.connected)
-    a.transport.send('b', [append(1, 2)])
-    await until('appends arrive', () =>
-      b.recorder.messages.some(({ message }) => message.entries[0]?.index === 2)
-    )
-  }
-)
+t.test('detects a black-holed connection and replaces it once the network recovers', async t => {
+  const addresses: Addresses = new Map()
+  const times = { keepAliveMs: 50, keepAliveTimeoutMs: 150, connectTimeoutMs: 200, retryMsMax: 100 }
+  const a = await startNode(t, 'a', addresses, times)
+  const b = await startNode(t, 'b', addresses)
+  const proxy = await TcpProxy.start(t, b.network.port)
+  addresses.set('b', { host: '127.0.0.1', port: proxy.port })
+  a.transport.send('b', [vote(1, 1)])
+  await until('connected', () => a.transport.peers[0]?.connected === true)
+  await sleep(400)
+  t.equal(a.transport.peers[0]!.losses, 0, 'a responsive connection is left alone')
+  const start = Date.now()
+  proxy.swallows = true
+  a.transport.send('b', [append(1, 1), heartbeat(1, 1)])
+  await until('noticed', () => a.recorder.unreachables.length > 0)
+  t.ok(Date.now() - start < 1500, `${Date.now() - start} ms`)
+  t.strictSame(a.recorder.ends, [], 'no exit is reported for a silent node')
+  await sleep(300)
+  t.equal(a.transport.peers[0]!.connected, false, 'the network is still partitioned')
+  proxy.swallows = false
+  proxy.breakAll()
+  await until('connected again', () => a.transport.peers[0]!.connected)
+  a.transport.send('b', [append(1, 2)])
+  await until('appends arrive', () =>
+    b.recorder.messages.some(({ message }) => message.entries[0]?.index === 2)
+  )
+})
 
-t.test('a node that waits for an answer keeps sending pings as signs of life', async t => {
+t.test('keeps sending pings while a pong is outstanding', async t => {
   let pings = 0
   const ping = Buffer.concat([lengthPrefix(encodePing()), encodePing()])
   const server = createServer(socket => socket.on('data', bytes => (pings += bytes.length / ping.length)))
@@ -137,7 +131,7 @@ t.test('a node that waits for an answer keeps sending pings as signs of life', a
   t.equal(pings, 4)
 })
 
-t.test('a node that ends each connection at once is dialled less and less often', async t => {
+t.test('backs off from a node that closes every connection immediately', async t => {
   const welcome = encodeWelcome({ node: 'b', incarnation: 1 })
   const server = createServer(socket => {
     socket.on('error', () => {})
@@ -175,7 +169,7 @@ t.test('a node that ends each connection at once is dialled less and less often'
   }
 })
 
-t.test('a node that is back and connects to us is dialled at once', async t => {
+t.test('reconnects immediately to a restarted node that connects first', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses, { retryMsMax: 60_000 })
   const b = await startNode(t, 'b', addresses, { port: 0 })
@@ -183,7 +177,7 @@ t.test('a node that is back and connects to us is dialled at once', async t => {
   await b.network.close()
   a.transport.send('b', [vote(1, 1)])
   await until('told', () => a.recorder.ends.length > 0)
-  await sleep(700) // The pauses between attempts have grown.
+  await sleep(700) // Let the backoff grow.
   const back = await startNode(t, 'b', addresses, { port })
   const start = Date.now()
   back.transport.send('a', [vote(1, 1)])
@@ -211,13 +205,10 @@ t.test('a closed transport releases its port and its connections', async t => {
   await new Promise<void>(resolve => again.listen(port, '127.0.0.1', resolve))
   again.close()
   a.transport.send('b', [vote(1, 2)])
-  await until(
-    'the other node is told',
-    () => b.recorder.ends.length > 0 || b.recorder.unreachables.length > 0
-  )
+  await until('the peer is notified', () => b.recorder.ends.length > 0 || b.recorder.unreachables.length > 0)
 })
 
-t.test('garbage from a stranger ends its own connection only', async t => {
+t.test('garbage from an unauthenticated client closes only its own connection', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)

@@ -15,7 +15,7 @@ const path = '/test.Service/Echo'
 const stream = '/test.Service/Stream'
 let incarnations = 0
 
-/** A node that learns the addresses of others from `know` and from greetings. */
+/** Starts a node that learns its peers' addresses from `setMembers` and from handshakes. */
 async function start(t: Test, node: string, options: Partial<PeerNetworkOptions> = {}) {
   const warnings: unknown[] = []
   const log = { ...silentLogger, warn: (...said: unknown[]) => void warnings.push(said) }
@@ -51,13 +51,13 @@ function know(
   network.setMembers(new Map(others.map(({ node, address }) => [node, address])))
 }
 
-t.test('known nodes are connected before the first call, and call each other by name', async t => {
+t.test('members connect before the first call and can call each other by name', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   know(a.network, b)
   know(b.network, a)
   await until(
-    'both nodes are told of the connection',
+    'both nodes are notified of the connection',
     () => a.connections.length + b.connections.length === 2
   )
   t.strictSame(a.network.peers(), [{ node: 'b', isConnected: true }])
@@ -70,11 +70,11 @@ t.test('known nodes are connected before the first call, and call each other by 
   t.equal(of('myelin.peer.served.calls'), 1)
   t.equal(of('myelin.peer.calls.open'), 0)
   know(a.network)
-  await until('a is told that the connection has ended', () => a.connections.length === 2)
+  await until('a is notified of the disconnect', () => a.connections.length === 2)
   t.strictSame(a.network.peers(), [])
 })
 
-t.test('a newcomer calls an address, and the called node can call it back by name', async t => {
+t.test('a new node calls an address, and the callee can call it back by name', async t => {
   const first = await start(t, 'first')
   const newcomer = await start(t, 'newcomer')
   t.equal(await newcomer.call(first.address), 'hello')
@@ -91,7 +91,7 @@ t.test('a newcomer calls an address, and the called node can call it back by nam
   await t.rejects(first.call(first.address), { isUnprocessed: true, message: /connected to itself/ })
 })
 
-t.test('a node that is called by two of its addresses answers both calls', async t => {
+t.test('a node that is called at two of its addresses serves both calls', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   const { port } = await TcpProxy.start(t, b.address.port)
@@ -103,7 +103,7 @@ t.test('a node that is called by two of its addresses answers both calls', async
     await until('the call arrives', () => b.service.calls.length === heard.length)
   }
   for (const { call } of b.service.calls) call.end()
-  await until('both calls are over', () => heard.every(({ isOver }) => isOver))
+  await until('both calls have ended', () => heard.every(({ isOver }) => isOver))
   t.match(heard, [{ failure: undefined }, { failure: undefined }])
 })
 
@@ -117,14 +117,14 @@ t.test('a node outside the cluster is forgotten some time after it has disconnec
   clock.advance(60_000)
   t.strictSame(a.network.peers(), [{ node: 'b', isConnected: true }])
   await b.network.close()
-  await until('the loss is noticed', () => a.network.peers()[0]?.isConnected === false)
+  await until('the disconnect is detected', () => a.network.peers()[0]?.isConnected === false)
   clock.advance(60_000)
   t.equal(a.network.peers().length, 1)
   clock.advance(60_000)
   t.strictSame(a.network.peers(), [])
 })
 
-t.test('nodes of two clusters refuse each other with a reason on both sides', async t => {
+t.test('nodes of different clusters reject each other, and both sides get the reason', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   a.network.setCluster('one')
@@ -132,46 +132,43 @@ t.test('nodes of two clusters refuse each other with a reason on both sides', as
   const words = /Node a belongs to cluster one, but node b belongs to cluster two/
   await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isUnprocessed: true, message: words })
   t.match(JSON.stringify(b.warnings), words)
-  t.match(b.greetings, [{ node: 'a', cluster: 'one' }], 'the greeting is reported all the same')
+  t.match(b.greetings, [{ node: 'a', cluster: 'one' }], 'the handshake is still reported')
   for (let i = 0; i < 5; i++) await t.rejects(a.call(b.address))
-  t.equal(b.warnings.length, 1, 'the refusal is logged once')
+  t.equal(b.warnings.length, 1, 'the rejection is logged once')
   b.network.setCluster(undefined)
   t.equal(await a.call(b.address), 'hello', 'a node without a cluster is accepted')
   const heard = new CallRecorder()
   a.network.calls.open(b.address, { path: stream }, heard)
   await until('the call arrives', () => b.service.calls.length === 1)
   b.network.setCluster('two')
-  await until('the connection ends when the clusters differ', () => heard.isOver)
+  await until('the connection closes once the clusters differ', () => heard.isOver)
   t.match(heard.failure, { error: { message: words }, isUnprocessed: false })
 })
 
-t.test('two nodes of the same name refuse each other', async t => {
+t.test('two nodes with the same name reject each other', async t => {
   const a = await start(t, 'a')
   const other = await start(t, 'a')
   await t.rejects(other.call(a.address), { isUnprocessed: true, message: /Two nodes are named a/ })
 })
 
-t.test(
-  'calls that are on their way while a node stops are not served, and their caller knows it',
-  async t => {
-    const a = await start(t, 'a')
-    const b = await start(t, 'b')
-    know(a.network, b)
-    await a.call('b')
-    const calls: CallRecorder[] = []
-    for (let turn = 0; turn < 30; turn++) {
-      if (turn === 5) void b.network.close()
-      const heard = new CallRecorder()
-      calls.push(heard)
-      a.network.calls.open('b', { path: stream }, heard)
-      await nextTurn()
-    }
-    await until('all calls have ended', () => calls.every(({ isOver }) => isOver))
-    t.equal(calls.filter(({ failure }) => !failure?.isUnprocessed).length, b.service.calls.length)
+t.test('calls in flight to a stopping node are not served and are reported as unprocessed', async t => {
+  const a = await start(t, 'a')
+  const b = await start(t, 'b')
+  know(a.network, b)
+  await a.call('b')
+  const calls: CallRecorder[] = []
+  for (let turn = 0; turn < 30; turn++) {
+    if (turn === 5) void b.network.close()
+    const heard = new CallRecorder()
+    calls.push(heard)
+    a.network.calls.open('b', { path: stream }, heard)
+    await nextTurn()
   }
-)
+  await until('all calls have ended', () => calls.every(({ isOver }) => isOver))
+  t.equal(calls.filter(({ failure }) => !failure?.isUnprocessed).length, b.service.calls.length)
+})
 
-t.test('calls fail when their node ends, and reach it again when it is back', async t => {
+t.test('calls fail when their node exits, and succeed again after it restarts', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   know(a.network, b)
@@ -181,7 +178,7 @@ t.test('calls fail when their node ends, and reach it again when it is back', as
   await b.network.close()
   await until('failed', () => heard.isOver)
   t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
-  await until('the loss is noticed', () => a.network.peers()[0]?.isConnected === false)
+  await until('the disconnect is detected', () => a.network.peers()[0]?.isConnected === false)
   await t.rejects(a.call('b'), { code: 'AXONIQ-1500', isUnprocessed: true })
   const back = await start(t, 'b', { port: b.address.port })
   know(back.network, a)
@@ -189,7 +186,7 @@ t.test('calls fail when their node ends, and reach it again when it is back', as
   t.equal(await a.call('b'), 'hello')
 })
 
-t.test('an answer that was sent right before the node ended arrives', async t => {
+t.test('delivers a response that was sent just before the node stopped', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   const heard = new CallRecorder()
@@ -198,7 +195,7 @@ t.test('an answer that was sent right before the node ended arrives', async t =>
   b.service.calls[0]!.call.write(Buffer.from('stored'))
   b.service.calls[0]!.call.end()
   await b.network.close()
-  await until('the call is over', () => heard.isOver)
+  await until('the call has ended', () => heard.isOver)
   t.match(heard, { messages: [Buffer.from('stored')], failure: undefined })
 })
 
@@ -212,7 +209,7 @@ t.test('a silent node is disconnected on both sides after the configured time', 
   a.network.calls.open('b', { path: stream }, heard)
   await until('the call arrives', () => b.service.calls.length === 1)
   await sleep(700)
-  t.equal(heard.isOver, false, 'a call without messages lives as long as its node')
+  t.equal(heard.isOver, false, 'an idle call stays open as long as its node is alive')
   const startMs = Date.now()
   proxy.swallows = true
   await until('failed', () => heard.isOver)
@@ -222,7 +219,7 @@ t.test('a silent node is disconnected on both sides after the configured time', 
   await until('the service receives the cancel', () => b.service.calls[0]!.cancelled)
 })
 
-t.test('methods for nodes are refused with certainty until their plugins have started', async t => {
+t.test('rejects node methods as unprocessed until their plugins have started', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   let isReady = false
@@ -237,7 +234,7 @@ t.test('methods for nodes are refused with certainty until their plugins have st
   t.equal(await a.call(b.address), 'hello')
 })
 
-t.test('a flood of strangers does not keep nodes out, and is one line in the log', async t => {
+t.test('a flood of unauthenticated connections does not lock out peers, and is logged once', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   const sockets = Array.from({ length: 500 }, (_, i) => {
@@ -252,7 +249,7 @@ t.test('a flood of strangers does not keep nodes out, and is one line in the log
   know(a.network, b)
   t.equal(await a.call('b'), 'hello')
   await until('most connections are closed', () => b.network.openConnections < 100)
-  t.ok(b.network.inbound.refused >= 400, `${b.network.inbound.refused} refused`)
+  t.ok(b.network.inbound.refused >= 400, `${b.network.inbound.refused} rejected`)
   t.equal(b.warnings.length, 1)
   t.equal(await a.call('b'), 'hello')
   t.equal(a.network.transport.peers[0]!.losses, 0)

@@ -68,28 +68,25 @@ async function start(t: Test, name: string, port: number, changes: Changes = {})
   return { kernel, call }
 }
 
-t.test(
-  'until it stops, a node serves other nodes the methods for clients and the methods for nodes only',
-  async t => {
-    const [portA, portB] = (await freePorts(2)) as [number, number]
-    const a = await start(t, 'a', portA)
-    const b = await start(t, 'b', portB)
-    t.equal(await a.call(portB, forNodes.path), 'a')
-    t.equal(await b.call('a', forNodes.path), 'b', 'the address comes from the greeting')
-    t.equal(await a.call(portB, forClients.path), 'x')
-    const { services: of } = b.kernel
-    of.get(PeerLink).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
-    t.equal(of.get(PeerLink).problem, undefined)
-    const health = of.all(HealthCheck).find(({ name }) => name === 'peers')
-    t.match((await health!.check()).details, { 'node.a': /connected/ })
-    const measured = of.all(MetricsSource).flatMap(source => [...source.measurements()])
-    t.ok(measured.some(({ name, value }) => name === 'myelin.peer.served.calls' && value === 2))
-    t.strictSame(await b.kernel.stop(), [])
-    await t.rejects(a.call(portB, forNodes.path), { code: 'AXONIQ-1500' })
-  }
-)
+t.test('a node serves both client methods and node-only methods to its peers until it stops', async t => {
+  const [portA, portB] = (await freePorts(2)) as [number, number]
+  const a = await start(t, 'a', portA)
+  const b = await start(t, 'b', portB)
+  t.equal(await a.call(portB, forNodes.path), 'a')
+  t.equal(await b.call('a', forNodes.path), 'b', 'the address comes from the handshake')
+  t.equal(await a.call(portB, forClients.path), 'x')
+  const { services: of } = b.kernel
+  of.get(PeerLink).setMembers(new Map([['a', { host: 'localhost', port: portA }]]))
+  t.equal(of.get(PeerLink).problem, undefined)
+  const health = of.all(HealthCheck).find(({ name }) => name === 'peers')
+  t.match((await health!.check()).details, { 'node.a': /connected/ })
+  const measured = of.all(MetricsSource).flatMap(source => [...source.measurements()])
+  t.ok(measured.some(({ name, value }) => name === 'myelin.peer.served.calls' && value === 2))
+  t.strictSame(await b.kernel.stop(), [])
+  await t.rejects(a.call(portB, forNodes.path), { code: 'AXONIQ-1500' })
+})
 
-t.test('an internal port that is in use causes a warning that says what to do', async t => {
+t.test('logs an actionable warning if the internal port is in use', async t => {
   const [port] = (await freePorts(1)) as [number]
   await start(t, 'a', port)
   const output: string[] = []
@@ -99,7 +96,7 @@ t.test('an internal port that is in use causes a warning that says what to do', 
   t.equal(await b.call(port, forNodes.path), 'b', 'the node can still call others')
 })
 
-t.test('an empty common token is ignored, and does not admit a node', async t => {
+t.test('an empty internal token is ignored and does not admit a node', async t => {
   const [port] = (await freePorts(1)) as [number]
   await start(t, 'a', port, {
     properties: [

@@ -1,7 +1,7 @@
 import { connect, createServer, type Server, type Socket } from 'node:net'
 import type { Test } from 'tap'
 
-/** A proxy between two nodes that can drop all bytes, and break every connection. */
+/** A proxy between two nodes that can black-hole traffic and reset every connection. */
 export class TcpProxy {
   swallows = false
   readonly #sockets = new Set<Socket>()
@@ -28,7 +28,7 @@ export class TcpProxy {
   }
 
   breakAll(): void {
-    // Node 20 never closes a socket that is reset while it ends.
+    // Node.js 20 never closes a socket that is reset while it is ending.
     for (const socket of this.#sockets) socket.writableEnded ? socket.destroy() : socket.resetAndDestroy()
   }
 

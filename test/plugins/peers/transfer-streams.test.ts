@@ -23,7 +23,7 @@ async function collect(stream: PeerStream): Promise<Buffer[]> {
   return pieces
 }
 
-t.test('pieces of up to 1 MiB arrive in order in both directions, and both sides end', async t => {
+t.test('delivers chunks of up to 1 MiB in order in both directions, and ends on both sides', async t => {
   const { a, b } = await pair(t)
   const out = a.transport.openStream('b', Buffer.from('header'))
   const sent = createHash('sha256')
@@ -48,7 +48,7 @@ t.test('pieces of up to 1 MiB arrive in order in both directions, and both sides
   t.strictSame((await collect(out)).map(String), ['have'])
 })
 
-t.test('a receiver that does not read pauses the sender', async t => {
+t.test('a receiver that does not read applies backpressure to the sender', async t => {
   const { a, b } = await pair(t)
   const out = a.transport.openStream('b', Buffer.alloc(0))
   let written = 0
@@ -71,7 +71,7 @@ t.test('a receiver that does not read pauses the sender', async t => {
   await sending
 })
 
-t.test('a broken connection ends reading and writing with an error on both sides', async t => {
+t.test('a lost connection fails reads and writes on both sides', async t => {
   const { a, b, proxy } = await pair(t)
   const out = a.transport.openStream('b', Buffer.alloc(0))
   await out.write(Buffer.from('one'))
@@ -102,7 +102,7 @@ t.test('an abort on either side is an error on the other', async t => {
   await t.rejects(answers, /the disk is full/)
 })
 
-t.test('a stream to an unknown node, or to one that has ended, fails', async t => {
+t.test('a stream to an unknown or stopped node fails', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   await t.rejects(
@@ -116,7 +116,7 @@ t.test('a stream to an unknown node, or to one that has ended, fails', async t =
   await t.rejects(out.write(Buffer.alloc(2 * MiB)), /too large/)
 })
 
-t.test('the number of streams to one node is limited, and messages do not wait for them', async t => {
+t.test('limits the number of streams to one node, and Raft messages do not queue behind them', async t => {
   const { a, b } = await pair(t)
   const streams = Array.from({ length: 17 }, () => a.transport.openStream('b', Buffer.alloc(0)))
   await t.rejects(streams[16]!.write(Buffer.alloc(1)), /Too many state transfers/)

@@ -44,7 +44,7 @@ export type Addresses = Map<string, { host: string; port: number; incarnation?: 
 
 let incarnations = 1000
 
-/** A node that finds the others by `addresses`, which may change. */
+/** Starts a node that resolves its peers through `addresses`, which may change later. */
 export async function startNode(
   t: Test,
   name: string,
@@ -71,11 +71,11 @@ export async function startNode(
   return { network, transport, recorder }
 }
 
-/** Waits until the condition holds. Throws with `what` when that takes too long. */
+/** Waits until the condition holds. Throws an error that names `what` on timeout. */
 export async function until(what: string, holds: () => boolean, timeoutMs = 10_000): Promise<void> {
   const end = Date.now() + timeoutMs
   while (!holds()) {
-    if (Date.now() > end) throw new Error(`${what}: not within ${timeoutMs} ms`)
+    if (Date.now() > end) throw new Error(`Timed out after ${timeoutMs} ms waiting until ${what}`)
     await sleep(2)
   }
 }

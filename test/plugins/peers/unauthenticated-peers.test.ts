@@ -23,7 +23,7 @@ const greeting = {
   address: { host: '127.0.0.1', port: 1 }
 }
 
-/** A caller that can send any frames. */
+/** Opens a connection on which the test can send arbitrary frames. */
 function callerOf(t: Parameters<typeof startNode>[0], port: number) {
   const options = { clock: systemClock, connectTimeoutMs: 1000, keepAliveMs: 0, keepAliveTimeoutMs: 1000 }
   const heard: { kinds: number[]; reason: string | undefined; ended: boolean } = {
@@ -40,7 +40,7 @@ function callerOf(t: Parameters<typeof startNode>[0], port: number) {
   return { heard, connection }
 }
 
-t.test('a connection that does not begin with a greeting is refused with a reason', async t => {
+t.test('rejects a connection that does not start with a hello, and sends the reason', async t => {
   const b = await startNode(t, 'b', new Map())
   const cases: [Buffer, RegExp][] = [
     [Buffer.from('nonsense'), /malformed/],
@@ -51,13 +51,13 @@ t.test('a connection that does not begin with a greeting is refused with a reaso
   for (const [frame, words] of cases) {
     const { heard, connection } = callerOf(t, b.network.port)
     connection.write(frame)
-    await until(`refused: ${words}`, () => heard.ended)
+    await until(`the connection is rejected with ${words}`, () => heard.ended)
     t.match(heard.reason, words)
   }
   t.equal(b.network.inbound.refused, cases.length)
 })
 
-t.test('a malformed frame ends its own connection only', async t => {
+t.test('a malformed frame closes only its own connection', async t => {
   const addresses: Addresses = new Map()
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)
@@ -73,7 +73,7 @@ t.test('a malformed frame ends its own connection only', async t => {
   t.equal(a.transport.peers[0]!.losses, 0)
 })
 
-t.test('frames of a later version are ignored', async t => {
+t.test('ignores frames from a newer version', async t => {
   const b = await startNode(t, 'b', new Map())
   const { heard, connection } = callerOf(t, b.network.port)
   connection.write(encodeHello(greeting))
@@ -84,7 +84,7 @@ t.test('frames of a later version are ignored', async t => {
   t.equal(b.network.inbound.refused, 0)
 })
 
-t.test('a second connection of the same node and lane replaces the first', async t => {
+t.test('a second connection from the same node on the same lane replaces the first', async t => {
   const b = await startNode(t, 'b', new Map())
   const first = callerOf(t, b.network.port)
   first.connection.write(encodeHello(greeting))
@@ -95,7 +95,7 @@ t.test('a second connection of the same node and lane replaces the first', async
   t.equal(second.heard.ended, false)
 })
 
-t.test('a connection without a greeting is closed after five seconds', async t => {
+t.test('closes a connection that has not completed the handshake after five seconds', async t => {
   const clock = new ManualClock()
   const b = await startNode(t, 'b', new Map(), { clock })
   const { heard } = callerOf(t, b.network.port)
@@ -108,7 +108,7 @@ t.test('a connection without a greeting is closed after five seconds', async t =
   t.equal(other.heard.ended, false)
 })
 
-t.test('a caller that looks for another node is told, and disconnected if it stays', async t => {
+t.test('a caller that reaches the wrong node is notified, and disconnected if it stays', async t => {
   const b = await startNode(t, 'b', new Map())
   const socket = connect({ port: b.network.port, host: '127.0.0.1', allowHalfOpen: true })
   t.teardown(() => socket.destroy())
@@ -122,7 +122,7 @@ t.test('a caller that looks for another node is told, and disconnected if it sta
   t.equal(b.network.inbound.refused, 1)
 })
 
-t.test('silent connections from one address do not displace those from another', async t => {
+t.test('idle connections from one address do not evict those from another', async t => {
   const b = await startNode(t, 'b', new Map(), { host: '0.0.0.0' })
   const dial = (localAddress: string) => {
     const socket = connect({ host: '127.0.0.1', port: b.network.port, localAddress })
@@ -133,9 +133,9 @@ t.test('silent connections from one address do not displace those from another',
   const node = dial('127.0.0.1')
   await until('the node is connected', () => b.network.openConnections === 1)
   for (let i = 0; i < 100; i++) dial('127.0.0.2')
-  await until('the surplus connections are refused', () => b.network.inbound.refused === 37)
+  await until('the excess connections are evicted', () => b.network.inbound.refused === 37)
   t.notOk(node.closed)
   node.write(Buffer.concat([lengthPrefix(encodeHello(greeting)), encodeHello(greeting)]))
   const [answer] = await once(node, 'data')
-  t.ok(answer.length > 0, 'the node greets, and gets an answer')
+  t.ok(answer.length > 0, 'the node sends its hello and gets a response')
 })

@@ -10,13 +10,13 @@ import {
 import { bodyHandler, connectionOptions } from './support/body-server.js'
 import { frame, Line, postRequest, setting, uint32 } from './support/line.js'
 
-/** The clock does not advance, so counted frames are never forgotten. */
+/** The clock does not advance, so the rate limits never recover. */
 const options = (): ConnectionOptions => ({ ...connectionOptions(), nowMs: () => 0 })
 
 const many = (count: number, make: (index: number) => Buffer): Buffer =>
   Buffer.concat(Array.from({ length: count }, (_, index) => make(index)))
 const streamId = (index: number): number => index * 2 + 1
-/** Wrong, because they do not end their request. */
+/** Invalid trailers, because they are sent without END_STREAM. */
 const trailers = encodeLiteralFields([['a', 'b']])
 const open = (index: number): Buffer => frame(1, 4, streamId(index), postRequest)
 
@@ -27,9 +27,9 @@ interface Attack {
   readonly isDeaf?: boolean
 }
 
-/** Attacks that end their connection, named by kind and best known example. */
+/** Attacks that get their connection closed, named by kind and best-known CVE. */
 const attacks: Readonly<Record<string, Attack>> = {
-  'requests that are reset at once (CVE-2023-44487)': {
+  'rapid resets (CVE-2023-44487)': {
     bytes: () => many(20_001, index => Buffer.concat([open(index), frame(3, 0, streamId(index), uint32(8))])),
     ends: 'resets'
   },
@@ -59,7 +59,7 @@ const attacks: Readonly<Record<string, Attack>> = {
     ends: 'idleFrames'
   },
   'settings (CVE-2019-9515)': { bytes: () => many(201, () => frame(4, 0, 0)), ends: 'settings' },
-  'unread answers to pings (CVE-2019-9512)': {
+  'unread PING acknowledgments (CVE-2019-9512)': {
     bytes: () => many(12_000, () => frame(6, 0, 0, Buffer.alloc(8))),
     ends: 'unread',
     isDeaf: true
@@ -79,14 +79,14 @@ const attacks: Readonly<Record<string, Attack>> = {
     bytes: () => many(2, () => frame(8, 0, 0, uint32(2 ** 31 - 1))),
     ends: 'protocol'
   },
-  'a header table larger than allowed (CVE-2016-6581)': {
+  'oversized header tables (CVE-2016-6581)': {
     bytes: () => frame(1, 4, 1, Buffer.concat([Buffer.from('3fe1ff03', 'hex'), postRequest])),
     ends: 'protocol'
   }
 }
 
 for (const [name, { bytes, ends, isDeaf }] of Object.entries(attacks)) {
-  t.test(`${name} end only the connection of the attacker`, t => {
+  t.test(`${name} close only the attacker's connection`, t => {
     const shared = options()
     const attacker = new Line(bodyHandler, shared).greet()
     const other = new Line(bodyHandler, shared).greet()
@@ -108,7 +108,7 @@ for (const [name, { bytes, ends, isDeaf }] of Object.entries(attacks)) {
   })
 }
 
-t.test('the limits on control frames apply per time, so a client may send many over a long time', t => {
+t.test('the limits on control frames are rates, so a client can send many over a long period', t => {
   let nowMs = 0
   const line = new Line(bodyHandler, { ...options(), nowMs: () => nowMs }).greet()
   for (let second = 0; second < 30; second++) {
@@ -119,7 +119,7 @@ t.test('the limits on control frames apply per time, so a client may send many o
   t.end()
 })
 
-t.test('a client may send a small window update for each answer, as gRPC in C does', t => {
+t.test('a client can send a small window update for each response, as the gRPC C core does', t => {
   const line = new Line(bodyHandler, options()).greet()
   line.give(frame(8, 0, 0, uint32(10_000_000)))
   line.give(
@@ -129,11 +129,11 @@ t.test('a client may send a small window update for each answer, as gRPC in C do
     })
   )
   t.notOk(line.isEnded)
-  t.equal(line.frames().filter(({ type }) => type === 1).length, 20_001, 'all requests are answered')
+  t.equal(line.frames().filter(({ type }) => type === 1).length, 20_001, 'all requests get a response')
   t.end()
 })
 
-t.test('header lists that the compression table makes very large are refused (CVE-2016-6581)', t => {
+t.test('rejects HPACK bombs (CVE-2016-6581)', t => {
   const shared = options()
   const line = new Line(bodyHandler, shared).greet()
   const remembered = Buffer.concat([Buffer.of(0x40, 1, 97, 0x7f, 0x81, 0x0f), Buffer.alloc(2048, 98)])
@@ -151,28 +151,25 @@ t.test('header lists that the compression table makes very large are refused (CV
   t.end()
 })
 
-t.test(
-  'open requests share a limited amount of memory, and every connection gets some of it (CVE-2026-49975)',
-  t => {
-    const occupancy = new MemoryBudget(1024 * 1024)
-    const shared = { ...options(), occupancy }
-    const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
-    const hoarder = new Line({ onRequest: () => {} }, shared).greet()
-    for (let index = 0; index < 200; index++) hoarder.give(frame(1, 4, streamId(index), headers))
-    t.ok(hoarder.connection.openStreams < 120)
-    t.equal(shared.counters.refused.memory, 200 - hoarder.connection.openStreams)
-    const other = new Line({ onRequest: () => {} }, shared).greet()
-    other.give(open(0), open(1))
-    t.equal(other.connection.openStreams, 2)
-    hoarder.connection.lost()
-    other.connection.lost()
-    t.equal(occupancy.bytes, 0, 'all memory is released')
-    t.end()
-  }
-)
+t.test('open requests share a memory budget with a guaranteed minimum per connection (CVE-2026-49975)', t => {
+  const occupancy = new MemoryBudget(1024 * 1024)
+  const shared = { ...options(), occupancy }
+  const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
+  const hoarder = new Line({ onRequest: () => {} }, shared).greet()
+  for (let index = 0; index < 200; index++) hoarder.give(frame(1, 4, streamId(index), headers))
+  t.ok(hoarder.connection.openStreams < 120)
+  t.equal(shared.counters.refused.memory, 200 - hoarder.connection.openStreams)
+  const other = new Line({ onRequest: () => {} }, shared).greet()
+  other.give(open(0), open(1))
+  t.equal(other.connection.openStreams, 2)
+  hoarder.connection.lost()
+  other.connection.lost()
+  t.equal(occupancy.bytes, 0, 'all memory is released')
+  t.end()
+})
 
 t.test(
-  'unread answers pause their writers, and do not use up the memory of other connections (CVE-2019-9517)',
+  'unread responses apply backpressure and do not exhaust the memory of other connections (CVE-2019-9517)',
   t => {
     const shared = { ...options(), occupancy: new MemoryBudget(1024 * 1024) }
     const answers: boolean[] = []
@@ -184,8 +181,12 @@ t.test(
     }
     const hoarder = new Line(handler, shared).greet()
     for (let index = 0; index < 30; index++) hoarder.give(open(index))
-    t.equal(answers.length, 12, 'answers of about a megabyte are accepted')
-    t.strictSame([answers[0], answers.at(-1)], [true, false], 'a write without free memory has to wait')
+    t.equal(answers.length, 12, 'about a megabyte of responses is accepted')
+    t.strictSame(
+      [answers[0], answers.at(-1)],
+      [true, false],
+      'a write gets backpressure once the budget is exhausted'
+    )
     t.equal(shared.counters.refused.memory, 18)
     const other = new Line(bodyHandler, shared).greet()
     other.frames()
@@ -193,12 +194,12 @@ t.test(
     t.equal(other.frames().length, 3, 'another connection is served')
     hoarder.give(frame(8, 0, 0, uint32(10_000_000)), frame(4, 0, 0, setting(4, 200_000)))
     hoarder.give(open(30))
-    t.equal(answers.at(-1), true, 'a client that reads again is served again')
+    t.equal(answers.at(-1), true, 'a client that resumes reading is served again')
     t.end()
   }
 )
 
-t.test('a request that was opened earlier is refused for lack of memory when it is answered', t => {
+t.test('refuses an already open request if memory has run out by the time its body arrives', t => {
   const occupancy = new MemoryBudget(1024 * 1024)
   const shared = { ...options(), occupancy }
   let answers = 0
@@ -219,7 +220,7 @@ t.test('a request that was opened earlier is refused for lack of memory when it 
   const hoarder = new Line(handler, shared).greet()
   for (let index = 0; index < 100; index++) hoarder.give(open(index))
   for (let index = 0; index < 100; index++) hoarder.give(frame(0, 1, streamId(index), Buffer.alloc(1)))
-  t.equal(answers, 12, 'answers of about a megabyte are accepted')
+  t.equal(answers, 12, 'about a megabyte of responses is accepted')
   t.equal(shared.counters.refused.memory, 88)
   hoarder.connection.lost()
   t.equal(occupancy.bytes, 0, 'all memory is released')
@@ -242,12 +243,12 @@ t.test('work that continues after a reset counts as an open request', t => {
   t.equal(refused.tooMany, 5)
   streams[0]?.release()
   line.give(open(20))
-  t.equal(streams.length, 11, 'the next request is accepted when the work has ended')
+  t.equal(streams.length, 11, 'the next request is accepted once the work has finished')
   t.end()
 })
 
 t.test(
-  'the connection that holds most is ended when answers outgrow the memory, or keep it full',
+  'evicts the largest consumer when responses exceed the memory ceiling or keep the budget exhausted',
   async t => {
     const occupancy = new MemoryBudget(1024 * 1024)
     const shared = { ...options(), occupancy }
@@ -260,7 +261,7 @@ t.test(
     }
     const [large, modest] = [holding(1_000_000), holding(400_000)]
     await Promise.resolve()
-    t.same([large.isEnded, modest.isEnded], [true, false], 'beyond the ceiling, at once')
+    t.same([large.isEnded, modest.isEnded], [true, false], 'above the ceiling, eviction is immediate')
     const lasting = holding(700_000)
     await Promise.resolve()
     for (const nowMs of [0, 1999]) occupancy.tick(nowMs)

@@ -9,7 +9,7 @@ import { frame, Line, postRequest, type SentFrame, setting, uint32 } from './sup
 
 const nothing = Buffer.alloc(0)
 
-/** Answers each request with its own content, and records all events. */
+/** Echoes the body of each request, and records all events. */
 class Echo implements RequestHandler {
   readonly told: string[] = []
 
@@ -68,7 +68,7 @@ function outcomeOf(chunks: readonly Buffer[]) {
   return { told: echo.told, sent: joined(line.frames()), isEnded: line.isEnded, ended, refused }
 }
 
-/** Frames as text. Consecutive data frames of one stream are joined, because their number depends on when they were sent. */
+/** Formats frames as text. Consecutive DATA frames of a stream are merged, because their number depends on timing. */
 function joined(frames: readonly SentFrame[]): string[] {
   const texts: string[] = []
   let last = ''
@@ -96,7 +96,7 @@ const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ mi
   maxLength: 8
 })
 
-t.test('a conversation has the same result, however its bytes are split', t => {
+t.test('a conversation has the same result regardless of how its bytes are split', t => {
   const whole = outcomeOf([conversation])
   t.strictSame(whole.told, [
     '1 POST / a=b',
@@ -119,7 +119,7 @@ t.test('a conversation has the same result, however its bytes are split', t => {
   t.end()
 })
 
-t.test('a conversation with wrong bytes also has the same result, and at most ends the connection', t => {
+t.test('a corrupted conversation is also independent of splitting, and at worst closes the connection', t => {
   const changes = fc.array(fc.tuple(fc.nat(conversation.length - 1), fc.nat(255)), {
     minLength: 1,
     maxLength: 5
@@ -132,11 +132,11 @@ t.test('a conversation with wrong bytes also has the same result, and at most en
     }),
     { numRuns: process.env.CI_FULL === '1' ? 200_000 : 2_000 }
   )
-  t.pass('the outcome is the same for all changes')
+  t.pass('the outcome is the same for all mutations')
   t.end()
 })
 
-t.test('data waits for the windows of its stream and its connection, and streams take turns', t => {
+t.test('data respects the stream and connection windows, and streams are served round-robin', t => {
   const echo = new Echo()
   const line = new Line(echo, connectionOptions())
   line
@@ -156,9 +156,9 @@ t.test('data waits for the windows of its stream and its connection, and streams
       .reduce((sum, { payload }) => sum + payload.length, 0)
   const first = line.frames()
   t.equal(dataOf(1, first), 60_000)
-  t.equal(dataOf(3, first), 5_535, 'only the rest of the connection window')
+  t.equal(dataOf(3, first), 5_535, 'only what is left of the connection window')
   line.give(frame(8, 0, 3, uint32(100_000)))
-  t.equal(dataOf(3), 0, 'the window of the stream alone is not enough')
+  t.equal(dataOf(3), 0, 'opening the stream window alone is not enough')
   line.give(frame(8, 0, 0, uint32(1)))
   t.equal(dataOf(3), 1)
   line.give(frame(8, 0, 0, uint32(100_000)))
@@ -169,7 +169,7 @@ t.test('data waits for the windows of its stream and its connection, and streams
   t.end()
 })
 
-t.test('a draining connection serves the requests already sent, refuses later ones, and ends', t => {
+t.test('a draining connection serves requests in flight, refuses later ones, and then closes', t => {
   const echo = new Echo()
   const line = new Line(echo, connectionOptions())
   line
@@ -205,7 +205,7 @@ t.test('a draining connection serves the requests already sent, refuses later on
   t.end()
 })
 
-t.test('a paused listener gets at most the window of its stream, which it returns later', t => {
+t.test('a paused listener receives at most one stream window, which is replenished later', t => {
   let stream: Http2Stream | undefined
   const handler: RequestHandler = {
     onRequest(begun) {
@@ -225,7 +225,7 @@ t.test('a paused listener gets at most the window of its stream, which it return
     .give(frame(1, 4, 1, postRequest))
     .frames()
   line.give(frame(0, 0, 1, Buffer.alloc(16_000)), frame(0, 0, 1, Buffer.alloc(14_000)))
-  t.strictSame(line.frames(), [], 'the window is not returned')
+  t.strictSame(line.frames(), [], 'the window is not replenished')
   stream?.hold(0)
   t.strictSame(
     line.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
@@ -243,7 +243,7 @@ t.test('a paused listener gets at most the window of its stream, which it return
 
 const data = (id: number, size: number): Buffer => frame(0, 0, id, Buffer.alloc(size))
 
-/** Records each new stream, and keeps all its data unread. */
+/** Records each new stream and holds all of its data unread. */
 class Holder implements RequestHandler {
   readonly streams: Http2Stream[] = []
   drains = 0
@@ -294,7 +294,7 @@ t.test('a paused stream that holds most of the connection window does not block 
   t.end()
 })
 
-t.test('a stream whose write had to wait is told when there is space again, even after further writes', t => {
+t.test('a backpressured stream receives a drain event, even after further writes', t => {
   const holder = new Holder()
   const line = new Line(holder, connectionOptions({ streamBufferBytes: 100_000 })).greet()
   line.give(frame(1, 4, 1, postRequest))
@@ -308,7 +308,7 @@ t.test('a stream whose write had to wait is told when there is space again, even
   t.end()
 })
 
-t.test('the end of an answer is sent even if the data of other streams has used up the window', t => {
+t.test('sends the end of a response even if other streams have exhausted the connection window', t => {
   const holder = new Holder()
   const line = new Line(holder, connectionOptions()).greet()
   line.give(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
@@ -328,7 +328,7 @@ t.test('the end of an answer is sent even if the data of other streams has used 
   t.end()
 })
 
-t.test('round trips that are requested at the same time share a ping, later ones do not', t => {
+t.test('concurrent round trips share a ping, but later ones do not', t => {
   const line = new Line(new Echo(), connectionOptions()).greet()
   const done: number[] = []
   const ask = (number: number) => line.connection.afterRoundTrip(() => void done.push(number))
@@ -346,6 +346,6 @@ t.test('round trips that are requested at the same time share a ping, later ones
   t.same(done, [1, 2, 3])
   ask(4)
   line.connection.drain()
-  t.equal(pings(), 2, 'the client must know that no further request is accepted')
+  t.equal(pings(), 2, 'the client must learn that no further requests are accepted')
   t.end()
 })

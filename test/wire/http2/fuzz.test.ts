@@ -14,16 +14,16 @@ import { connectionOptions } from './support/body-server.js'
 import { frame } from './support/line.js'
 import { Random, RandomClient } from './support/random-client.js'
 
-/** A few seconds detect most errors. CI uses more time, and so should changes to this core. */
+/** A few seconds find most bugs. CI runs longer, and so should you after changing the protocol code. */
 const durationMs = Number(process.env.MYELIN_FUZZ_MS ?? 5_000)
 const firstSeed = Number(process.env.MYELIN_FUZZ_SEED ?? Date.now() % 1_000_000_000)
-/** Processor time. */
+/** CPU time after which one seed counts as too slow. */
 const slowMicros = 2_000_000
 
-/** A service that performs random valid operations, and records the calls that were not told about their end. */
+/** A service that performs random valid operations and tracks the calls whose end it has not been notified of. */
 class RandomService {
   readonly open = new Set<GrpcCall>()
-  /** Calls whose work continues after their caller has gone. */
+  /** Calls whose work continues after they were aborted. */
   readonly working = new Set<GrpcCall>()
 
   constructor(private readonly random: Random) {}
@@ -47,13 +47,13 @@ class RandomService {
         if (random.chance(5) && open.has(call)) finish()
       },
       onEnd() {
-        assert(open.has(call), 'a call got its half-close after its end')
+        assert(open.has(call), 'a call received a half-close after it ended')
         write()
         if (random.chance(80)) finish()
       },
       onError: finish,
       onAbort() {
-        assert(open.delete(call), 'a call was told twice about its end')
+        assert(open.delete(call), 'a call was notified of its end twice')
         const isWorking = random.chance(10)
         if (isWorking) working.add(call)
         return isWorking
@@ -105,9 +105,9 @@ function attack(seed: number): void {
   }
   connection.http2.lost()
   for (const call of service.working) call.release()
-  assert.equal(service.open.size, 0, 'a call was not told about its end')
+  assert.equal(service.open.size, 0, 'a call was not notified of its end')
   assert.equal(options.memory.bytes, 0, 'the memory of open calls was not released')
-  assert.equal(awaited.bytes, 0, 'the memory of unfinished messages was not released')
+  assert.equal(awaited.bytes, 0, 'the memory of incomplete messages was not released')
 }
 
 function heapBytes(): number {

@@ -3,7 +3,7 @@ import { Liveness } from '../../../src/wire/http2/liveness.js'
 
 const options = { keepAliveMs: 1000, keepAliveTimeoutMs: 2000, prefaceTimeoutMs: 500 }
 
-/** The results of a check every 100 ms, with their times, until the connection has to end. */
+/** Runs a check every 100 ms until the connection must be closed, and returns the results with their times. */
 function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[] {
   const found: string[] = []
   for (let nowMs = fromMs + 100; nowMs <= untilMs; nowMs += 100) {
@@ -14,14 +14,14 @@ function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[]
   return found
 }
 
-t.test('a silent client gets a ping, and is disconnected if it does not answer', t => {
+t.test('pings an idle client, and disconnects it if it does not respond', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasPreface = true
   t.strictSame(verdicts(liveness, 0, 10_000), ['1000 ping', '3100 silence'])
   t.end()
 })
 
-t.test('any data from the client counts as an answer', t => {
+t.test('any data from the client counts as a response', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasPreface = true
   t.strictSame(verdicts(liveness, 0, 2900), ['1000 ping'])
@@ -30,14 +30,14 @@ t.test('any data from the client counts as an answer', t => {
   t.end()
 })
 
-t.test('a client that does not begin with HTTP/2 is disconnected, even if it sends other data', t => {
+t.test('disconnects a client that does not send the preface, even if it sends other data', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasReceived = true
   t.strictSame(verdicts(liveness, 0, 10_000), ['600 greeting'])
   t.end()
 })
 
-t.test('time during which the server process was paused does not count as silence of a client', t => {
+t.test('a pause of the server process does not count as client idle time', t => {
   const liveness = new Liveness({ ...options, prefaceTimeoutMs: 100 }, 0)
   t.equal(liveness.check(60_000), undefined)
   t.equal(liveness.check(60_001), undefined)

@@ -15,7 +15,7 @@ const request = Buffer.concat([
 const message = Buffer.of(0, 0, 0, 0, 1, 7)
 
 for (const kind of ['unary', 'clientStream'] as const) {
-  t.test(`a message that waits for the half-close does not keep the read buffer: ${kind}`, t => {
+  t.test(`a message waiting for its half-close does not pin the read buffer: ${kind}`, t => {
     const messages: Buffer[] = []
     const listener = {
       onMessage: (message: Buffer) => void messages.push(message),
@@ -40,29 +40,34 @@ for (const kind of ['unary', 'clientStream'] as const) {
   })
 }
 
-t.test('a half-close does not commit when the client cancels in the write that answers our ping', async t => {
-  for (const isCancelled of [false, true]) {
-    const events: string[] = []
-    const listener = {
-      onMessage: () => void events.push('message'),
-      onEnd: () => void events.push('end'),
-      onError() {},
-      onAbort: () => {
-        events.push('gone')
-        return false
-      },
-      onDrain() {}
+t.test(
+  'a half-close does not commit if the client cancels in the same write as its PING acknowledgment',
+  async t => {
+    for (const isCancelled of [false, true]) {
+      const events: string[] = []
+      const listener = {
+        onMessage: () => void events.push('message'),
+        onEnd: () => void events.push('end'),
+        onError() {},
+        onAbort: () => {
+          events.push('gone')
+          return false
+        },
+        onDrain() {}
+      }
+      const options = {
+        ...connectionOptions(),
+        messageBytesMax: 100,
+        onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
+      }
+      const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
+      http2.receive(
+        Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(0, 1, 1, message)])
+      )
+      const pong = frame(6, 1, 0, Buffer.alloc(8))
+      http2.receive(isCancelled ? Buffer.concat([pong, frame(3, 0, 1, Buffer.from([0, 0, 0, 8]))]) : pong)
+      await new Promise(resolve => setImmediate(resolve))
+      t.same(events, ['message', isCancelled ? 'gone' : 'end'])
     }
-    const options = {
-      ...connectionOptions(),
-      messageBytesMax: 100,
-      onCall: (call: GrpcCall) => call.start(listener, 'clientStream')
-    }
-    const { http2 } = new GrpcConnection({ schedule() {}, write() {}, end() {} }, 'test', options)
-    http2.receive(Buffer.concat([PREFACE, frame(4, 0, 0), frame(1, 4, 1, request), frame(0, 1, 1, message)]))
-    const pong = frame(6, 1, 0, Buffer.alloc(8))
-    http2.receive(isCancelled ? Buffer.concat([pong, frame(3, 0, 1, Buffer.from([0, 0, 0, 8]))]) : pong)
-    await new Promise(resolve => setImmediate(resolve))
-    t.same(events, ['message', isCancelled ? 'gone' : 'end'])
   }
-})
+)

@@ -44,34 +44,37 @@ const messages = fc.array(
   { maxLength: 30 }
 )
 
-t.test('the same messages are read, however the bytes are split and whenever reading is paused', async t => {
-  await fc.assert(
-    fc.asyncProperty(
-      messages,
-      fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 5 }),
-      fc.nat(3),
-      async (sent, sizes, pauseEvery) => {
-        const sink = new Sink()
-        const cutter = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
-        sink.onMessageHook = () => {
-          if (pauseEvery === 0 || sink.messages.length % pauseEvery !== 0) return
-          cutter.pause()
-          setImmediate(() => cutter.resume())
+t.test(
+  'delivers the same messages regardless of how the input is split and when reading is paused',
+  async t => {
+    await fc.assert(
+      fc.asyncProperty(
+        messages,
+        fc.array(fc.integer({ min: 1, max: 400 }), { maxLength: 5 }),
+        fc.nat(3),
+        async (sent, sizes, pauseEvery) => {
+          const sink = new Sink()
+          const cutter = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
+          sink.onMessageHook = () => {
+            if (pauseEvery === 0 || sink.messages.length % pauseEvery !== 0) return
+            cutter.pause()
+            setImmediate(() => cutter.resume())
+          }
+          give(cutter, Buffer.concat(sent.map(frame)), sizes)
+          for (let turn = 0; sink.ends === 0 && turn < 2000; turn++)
+            await new Promise(resolve => setImmediate(resolve))
+          assert.deepStrictEqual(sink.messages, sent)
+          assert.equal(sink.ends, 1)
+          assert.equal(sink.faults.length, 0)
         }
-        give(cutter, Buffer.concat(sent.map(frame)), sizes)
-        for (let turn = 0; sink.ends === 0 && turn < 2000; turn++)
-          await new Promise(resolve => setImmediate(resolve))
-        assert.deepStrictEqual(sink.messages, sent)
-        assert.equal(sink.ends, 1)
-        assert.equal(sink.faults.length, 0)
-      }
-    ),
-    { numRuns: 300 }
-  )
-  t.pass('for all messages and cuts')
-})
+      ),
+      { numRuns: 300 }
+    )
+    t.pass('for all messages and splits')
+  }
+)
 
-t.test('a message that arrives byte by byte needs no long work at its end', t => {
+t.test('a message that arrives byte by byte is cheap to reassemble', t => {
   const sink = new Sink()
   const cutter = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity')
   const message = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
@@ -86,7 +89,7 @@ t.test('a message that arrives byte by byte needs no long work at its end', t =>
   t.end()
 })
 
-t.test('random bytes give messages and then exactly one error or end', t => {
+t.test('random bytes yield messages followed by exactly one error or completion', t => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
       const sink = new Sink()
@@ -95,6 +98,6 @@ t.test('random bytes give messages and then exactly one error or end', t => {
     }),
     { numRuns: 1000 }
   )
-  t.pass('for all bytes')
+  t.pass('for all inputs')
   t.end()
 })

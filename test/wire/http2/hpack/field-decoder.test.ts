@@ -3,20 +3,20 @@ import { FieldDecoder } from '../../../../src/wire/http2/hpack/field-decoder.js'
 
 type Example = readonly [hex: string, fields: string, tableBytes: number]
 
-/** Examples of RFC 7541 appendix C by section. The blocks of one list share a table. */
+/** The examples of RFC 7541 Appendix C, by section. The blocks of one example share a dynamic table. */
 const examples: Readonly<
   Record<string, { readonly tableBytes?: number; readonly blocks: readonly Example[] }>
 > = {
-  'C.2.1 a field that is added to the table': {
+  'C.2.1 a literal field with indexing': {
     blocks: [['400a637573746f6d2d6b65790d637573746f6d2d686561646572', 'custom-key: custom-header', 55]]
   },
-  'C.2.2 a field that is not added to the table': {
+  'C.2.2 a literal field without indexing': {
     blocks: [['040c2f73616d706c652f70617468', ':path: /sample/path', 0]]
   },
-  'C.2.3 a field that must never be added to a table': {
+  'C.2.3 a literal field that is never indexed': {
     blocks: [['100870617373776f726406736563726574', 'password: secret', 0]]
   },
-  'C.2.4 a field from the static table': { blocks: [['82', ':method: GET', 0]] },
+  'C.2.4 an indexed field': { blocks: [['82', ':method: GET', 0]] },
   'C.3 requests without Huffman coding': {
     blocks: [
       [
@@ -55,7 +55,7 @@ const examples: Readonly<
       ]
     ]
   },
-  'C.5 answers without Huffman coding whose fields evict each other': {
+  'C.5 responses without Huffman coding, with evictions': {
     tableBytes: 256,
     blocks: [
       [
@@ -75,7 +75,7 @@ const examples: Readonly<
       ]
     ]
   },
-  'C.6 answers with Huffman coding whose fields evict each other': {
+  'C.6 responses with Huffman coding, with evictions': {
     tableBytes: 256,
     blocks: [
       [
@@ -116,18 +116,18 @@ for (const [name, { tableBytes, blocks }] of Object.entries(examples)) {
   })
 }
 
-t.test('invalid HPACK is refused with a reason', t => {
+t.test('rejects invalid HPACK with a reason', t => {
   const wrong: Readonly<Record<string, readonly [hex: string, reason: RegExp]>> = {
-    'the index 0': ['80', /invalid table index 0/],
+    'index 0': ['80', /invalid table index 0/],
     'an index beyond both tables': ['be', /invalid table index 62/],
     'a name beyond both tables': ['7f0001', /invalid table index 63/],
-    'a number without end': ['ffffffffffffffffff', /integer that is too large/],
-    'a number that is cut off': ['ff', /truncated field/],
-    'a text beyond the end of the block': ['000561', /truncated string literal/],
-    'a missing text': ['00', /truncated field/],
+    'an unterminated integer': ['ffffffffffffffffff', /integer that is too large/],
+    'a truncated integer': ['ff', /truncated field/],
+    'a string that overruns the block': ['000561', /truncated string literal/],
+    'a missing string': ['00', /truncated field/],
     'a table larger than allowed': ['3fe21f', /table size/],
-    'a third change of the table size': ['202020', /table size/],
-    'a change of the table size after a field': ['8220', /table size/],
+    'a third table size update': ['202020', /table size/],
+    'a table size update after a field': ['8220', /table size/],
     'padding of more than seven bits': ['0082ffff00', /Huffman/],
     'padding with a zero bit': ['00811800', /Huffman/],
     'an end-of-string symbol within a string': ['0084ffffffff00', /Huffman/]
@@ -137,7 +137,7 @@ t.test('invalid HPACK is refused with a reason', t => {
   t.end()
 })
 
-t.test('a header list that exceeds the limit is not returned, but its fields are added to the table', t => {
+t.test('a header list over the limit is not returned, but still updates the dynamic table', t => {
   const decoder = new FieldDecoder(4096)
   t.equal(decode(decoder, `400161${'0162'}${'be'.repeat(100)}`, 1000), undefined)
   t.equal(decode(decoder, 'be', 1000), 'a: b')

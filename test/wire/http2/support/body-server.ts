@@ -30,7 +30,7 @@ const ok = Buffer.of(0x88)
 const body = Buffer.from('an answer with a body')
 const nothing = Buffer.alloc(0)
 
-/** Answers every request with a body when the request is complete. */
+/** Responds to every complete request with a body. */
 export const bodyHandler: RequestHandler = {
   onRequest(stream: Http2Stream) {
     stream.listener = {

@@ -13,11 +13,11 @@ export interface SentFrame {
   readonly payload: Buffer
 }
 
-/** A connection to a test: `give` delivers bytes to the core, and everything that the core sends is recorded. */
+/** An in-memory socket: `send` delivers bytes to the connection, and everything that the connection writes is recorded. */
 export class Line implements ByteSink {
   readonly connection: Http2Connection
   isEnded = false
-  /** If false, written data counts as unsent until `take` is called. */
+  /** Whether writes complete immediately. If not, they stay pending until `completeWrites` is called. */
   isTaking = true
   #written: Buffer[] = []
   #underWay = 0
@@ -38,7 +38,7 @@ export class Line implements ByteSink {
     this.isEnded = true
   }
 
-  /** Tells the core that all written data was sent. */
+  /** Reports all pending writes as sent. */
   take(): void {
     for (; this.#underWay > 0; this.#underWay--) this.connection.sent()
   }

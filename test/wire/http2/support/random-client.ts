@@ -1,7 +1,7 @@
 import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
 import { frame, setting, uint32 } from './line.js'
 
-/** Random numbers that are the same for the same seed (mulberry32). */
+/** A seeded pseudorandom number generator (mulberry32). */
 export class Random {
   constructor(private state: number) {}
 
@@ -34,7 +34,7 @@ const grpcFields = encodeLiteralFields([
 
 const trailers = encodeLiteralFields([['a-note', 'x']])
 
-/** A client that sends mostly valid HTTP/2 and gRPC. Most clients break a rule now and then, and any rule may be broken. */
+/** A client that sends mostly valid HTTP/2 and gRPC. Most instances occasionally violate the protocol, and any rule can be violated. */
 export class RandomClient {
   #nextId = 1
   readonly #wrongPercent: number
