@@ -191,12 +191,12 @@ for (const transport of ['own', 'grpc-js'] as const) {
 }
 
 t.test('limits the bytes buffered for calls that are waiting for an authenticator', async t => {
-  const awaited = new ReassemblyBudget(100)
+  const reassembly = new ReassemblyBudget(100)
   const faults: Error[] = []
   const sink = { onMessage() {}, onComplete() {}, onError: (fault: Error) => void faults.push(fault) }
-  const cutter = new MessageDeframer(sink, { messageBytesMax: 1000, reassembly: awaited }, 'identity')
-  cutter.pause(true)
-  cutter.push(Buffer.alloc(101), 0, 101)
+  const deframer = new MessageDeframer(sink, { messageBytesMax: 1000, reassembly }, 'identity')
+  deframer.pause(true)
+  deframer.push(Buffer.alloc(101), 0, 101)
   t.match(faults, [{ message: /has reached its limit/ }])
-  t.equal(awaited.bytes, 0)
+  t.equal(reassembly.bytes, 0)
 })

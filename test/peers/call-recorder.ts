@@ -86,8 +86,8 @@ export function recorded(limits: Partial<CallLimits> = {}) {
   const service = new ServiceRecorder()
   const nodes = linkNodes(['a', 'b'], { b: [service.method(path)] }, limits)
   const open = () => {
-    const heard = new CallRecorder()
-    return { heard, call: nodes.callsOf('a').open('b', { path }, heard) }
+    const received = new CallRecorder()
+    return { received, call: nodes.callsOf('a').open('b', { path }, received) }
   }
   const openServed = async () => {
     const count = service.calls.length
@@ -99,7 +99,7 @@ export function recorded(limits: Partial<CallLimits> = {}) {
 }
 
 /** Writes until the call applies backpressure. Returns the number of messages written. */
-export function writeUntilBehind(
+export function writeUntilBackpressure(
   call: OutgoingCall | StreamCall,
   message: Buffer,
   countMax = 100_000

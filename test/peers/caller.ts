@@ -10,7 +10,7 @@ export class Caller implements StreamCall, UnaryCall {
   cancelled = false
   isPaused = false
   /** Whether the client is reading. If not, writes report backpressure. */
-  takes = true
+  isReading = true
   /** `OK` or the error code, once the call has ended. */
   outcome: string | undefined
   error: Error | undefined
@@ -26,7 +26,7 @@ export class Caller implements StreamCall, UnaryCall {
   }
 
   /** The received messages, as strings. */
-  get heard(): string[] {
+  get received(): string[] {
     return this.messages.map(message => message.toString())
   }
 
@@ -49,13 +49,13 @@ export class Caller implements StreamCall, UnaryCall {
   }
 
   drain(): void {
-    this.takes = true
+    this.isReading = true
     this.#listener?.onDrain?.()
   }
 
   write(message: Buffer): boolean {
     this.messages.push(message)
-    return this.takes
+    return this.isReading
   }
 
   reply(message: Buffer): void {

@@ -7,7 +7,7 @@ import { callNode, NodeCallError } from '../../src/peers/index.js'
 import { type GrpcMethod, listMethod, unaryMethod, unknownContextError } from '../../src/wire/grpc/index.js'
 import { GrpcStatus, ServerError } from '../../src/wire/index.js'
 import { linkNodes } from '../support/linked-nodes.js'
-import { CallRecorder, path, recorded, until, writeUntilBehind } from './call-recorder.js'
+import { CallRecorder, path, recorded, until, writeUntilBackpressure } from './call-recorder.js'
 
 const KiB = 1024
 const MiB = 1024 * KiB
@@ -29,8 +29,8 @@ t.test('a unary call returns its response, and the service sees the caller and t
   )
   const nodes = linkNodes(['a', 'b'], { b: [method] })
   const request = { path, context: 'orders', caller: '{"id":"user/jane","name":"jane"}' }
-  const answer = await callNode(nodes.callsOf('a'), 'b', request, Buffer.from('hello'), { timeoutMs: 5000 })
-  t.equal(answer.toString(), 'hello')
+  const response = await callNode(nodes.callsOf('a'), 'b', request, Buffer.from('hello'), { timeoutMs: 5000 })
+  t.equal(response.toString(), 'hello')
   await callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(0), { timeoutMs: 5000 })
   t.strictSame(seen, [
     ['orders', 'a', 'orders', 'jane'],
@@ -63,7 +63,7 @@ t.test(
 
 t.test('delivers messages of any size intact and in order, in both directions', async t => {
   const { openServed } = recorded()
-  const { heard, call, served } = await openServed()
+  const { received, call, served } = await openServed()
   const sizes = [0, 1, 15_000, 17_000, MiB - 64, MiB, 3 * MiB + 7, 0, 5]
   const messages = sizes.map(size => randomBytes(size))
   for (const message of messages) call.write(message)
@@ -73,9 +73,9 @@ t.test('delivers messages of any size intact and in order, in both directions', 
   t.equal(served.messages.length, messages.length)
   for (const message of messages) served.call.write(message)
   served.call.end()
-  await until('the end', () => heard.ended)
-  t.ok(heard.messages.every((message, i) => message.equals(messages[i]!)))
-  t.equal(heard.messages.length, messages.length)
+  await until('the end', () => received.ended)
+  t.ok(received.messages.every((message, i) => message.equals(messages[i]!)))
+  t.equal(received.messages.length, messages.length)
 })
 
 t.test('sends all messages of one tick in a single write', async t => {
@@ -99,8 +99,8 @@ t.test('a paused reader delays only its own call, in both directions', async t =
   slow.served.call.pause()
   slow.call.pause()
   const message = Buffer.alloc(10 * KiB)
-  const there = writeUntilBehind(slow.call, message)
-  const back = writeUntilBehind(slow.served.call, message)
+  const there = writeUntilBackpressure(slow.call, message)
+  const back = writeUntilBackpressure(slow.served.call, message)
   t.ok(there < 30 && back < 30, `${there} and ${back} messages are in flight`)
   for (let i = 0; i < 20; i++) slow.call.write(message)
   t.equal(
@@ -112,15 +112,18 @@ t.test('a paused reader delays only its own call, in both directions', async t =
   quick.served.call.write(Buffer.from('two'))
   await until(
     'the other call continues',
-    () => quick.served.messages.length + quick.heard.messages.length === 2
+    () => quick.served.messages.length + quick.received.messages.length === 2
   )
-  t.equal(slow.served.messages.length + slow.heard.messages.length, 0)
-  t.equal(slow.heard.drains + slow.served.drains, 0)
+  t.equal(slow.served.messages.length + slow.received.messages.length, 0)
+  t.equal(slow.received.drains + slow.served.drains, 0)
   slow.served.call.resume()
   slow.call.resume()
   await until('all have arrived', () => slow.served.messages.length === there + 20)
-  await until('both senders receive a drain event', () => slow.heard.drains === 1 && slow.served.drains === 1)
-  t.equal(slow.heard.messages.length, back)
+  await until(
+    'both senders receive a drain event',
+    () => slow.received.drains === 1 && slow.served.drains === 1
+  )
+  t.equal(slow.received.messages.length, back)
   // The last credit is sent one tick later.
   const { calls, served } = pipe()
   await until('all buffers are empty', () =>
@@ -132,31 +135,31 @@ t.test('empty messages count toward flow control', async t => {
   const { openServed } = recorded()
   const { call, served } = await openServed()
   served.call.pause()
-  t.ok(writeUntilBehind(call, Buffer.alloc(0)) < 10_000)
+  t.ok(writeUntilBackpressure(call, Buffer.alloc(0)) < 10_000)
 })
 
 t.test('a caller that pauses after every message still receives all of a long response', async t => {
   const list = Array.from({ length: 2000 }, (_, i) => Buffer.from(`${i}`.padEnd(1000)))
   const nodes = linkNodes(['a', 'b'], { b: [listMethod(path, () => list, { anyContext })] })
-  const heard = new CallRecorder()
+  const received = new CallRecorder()
   const call = nodes.callsOf('a').open(
     'b',
     { path, lane: 'data' },
     {
       onMessage: message => {
-        heard.onMessage(message)
+        received.onMessage(message)
         call.pause()
-        if (heard.messages.length % 3 === 0) call.resume()
+        if (received.messages.length % 3 === 0) call.resume()
         else setImmediate(() => call.resume())
       },
-      onEnd: () => heard.onEnd(),
-      onFail: (error, isUnprocessed) => heard.onFail(error, isUnprocessed)
+      onEnd: () => received.onEnd(),
+      onFail: (error, isUnprocessed) => received.onFail(error, isUnprocessed)
     }
   )
   call.write(Buffer.from('all'))
   call.end()
-  await until('the end', () => heard.isOver)
-  t.strictSame(heard.messages, list)
+  await until('the end', () => received.isOver)
+  t.strictSame(received.messages, list)
 })
 
 t.test('delivers every message before the end of its call, for any interleaving', async t => {
@@ -168,9 +171,9 @@ t.test('delivers every message before the end of its call, for any interleaving'
   await fc.assert(
     fc.asyncProperty(fc.array(step, { maxLength: 30 }), fc.boolean(), async (steps, fails) => {
       const { openServed, pipe } = recorded()
-      const { heard, call, served } = await openServed()
+      const { received, call, served } = await openServed()
       let at = 0
-      for (const { size, pauses, turns } of steps) {
+      for (const { size, pauses, turns: ticks } of steps) {
         const message = Buffer.alloc(size, at++)
         if (pauses) {
           call.pause()
@@ -178,7 +181,7 @@ t.test('delivers every message before the end of its call, for any interleaving'
         }
         call.write(message)
         served.call.write(message)
-        for (let i = 0; i < turns; i++) await new Promise(resolve => setImmediate(resolve))
+        for (let i = 0; i < ticks; i++) await new Promise(resolve => setImmediate(resolve))
         if (!pauses) {
           call.resume()
           served.call.resume()
@@ -190,9 +193,9 @@ t.test('delivers every message before the end of its call, for any interleaving'
       if (fails) served.call.fail(new ServerError('AXONIQ-2000', 'no'))
       else served.call.end()
       call.resume()
-      await until('over', () => heard.isOver)
-      t.equal(heard.ended, !fails)
-      for (const messages of [heard.messages, served.messages])
+      await until('over', () => received.isOver)
+      t.equal(received.ended, !fails)
+      for (const messages of [received.messages, served.messages])
         if (
           messages.length !== steps.length ||
           messages.some((m, i) => m.length !== steps[i]!.size || (m[0] ?? i) !== i)
@@ -209,15 +212,15 @@ t.test('delivers every message before the end of its call, for any interleaving'
 
 t.test('a cancelled call ends on the peer, and its caller receives nothing more', async t => {
   const { openServed, pipe } = recorded()
-  const { heard, call, served } = await openServed()
+  const { received, call, served } = await openServed()
   served.call.write(Buffer.from('too late'))
   call.cancel()
-  await until('told', () => served.cancelled)
+  await until('events', () => served.cancelled)
   t.equal(served.call.cancelled, true)
   served.call.write(Buffer.from('nobody hears this'))
   served.call.end()
   await sleep(5)
-  t.strictSame([heard.messages, heard.ended, heard.failure], [[], false, undefined])
+  t.strictSame([received.messages, received.ended, received.failure], [[], false, undefined])
   t.equal(pipe().calls.openCalls + pipe().served.openCalls, 0)
 })
 
@@ -234,15 +237,15 @@ t.test('a lost connection fails its calls, and only unsent calls are reported as
   fresh.call.end()
   nodes.cut('a', 'b')
   const late = open()
-  t.equal(late.heard.failure, undefined, 'the failure is reported asynchronously')
-  await until('all have failed', () => late.heard.isOver)
-  t.match(begun.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
-  t.match(fresh.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
-  t.match(late.heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
+  t.equal(late.received.failure, undefined, 'the failure is reported asynchronously')
+  await until('all have failed', () => late.received.isOver)
+  t.match(begun.received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
+  t.match(fresh.received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
+  t.match(late.received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: true })
   t.equal(begun.served.cancelled, true)
   complete.call.resume()
   t.match(
-    complete.heard,
+    complete.received,
     { ended: true, messages: [Buffer.from('answer')] },
     'a fully received response is still delivered'
   )
@@ -281,10 +284,10 @@ t.test('an exception in a service or listener ends only its own call', async t =
       unaryMethod('/test.Service/Echo', request => request, { anyContext })
     ]
   })
-  const heard = new CallRecorder()
-  nodes.callsOf('a').open('b', { path }, heard)
-  await until('failed', () => heard.isOver)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1302' }, isUnprocessed: false })
+  const received = new CallRecorder()
+  nodes.callsOf('a').open('b', { path }, received)
+  await until('failed', () => received.isOver)
+  t.match(received.failure, { error: { code: 'AXONIQ-1302' }, isUnprocessed: false })
   const calls = nodes.callsOf('a')
   const bad = new CallRecorder()
   bad.onMessage = () => {
@@ -303,10 +306,10 @@ t.test('an exception in a service or listener ends only its own call', async t =
 t.test('a call without a response times out', async t => {
   const { nodes, service } = recorded()
   const clock = new ManualClock()
-  const answer = callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 700, clock })
+  const response = callNode(nodes.callsOf('a'), 'b', { path }, Buffer.alloc(1), { timeoutMs: 700, clock })
   await until('the call arrives', () => service.calls.length === 1)
   clock.advance(699)
   clock.advance(1)
-  await t.rejects(answer, { code: 'AXONIQ-1500', isUnprocessed: false, message: /within 700 ms/ })
+  await t.rejects(response, { code: 'AXONIQ-1500', isUnprocessed: false, message: /within 700 ms/ })
   await until('the service receives the cancel', () => service.calls[0]!.cancelled)
 })

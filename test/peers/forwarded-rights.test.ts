@@ -7,7 +7,7 @@ import { eventually } from '../plugins/grpc/fixture.js'
 import { accessControl } from '../support/access-control.js'
 import { linkNodes } from '../support/linked-nodes.js'
 import { Caller } from './caller.js'
-import { Places } from './forwarding-nodes.js'
+import { FakeRoutes } from './forwarding-nodes.js'
 
 const PATH = '/test.Store/Copy'
 const CONTEXTS = ['default', 'orders', 'secret']
@@ -40,10 +40,10 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
   links.methodsOf('leader').serve([method], undefined, gate)
   const ask = async (node: string, rights: CallRights) => {
     const clock = new ManualClock()
-    const places = new Places(node, clock)
-    places.learn({ leader: 'leader' })
+    const routes = new FakeRoutes(node, clock)
+    routes.learn({ leader: 'leader' })
     const forwarding = new Forwarding({
-      routes: places,
+      routes: routes,
       clock,
       calls: links.callsOf(node),
       waitForLeaderMs: 1000
@@ -54,7 +54,7 @@ function twoNodes(method: GrpcMethod, isClosed = true) {
     caller.send('?')
     caller.halfClose()
     await eventually(() => caller.isOver, 'a response arrives')
-    return caller.heard[0]
+    return caller.received[0]
   }
   return { links, ask, deleteAll }
 }
@@ -107,9 +107,9 @@ t.test('a call from version 0.2.0, which has no caller, is limited to what its n
     [true, '']
   ] as const) {
     const calls = twoNodes({ ...methodOf('unary'), anyContext }).links.callsOf('follower')
-    const answer = await callNode(calls, 'leader', { path: PATH, context: 'orders' }, Buffer.from('?'), {
+    const response = await callNode(calls, 'leader', { path: PATH, context: 'orders' }, Buffer.from('?'), {
       timeoutMs: 5000
     })
-    t.equal(answer.toString(), allowed)
+    t.equal(response.toString(), allowed)
   }
 })

@@ -19,7 +19,7 @@ export const LIST = '/test.Store/List'
 export const TRACK = '/test.Store/Track'
 
 /** One node's view of which nodes lead and store a context. Tests modify it. */
-export class Places implements RouteResolver {
+export class FakeRoutes implements RouteResolver {
   leader: string | undefined
   store: string | undefined
   readonly #waiting = new Set<() => void>()
@@ -29,8 +29,8 @@ export class Places implements RouteResolver {
     private readonly clock: ManualClock
   ) {}
 
-  nodeFor(_context: string, place: CallRoute): string | undefined {
-    return place === 'leader' ? this.leader : this.store
+  nodeFor(_context: string, route: CallRoute): string | undefined {
+    return route === 'leader' ? this.leader : this.store
   }
 
   changed(_context: string, timeoutMs: number): Promise<void> {
@@ -53,7 +53,7 @@ export class Places implements RouteResolver {
 
 /** A node whose service accepts appends only while the node is the leader, like the event store. */
 export class StoreNode {
-  readonly places: Places
+  readonly routes: FakeRoutes
   readonly forwarding: Forwarding
   readonly served: GrpcMethod[]
   isLeader = false
@@ -69,10 +69,10 @@ export class StoreNode {
     readonly nodes: StoreNodes,
     options: Partial<ForwardingOptions>
   ) {
-    this.places = new Places(name, nodes.clock)
+    this.routes = new FakeRoutes(name, nodes.clock)
     this.served = this.#methods()
     this.forwarding = new Forwarding({
-      routes: this.places,
+      routes: this.routes,
       calls: nodes.links.callsOf(name),
       clock: nodes.clock,
       waitForLeaderMs: WAIT_MS,
@@ -103,7 +103,7 @@ export class StoreNode {
     return caller
   }
 
-  figure(name: string): number {
+  metric(name: string): number {
     return [...this.forwarding.measurements()].find(one => one.name === `myelin.forwarding.${name}`)!.value
   }
 
@@ -159,25 +159,25 @@ export class StoreNode {
 
 /** A stream as the service sees it. */
 export class TrackedStream implements StreamListener {
-  readonly heard: string[] = []
+  readonly received: string[] = []
 
   constructor(readonly call: StreamCall) {}
 
   onMessage(message: Buffer): void {
-    this.heard.push(message.toString())
+    this.received.push(message.toString())
   }
 
   onHalfClose(): void {
-    this.heard.push('(half-close)')
+    this.received.push('(half-close)')
     this.call.end()
   }
 
   onCancel(): void {
-    this.heard.push('(cancel)')
+    this.received.push('(cancel)')
   }
 
   onDrain(): void {
-    this.heard.push('(drain)')
+    this.received.push('(drain)')
   }
 }
 
@@ -203,9 +203,9 @@ export class StoreNodes {
     this.b = b
     this.c = c
     this.elect(a)
-    a.places.learn({ store: 'a' })
-    b.places.learn({ store: 'b' })
-    c.places.learn({ store: 'b' })
+    a.routes.learn({ store: 'a' })
+    b.routes.learn({ store: 'b' })
+    c.routes.learn({ store: 'b' })
   }
 
   get all(): readonly StoreNode[] {
@@ -213,9 +213,9 @@ export class StoreNodes {
   }
 
   /** Changes the leader. Only the nodes in `notified` learn of it; the others keep their stale view. */
-  elect(leader: StoreNode | undefined, told: readonly StoreNode[] = this.all): void {
+  elect(leader: StoreNode | undefined, notified: readonly StoreNode[] = this.all): void {
     for (const node of this.all) node.isLeader = node === leader
-    for (const { places } of told) places.learn({ leader: leader?.name })
+    for (const { routes } of notified) routes.learn({ leader: leader?.name })
   }
 
   /** Resolves once all work that is not waiting for a timer has finished. */

@@ -10,11 +10,11 @@ t.test('an append through any node is stored once, by the leader', async t => {
   for (const node of nodes.all) {
     const caller = node.append(`${node.name}1`, `${node.name}2`)
     await nodes.settle()
-    t.match(caller, { outcome: 'OK', heard: ['stored by a'] })
-    t.equal(node.figure('kept'), 0)
+    t.match(caller, { outcome: 'OK', received: ['stored by a'] })
+    t.equal(node.metric('kept'), 0)
   }
   t.same(nodes.stored, ['a1 a2', 'b1 b2', 'c1 c2'])
-  t.equal(nodes.a.figure('calls'), 0, 'the leader calls no other node')
+  t.equal(nodes.a.metric('calls'), 0, 'the leader calls no other node')
 })
 
 t.test('forwards an append to the leader only after the client has half-closed', async t => {
@@ -22,21 +22,21 @@ t.test('forwards an append to the leader only after the client has half-closed',
   const caller = nodes.b.open(APPEND)
   caller.send('1')
   await nodes.settle()
-  t.equal(nodes.b.figure('calls'), 0)
-  t.ok(nodes.b.figure('kept') > 0)
+  t.equal(nodes.b.metric('calls'), 0)
+  t.ok(nodes.b.metric('kept') > 0)
   caller.cancel()
-  t.equal(nodes.b.figure('kept'), 0)
+  t.equal(nodes.b.metric('kept'), 0)
 })
 
 t.test('an append is stored once, no matter at which point the leader changes', async t => {
   const steps = ['opened', 'sent', 'halfClosed', 'arrived', 'never'] as const
   for (const changeAt of steps) {
-    for (const told of ['at once', 'later']) {
+    for (const notified of ['at once', 'later']) {
       for (const name of ['a', 'b', 'c'] as const) {
         const nodes = new StoreNodes()
         const change = () => {
-          nodes.elect(nodes.b, told === 'at once' ? nodes.all : [])
-          if (told === 'later') nodes.clock.after(300, () => nodes.elect(nodes.b))
+          nodes.elect(nodes.b, notified === 'at once' ? nodes.all : [])
+          if (notified === 'later') nodes.clock.after(300, () => nodes.elect(nodes.b))
         }
         const at = (step: (typeof steps)[number]) => step === changeAt && change()
         nodes.a.onAppend = () => {
@@ -51,9 +51,9 @@ t.test('an append is stored once, no matter at which point the leader changes', 
         caller.halfClose()
         at('halfClosed')
         await nodes.advance(500)
-        const words = `${changeAt}, through ${name}, notified ${told}`
-        t.equal(caller.outcome, 'OK', words)
-        t.same(nodes.stored, ['1 2'], words)
+        const label = `${changeAt}, through ${name}, notified ${notified}`
+        t.equal(caller.outcome, 'OK', label)
+        t.same(nodes.stored, ['1 2'], label)
       }
     }
   }
@@ -66,7 +66,7 @@ t.test('an append waits for a leader to be elected, and is rejected after a time
     const early = nodes[name].append('1')
     await nodes.advance(WAIT_MS - 100)
     t.equal(early.outcome, undefined)
-    t.equal(nodes[name].figure('waiting'), 1)
+    t.equal(nodes[name].metric('waiting'), 1)
     nodes.elect(nodes.b)
     await nodes.settle()
     t.equal(early.outcome, 'OK')
@@ -77,8 +77,8 @@ t.test('an append waits for a leader to be elected, and is rejected after a time
     t.equal(late.outcome, 'AXONIQ-2100')
     t.match(late.error, { message: /has no leader/ })
     t.same(nodes.stored, ['1'])
-    t.equal(nodes[name].figure('waiting'), 0)
-    t.equal(nodes[name].figure('kept'), 0)
+    t.equal(nodes[name].metric('waiting'), 0)
+    t.equal(nodes[name].metric('kept'), 0)
   }
 })
 
@@ -107,16 +107,16 @@ t.test('an append whose connection is lost has an unknown outcome and is not ret
   t.equal(caller.outcome, 'AXONIQ-10003')
   t.match(caller.error, { message: /Outcome unknown: node a was lost/ })
   t.same(nodes.stored, [])
-  t.equal(nodes.c.figure('calls'), 1)
+  t.equal(nodes.c.metric('calls'), 1)
 })
 
 /** Sends an append from node c to node a while `waitingBytes` are queued for c on the same connection. The limit is 1 MiB. */
 async function appendBeside(waitingBytes: number) {
   const nodes = new StoreNodes()
-  nodes.c.places.learn({ store: 'a' })
+  nodes.c.routes.learn({ store: 'a' })
   Object.assign(nodes.links.pipeOf('c', 'a', 'data').served.limits, { waitingBytesMax: MiB })
   const reader = nodes.c.open(TRACK)
-  reader.takes = false
+  reader.isReading = false
   reader.send('from 0')
   await nodes.settle()
   const { call } = nodes.a.streams[0]!
@@ -146,21 +146,21 @@ t.test('sends an append to the next leader when the current one is unreachable',
   t.equal(caller.outcome, undefined)
   nodes.elect(nodes.b)
   await nodes.settle()
-  t.match(caller, { outcome: 'OK', heard: ['stored by b'] })
+  t.match(caller, { outcome: 'OK', received: ['stored by b'] })
 })
 
 t.test('a node does not forward a call that another node has forwarded to it', async t => {
   const nodes = new StoreNodes()
   // Node c still routes to an old leader, while node b knows the current one.
-  nodes.c.places.learn({ leader: 'b' })
+  nodes.c.routes.learn({ leader: 'b' })
   const caller = nodes.c.append('1')
   await nodes.advance(1000)
   t.equal(caller.outcome, undefined, 'b rejects the call and c retries')
-  t.equal(nodes.b.figure('calls'), 0)
-  t.ok(nodes.c.figure('repeated') >= 5)
-  nodes.c.places.learn({ leader: 'a' })
+  t.equal(nodes.b.metric('calls'), 0)
+  t.ok(nodes.c.metric('repeated') >= 5)
+  nodes.c.routes.learn({ leader: 'a' })
   await nodes.settle()
-  t.match(caller, { outcome: 'OK', heard: ['stored by a'] })
+  t.match(caller, { outcome: 'OK', received: ['stored by a'] })
 })
 
 t.test("the client's node rejects an invalid append immediately", async t => {
@@ -168,8 +168,8 @@ t.test("the client's node rejects an invalid append immediately", async t => {
   const caller = nodes.b.open(APPEND)
   for (let i = 0; i < 6; i++) caller.send('event')
   t.equal(caller.outcome, 'AXONIQ-2002')
-  t.equal(nodes.b.figure('calls'), 0)
-  t.equal(nodes.b.figure('kept'), 0)
+  t.equal(nodes.b.metric('calls'), 0)
+  t.equal(nodes.b.metric('kept'), 0)
 })
 
 t.test('limits the size of the retry buffer', async t => {
@@ -180,7 +180,7 @@ t.test('limits the size of the retry buffer', async t => {
   nodes.elect(nodes.a)
   await nodes.settle()
   t.equal(first.outcome, 'OK')
-  t.equal(nodes.b.figure('kept'), 0)
+  t.equal(nodes.b.metric('kept'), 0)
 })
 
 t.test('an unfinished append of one client does not block the appends of others', async t => {
@@ -196,13 +196,13 @@ t.test('an unfinished append of one client does not block the appends of others'
 
 t.test('limits the bytes of reads that are waiting for a node', async t => {
   const nodes = new StoreNodes({ retryBufferBytesMax: 200 })
-  nodes.c.places.learn({ store: undefined })
+  nodes.c.routes.learn({ store: undefined })
   const [first, second] = [nodes.c.read(), nodes.c.read()]
   t.equal(second.outcome, 'AXONIQ-1900')
-  nodes.c.places.learn({ store: 'b' })
+  nodes.c.routes.learn({ store: 'b' })
   await nodes.settle()
-  t.same(first.heard, ['read from b'])
-  t.equal(nodes.c.figure('kept'), 0)
+  t.same(first.received, ['read from b'])
+  t.equal(nodes.c.metric('kept'), 0)
 })
 
 t.test('a caller that cancels during its append receives nothing more', async t => {
@@ -210,30 +210,30 @@ t.test('a caller that cancels during its append receives nothing more', async t 
   const caller = nodes.b.append('1')
   caller.cancel()
   await nodes.settle()
-  t.same(caller.heard, [])
-  t.equal(nodes.b.figure('kept'), 0)
+  t.same(caller.received, [])
+  t.equal(nodes.b.metric('kept'), 0)
   const refused = nodes.a.open(APPEND)
   nodes.a.onAppend = () => refused.cancel()
   nodes.a.isLeader = false
   refused.send('2')
   refused.halfClose()
   await nodes.advance(WAIT_MS)
-  t.equal(nodes.a.figure('kept'), 0, 'even if its own node has rejected the append in the meantime')
+  t.equal(nodes.a.metric('kept'), 0, 'even if its own node has rejected the append in the meantime')
 })
 
 t.test('serves a read locally if the node stores the context, and otherwise forwards it', async t => {
   const nodes = new StoreNodes()
-  t.same(nodes.b.read().heard, ['read from b'])
+  t.same(nodes.b.read().received, ['read from b'])
   const far = nodes.c.read()
   await nodes.settle()
-  t.match(far, { outcome: 'OK', heard: ['read from b'] })
+  t.match(far, { outcome: 'OK', received: ['read from b'] })
   nodes.links.stop('b')
   const next = nodes.c.read()
   await nodes.settle()
-  nodes.c.places.learn({ store: 'a' })
+  nodes.c.routes.learn({ store: 'a' })
   await nodes.settle()
-  t.match(next, { outcome: 'OK', heard: ['read from a'] })
-  nodes.c.places.learn({ store: undefined })
+  t.match(next, { outcome: 'OK', received: ['read from a'] })
+  nodes.c.routes.learn({ store: undefined })
   const none = nodes.c.read()
   await nodes.advance(WAIT_MS)
   t.equal(none.outcome, 'AXONIQ-1400')
@@ -246,7 +246,7 @@ t.test('retries a list on another node if its node is lost before the first resp
   caller.send('all')
   caller.halfClose()
   await nodes.settle()
-  t.same(listed(nodes.b).heard, ['all', '(half-close)'])
+  t.same(listed(nodes.b).received, ['all', '(half-close)'])
 
   const begin = async () => {
     const begun = nodes.c.open(TRACK)
@@ -258,45 +258,45 @@ t.test('retries a list on another node if its node is lost before the first resp
   listed(nodes.b).call.write(Buffer.from('1'))
   await nodes.settle()
   nodes.links.stop('b')
-  t.match(tracking, { outcome: 'AXONIQ-1500', heard: ['1'] })
+  t.match(tracking, { outcome: 'AXONIQ-1500', received: ['1'] })
   t.match(tracking.error, { message: /Node b, which was serving this stream, was lost/ })
 
   const list = nodes.c.open(LIST)
   list.send('all')
   await nodes.settle()
   t.equal(list.outcome, undefined)
-  nodes.c.places.learn({ store: 'a' })
+  nodes.c.routes.learn({ store: 'a' })
   await nodes.settle()
-  t.same(listed(nodes.a).heard, ['all'])
+  t.same(listed(nodes.a).received, ['all'])
   listed(nodes.a).call.write(Buffer.from('1'))
   listed(nodes.a).call.end()
   await nodes.settle()
-  t.match(list, { outcome: 'OK', heard: ['1'] })
+  t.match(list, { outcome: 'OK', received: ['1'] })
 })
 
 t.test('retries a read on another node after a rejection', async t => {
   for (const refusing of ['a', 'b'] as const) {
     const nodes = new StoreNodes()
-    let turn = 0
-    nodes.c.places.nodeFor = () => (turn++ % 2 === 0 ? 'a' : 'b')
+    let tick = 0
+    nodes.c.routes.nodeFor = () => (tick++ % 2 === 0 ? 'a' : 'b')
     const refuse = (_request: Buffer, call: UnaryCall) =>
       call.fail(new ServerError('AXONIQ-1100', 'this node is being stopped'))
     Object.assign(nodes[refusing].served.find(({ path }) => path === READ)!, { handle: refuse })
     const caller = nodes.c.read()
     await nodes.settle()
-    t.same(caller.heard, [`read from ${refusing === 'a' ? 'b' : 'a'}`])
-    t.ok(nodes.c.figure('calls') <= 2, 'no node is tried again after it rejected the read')
+    t.same(caller.received, [`read from ${refusing === 'a' ? 'b' : 'a'}`])
+    t.ok(nodes.c.metric('calls') <= 2, 'no node is tried again after it rejected the read')
   }
 })
 
 t.test('balances forwarded reads across the nodes that store the context', async t => {
   const nodes = new StoreNodes()
-  let turn = 0
-  nodes.c.places.nodeFor = () => (turn++ % 2 === 0 ? 'a' : 'b')
+  let tick = 0
+  nodes.c.routes.nodeFor = () => (tick++ % 2 === 0 ? 'a' : 'b')
   const reads = [nodes.c.read(), nodes.c.read()]
   await nodes.settle()
   t.same(
-    reads.map(({ heard }) => heard),
+    reads.map(({ received }) => received),
     [['read from a'], ['read from b']]
   )
 })
@@ -308,18 +308,18 @@ t.test('a proxied stream propagates backpressure in both directions', async t =>
   await nodes.settle()
   const served = nodes.b.streams[0]!
   const event = Buffer.alloc(10_000)
-  caller.takes = false
+  caller.isReading = false
   let written = 0
-  for (let turn = 0; turn < 100; turn++) {
+  for (let tick = 0; tick < 100; tick++) {
     while (served.call.write(event) && written < 1000) written++
     await nodes.settle()
-    if (!served.heard.includes('(drain)')) break
-    served.heard.length = 0
+    if (!served.received.includes('(drain)')) break
+    served.received.length = 0
   }
   t.ok(written < 100, `${written} events of 10 KB are in flight to a client that is not reading`)
   caller.drain()
   await nodes.settle()
-  t.ok(served.heard.includes('(drain)'))
+  t.ok(served.received.includes('(drain)'))
 
   served.call.pause()
   let sent = 0
@@ -333,7 +333,7 @@ t.test('a proxied stream propagates backpressure in both directions', async t =>
   t.equal(caller.isPaused, false)
   caller.halfClose()
   await nodes.settle()
-  t.equal(served.heard.at(-1), '(half-close)')
+  t.equal(served.received.at(-1), '(half-close)')
   t.equal(caller.outcome, 'OK')
 })
 
@@ -343,8 +343,8 @@ t.test('a stream from the leader ends when another node becomes the leader', asy
     const caller = nodes[name].open(TRACK)
     caller.send('from the leader')
     await nodes.settle()
-    t.same(nodes.a.streams[0]!.heard, ['from the leader'])
-    nodes.c.places.learn({ store: 'a' })
+    t.same(nodes.a.streams[0]!.received, ['from the leader'])
+    nodes.c.routes.learn({ store: 'a' })
     await nodes.settle()
     t.equal(caller.outcome, undefined)
     nodes.elect(nodes.b)
@@ -362,12 +362,12 @@ t.test('a stream from the leader ends when another node becomes the leader', asy
 
 t.test('a stream from the local replica ends when that replica falls behind', async t => {
   const nodes = new StoreNodes()
-  nodes.b.places.learn({ store: 'b' })
+  nodes.b.routes.learn({ store: 'b' })
   const caller = nodes.b.open(TRACK)
   caller.send('from anybody')
   await nodes.settle()
-  t.same(nodes.b.streams[0]!.heard, ['from anybody'])
-  nodes.b.places.learn({ store: 'a' })
+  t.same(nodes.b.streams[0]!.received, ['from anybody'])
+  nodes.b.routes.learn({ store: 'a' })
   await nodes.settle()
   t.equal(caller.outcome, 'OK')
 })
@@ -385,22 +385,22 @@ t.test('a stopping node ends all proxied streams, including those opened during 
   meanwhile.send('from the leader')
   await nodes.settle()
   t.same([before.outcome, meanwhile.outcome], ['OK', 'OK'])
-  t.same(nodes.b.streams[0]!.heard, ['from 0', '(half-close)'])
+  t.same(nodes.b.streams[0]!.received, ['from 0', '(half-close)'])
 })
 
 t.test('a stream buffers its requests while it waits for a node to serve it', async t => {
   const nodes = new StoreNodes()
-  nodes.c.places.learn({ store: undefined })
+  nodes.c.routes.learn({ store: undefined })
   const caller = nodes.c.open(TRACK)
   caller.send('from 0')
   caller.send('more')
   t.equal(caller.isPaused, true)
   await nodes.advance(500)
-  nodes.c.places.learn({ store: 'b' })
+  nodes.c.routes.learn({ store: 'b' })
   await nodes.settle()
   t.equal(caller.isPaused, false)
-  t.same(nodes.b.streams[0]!.heard, ['from 0', 'more'])
+  t.same(nodes.b.streams[0]!.received, ['from 0', 'more'])
   caller.cancel()
   await nodes.settle()
-  t.equal(nodes.b.streams[0]!.heard.at(-1), '(cancel)')
+  t.equal(nodes.b.streams[0]!.received.at(-1), '(cancel)')
 })

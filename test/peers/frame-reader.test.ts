@@ -4,10 +4,10 @@ import { FrameReader, lengthPrefix } from '../../src/peers/frames/frame-reader.j
 const frames = [Buffer.from('one'), Buffer.alloc(0), Buffer.alloc(70_000, 7), Buffer.from('last')]
 const bytes = Buffer.concat(frames.flatMap(frame => [lengthPrefix(frame), frame]))
 
-function readIn(pieces: readonly Buffer[]): Buffer[] {
+function readIn(chunks: readonly Buffer[]): Buffer[] {
   const read: Buffer[] = []
   const reader = new FrameReader((bytes, start, end) => void read.push(bytes.subarray(start, end)))
-  for (const piece of pieces) reader.read(piece)
+  for (const chunk of chunks) reader.read(chunk)
   return read
 }
 

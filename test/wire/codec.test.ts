@@ -28,14 +28,14 @@ t.test('a decoder rejects bytes that cannot occur in a valid message', async t =
     ['an embedded message that overruns its length', Buffer.from('32020a05414141414141', 'hex')],
     ['a truncated message', bytes.subarray(0, bytes.length - 5)]
   ]
-  for (const [name, damaged] of cases) {
-    t.throws(() => decodeMessage(Event, damaged), MalformedMessageError, name)
+  for (const [name, corrupt] of cases) {
+    t.throws(() => decodeMessage(Event, corrupt), MalformedMessageError, name)
     try {
-      decodeMessage(Event, damaged)
+      decodeMessage(Event, corrupt)
     } catch (error) {
       t.ok(
         error instanceof MalformedMessageError &&
-          error.offset <= damaged.length &&
+          error.offset <= corrupt.length &&
           error.cause instanceof Error
       )
     }

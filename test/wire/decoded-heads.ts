@@ -9,14 +9,14 @@ export function routingKeyOf(command: Command): string {
   return found.value?.data?.$case === 'textValue' ? found.value.data.value : ''
 }
 
-export function numberOf(instructions: readonly ProcessingInstruction[], wanted: number): number | undefined {
-  const found = instructions.find(({ key }) => key === wanted)
+export function numberOf(instructions: readonly ProcessingInstruction[], target: number): number | undefined {
+  const found = instructions.find(({ key }) => key === target)
   if (found === undefined) return undefined
   return found.value?.data?.$case === 'numberValue' ? found.value.data.value : 0
 }
 
-export function booleanOf(instructions: readonly ProcessingInstruction[], wanted: number): boolean {
-  const data = instructions.find(({ key }) => key === wanted)?.value?.data
+export function booleanOf(instructions: readonly ProcessingInstruction[], target: number): boolean {
+  const data = instructions.find(({ key }) => key === target)?.value?.data
   return data?.$case === 'booleanValue' ? data.value : false
 }
 

@@ -107,12 +107,14 @@ export const unknownFields = fc
     ),
     { maxLength: 3 }
   )
-  .map(parts =>
-    Buffer.concat(parts.map(part => (part[0] === 0xa2 ? part.subarray(0, 3 + (part[2] as number)) : part)))
+  .map(buffers =>
+    Buffer.concat(
+      buffers.map(buffer => (buffer[0] === 0xa2 ? buffer.subarray(0, 3 + (buffer[2] as number)) : buffer))
+    )
   )
 
 /** Applies one kind of corruption to an encoded message. */
-export function damaged(
+export function applyCorruption(
   message: Buffer,
   how: { at: number; byte: number; cut: boolean; insert: boolean }
 ): Buffer {
@@ -124,7 +126,7 @@ export function damaged(
   return copy
 }
 
-export const damages = fc.record({
+export const corruptions = fc.record({
   at: fc.nat(2000),
   byte: fc.nat(255),
   cut: fc.boolean(),

@@ -23,10 +23,10 @@ import {
 import { formatJavaDouble } from '../../src/wire/scan/java-double.js'
 import { booleanOf, clamped, metaDataText, numberOf, routingKeyOf } from './decoded-heads.js'
 import {
+  applyCorruption,
   commandResponses,
   commands,
-  damaged,
-  damages,
+  corruptions,
   events,
   queryRequests,
   queryResponses,
@@ -132,8 +132,8 @@ function holds<T>(name: string, subject: Subject<T>): void {
     async t => {
       let refused = 0
       fc.assert(
-        fc.property(messages, fc.array(damages, { minLength: 1, maxLength: 3 }), (message, hows) => {
-          const bytes = hows.reduce(damaged, encodeMessage(codec, message))
+        fc.property(messages, fc.array(corruptions, { minLength: 1, maxLength: 3 }), (message, hows) => {
+          const bytes = hows.reduce(applyCorruption, encodeMessage(codec, message))
           const scanned = attempt(() => scan(bytes))
           const decoded = attempt(() => decodeMessage(codec, bytes))
           if (scanned === undefined) refused++
@@ -228,9 +228,9 @@ t.test('rejects an event with invalid UTF-8, which would end the stream in clien
   })
   checkEvents([bytes])
   for (const each of texts) {
-    const damaged = Buffer.from(bytes)
-    damaged[damaged.indexOf(each) + 1] = 0xff
-    t.throws(() => checkEvents([damaged]), MalformedMessageError, each)
+    const corrupt = Buffer.from(bytes)
+    corrupt[corrupt.indexOf(each) + 1] = 0xff
+    t.throws(() => checkEvents([corrupt]), MalformedMessageError, each)
   }
   t.end()
 })

@@ -15,13 +15,13 @@ import { StreamProxy } from './stream-proxy.js'
 /** Wraps a server-streaming or bidirectional method so that its calls are served locally or proxied to the serving node. */
 export function routedStream(
   method: StreamMethod,
-  place: CallRoute,
+  route: CallRoute,
   forwarding: ForwardingContext
 ): StreamMethod {
   return {
     ...method,
     open(call) {
-      const search = new NodeSearch(call.context, place, forwarding)
+      const search = new NodeSearch(call.context, route, forwarding)
       if (method.placeOf === undefined && !method.isEndless && search.isLocal) return method.open(call)
       return new RoutedStream(method, call, { search, forwarding })
     }

@@ -93,7 +93,7 @@ t.test('a client that reads nothing gets one run of events, and holds up nobody'
   const fixture = await StreamFixture.open({ segments: 2 })
   const [stalled, other] = await Promise.all([fixture.connect(), fixture.connect()])
   stalled.letGo()
-  stalled.call.takes = false
+  stalled.call.isReading = false
   await fixture.append(3000)
   const { length } = other.events
   t.ok(stalled.events.length <= 500)
@@ -109,7 +109,7 @@ t.test('the streams of a connection take turns with a large event', async t => {
     await fixture.streams.create(id, streamProperties())
     clients.push(await fixture.connect({ id }))
   }
-  for (const { call } of clients) call.takes = false
+  for (const { call } of clients) call.isReading = false
   await fixture.member.store.feature(aggregateFeature).append([event('a', 0, 0, 'x'.repeat(600_000))])
   await quiet()
   const served = clients.filter(({ events }) => events.length > 0)

@@ -89,7 +89,7 @@ export function connectTo(
   const client = Object.assign(new StreamClient(request => call.send(request)), { call, permits })
   call.write = signal => {
     client.receive(signal)
-    return call.takes
+    return call.isReading
   }
   client.open(id)
   return client

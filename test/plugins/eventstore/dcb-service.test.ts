@@ -119,8 +119,8 @@ t.test('a stream waits for a client that does not read, and ends with its client
     port.open('/Stream', sourceRequest(ALL)),
     port.open('/Stream', sourceRequest(ALL))
   ]
-  slow.takes = false
-  gone.takes = false
+  slow.isReading = false
+  gone.isReading = false
   await port.call('/Append', appendRequest(Array(300).fill(ONE)))
   await eventually(() => fast.messages.length === 300, 'another client gets all events')
   t.equal(slow.messages.length, 128, 'one piece')

@@ -6,12 +6,12 @@ import { decodeMessage, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
 import {
   activeCalls,
-  answer,
   connect,
   connectWithSocket,
   eventually,
   exchange,
   frame,
+  readResponse,
   request
 } from '../grpc/fixture.js'
 import { aggregateRequest, EVENT_STORE, failureOf, STALL_TIMEOUT_MS, serveEvents } from './service-fixture.js'
@@ -258,7 +258,7 @@ t.test('ListAggregateEvents: a caller that reads nothing for 30 s gets AXONIQ-60
   t.equal(counters.errors, 0, 'not before its time')
   node.clock.advance(1)
   await eventually(() => counters.errors === 1, 'the call fails')
-  t.match(await answer(call), {
+  t.match(await readResponse(call), {
     status: String(status.ABORTED),
     errorCode: 'AXONIQ-6002',
     text: /30000 ms \(axoniq.axonserver.event.aggregate.timeout\)/

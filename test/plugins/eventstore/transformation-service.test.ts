@@ -28,7 +28,7 @@ async function serve() {
 
 t.test('a client that takes no acknowledgements is held back, and gets all of them later', async t => {
   const { caller, send, acknowledged } = await serve()
-  caller.takes = false
+  caller.isReading = false
   let sent = 0
   for (let turn = 0; turn < 200; turn++) {
     if (!caller.isPaused) send(sent++)

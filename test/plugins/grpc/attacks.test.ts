@@ -57,7 +57,7 @@ t.test('an attacker is disconnected and counted, and other clients are served', 
   }
   await eventually(() => server.connections.open === 1, 'only the good connection is left')
   t.ok(
-    chat.calls.every(({ told }) => told.join() === 'cancel'),
+    chat.calls.every(({ events }) => events.join() === 'cancel'),
     "the attacker's calls were cancelled in their services"
   )
 })

@@ -4,7 +4,7 @@ import t from 'tap'
 import { Event } from '../../../src/wire/generated/event.js'
 import { type ContextUse, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, GrpcStatus, ServerError } from '../../../src/wire/index.js'
-import { answer, connect, eventually, exchange, frame, recorder, request, serve } from './fixture.js'
+import { connect, eventually, exchange, frame, readResponse, recorder, request, serve } from './fixture.js'
 
 const echo = unaryMethod('/test.Service/Echo', message => message)
 const identity = (bytes: Buffer): Buffer => bytes
@@ -57,10 +57,10 @@ t.test('a grpc-js client can make all four kinds of calls', async t => {
   chatting.write(Buffer.from('a'))
   chatting.write(Buffer.alloc(0))
   chatting.end()
-  const heard: string[] = []
-  for await (const message of chatting) heard.push(String(message))
-  t.strictSame(heard, ['a', ''])
-  t.strictSame(chat.calls[0]?.told, ['halfClose'])
+  const received: string[] = []
+  for await (const message of chatting) received.push(String(message))
+  t.strictSame(received, ['a', ''])
+  t.strictSame(chat.calls[0]?.events, ['halfClose'])
 })
 
 t.test('errors reach a grpc-js client with their status, message and code', async t => {
@@ -107,7 +107,7 @@ t.test('an exception in a listener ends and releases only its own call', async t
   const failed = await exchange(session, '/test.Service/Chat', [Buffer.of(1), Buffer.of(2)])
   t.match(failed, { status: '8', errorCode: 'AXONIQ-1900' })
   t.equal(chat.calls[0]?.messages.length, 1, 'no message is delivered after the end')
-  t.strictSame(chat.calls[0]?.told, ['cancel'])
+  t.strictSame(chat.calls[0]?.events, ['cancel'])
   t.match(await exchange(session, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
 })
 
@@ -192,11 +192,11 @@ t.test('a call ends at its deadline, and its service is notified', async t => {
   const session = connect(t, server.port)
   t.match(await exchange(session, slow.path, [Buffer.of(1)], { 'grpc-timeout': '50m' }), { status: '4' })
   const open = request(session, '/test.Service/Chat', { 'grpc-timeout': '50m' })
-  const answered = answer(open)
+  const responded = readResponse(open)
   open.write(frame(Buffer.of(1)))
-  t.match(await answered, { status: '4' })
+  t.match(await responded, { status: '4' })
   await eventually(
-    () => cancelled === 1 && chat.calls[0]?.told.includes('cancel') === true,
+    () => cancelled === 1 && chat.calls[0]?.events.includes('cancel') === true,
     'both services were notified'
   )
   t.equal(chat.calls[0]?.call.cancelled, true)
@@ -208,9 +208,9 @@ t.test('compressed messages are accepted up to the size limit', async t => {
   const session = connect(t, server.port)
   const send = (message: Buffer, encoding: string, flag = 1) => {
     const stream = request(session, '/test.Service/Echo', { 'grpc-encoding': encoding })
-    const answered = answer(stream)
+    const responded = readResponse(stream)
     stream.end(frame(message, flag))
-    return answered
+    return responded
   }
   const text = Buffer.from('again and again and again')
   t.strictSame((await send(gzipSync(text), 'gzip')).messages, [text])
@@ -228,7 +228,7 @@ t.test('compressed messages are accepted up to the size limit', async t => {
 
 t.test('a service sees the first value of each header, and the peer address', async t => {
   let seen: readonly (string | undefined)[] = []
-  const look = unaryMethod('/test.Service/Look', (message, call) => {
+  const inspect = unaryMethod('/test.Service/Look', (message, call) => {
     seen = [
       call.metadata.get('axoniq-clientid'),
       call.metadata.get('missing'),
@@ -237,14 +237,14 @@ t.test('a service sees the first value of each header, and the peer address', as
     ]
     return message
   })
-  const server = await serve(t, [look])
+  const server = await serve(t, [inspect])
   const client = new Client(`127.0.0.1:${server.port}`, credentials.createInsecure())
   t.teardown(() => client.close())
   const metadata = new Metadata()
   metadata.set('AxonIQ-ClientId', '7@host')
   metadata.set('data-bin', Buffer.of(1))
   await new Promise<void>(resolve => {
-    client.makeUnaryRequest(look.path, identity, identity, Buffer.of(1), metadata, () => resolve())
+    client.makeUnaryRequest(inspect.path, identity, identity, Buffer.of(1), metadata, () => resolve())
   })
   t.match(seen[3], /^127\.0\.0\.1:\d+$/)
   t.strictSame(seen.slice(0, 3), ['7@host', undefined, undefined])

@@ -34,7 +34,7 @@ export async function serve(
 export interface Recorded {
   readonly call: StreamCall
   readonly messages: Buffer[]
-  readonly told: string[]
+  readonly events: string[]
 }
 
 /** A streaming method that records its calls. */
@@ -45,7 +45,7 @@ export function recorder(
 ): { method: GrpcMethod; calls: Recorded[] } {
   const calls: Recorded[] = []
   const open = (call: StreamCall): StreamListener => {
-    const recorded: Recorded = { call, messages: [], told: [] }
+    const recorded: Recorded = { call, messages: [], events: [] }
     const reaction = react(recorded)
     calls.push(recorded)
     return {
@@ -54,15 +54,15 @@ export function recorder(
         reaction.onMessage?.(message)
       },
       onHalfClose() {
-        recorded.told.push('halfClose')
+        recorded.events.push('halfClose')
         reaction.onHalfClose?.()
       },
       onCancel() {
-        recorded.told.push('cancel')
+        recorded.events.push('cancel')
         reaction.onCancel?.()
       },
       onDrain() {
-        recorded.told.push('drain')
+        recorded.events.push('drain')
         reaction.onDrain?.()
       }
     }
@@ -112,7 +112,7 @@ export function frame(message: Buffer, flag = 0): Buffer {
   return Buffer.concat([prefix, message])
 }
 
-export interface Answer {
+export interface RawResponse {
   readonly status: string | undefined
   readonly text: string | undefined
   readonly errorCode: string | undefined
@@ -121,7 +121,7 @@ export interface Answer {
 }
 
 /** Resolves with the complete response once the stream has closed. */
-export function answer(stream: ClientHttp2Stream): Promise<Answer> {
+export function readResponse(stream: ClientHttp2Stream): Promise<RawResponse> {
   return new Promise(resolve => {
     const chunks: Buffer[] = []
     let fields: Record<string, unknown> = {}
@@ -137,14 +137,14 @@ export function answer(stream: ClientHttp2Stream): Promise<Answer> {
         status: fields['grpc-status'] as string | undefined,
         text: text === undefined ? undefined : decodeURI(String(text)),
         errorCode: fields['axoniq-errorcode'] as string | undefined,
-        messages: cut(Buffer.concat(chunks)),
+        messages: splitMessages(Buffer.concat(chunks)),
         resetCode: stream.rstCode
       })
     })
   })
 }
 
-function cut(bytes: Buffer): Buffer[] {
+function splitMessages(bytes: Buffer): Buffer[] {
   const messages: Buffer[] = []
   for (let offset = 0; offset < bytes.length; ) {
     const end = offset + 5 + bytes.readUInt32BE(offset + 1)
@@ -160,11 +160,11 @@ export function exchange(
   path: string,
   messages: readonly Buffer[],
   headers: OutgoingHttpHeaders = {}
-): Promise<Answer> {
+): Promise<RawResponse> {
   const stream = request(session, path, headers)
-  const answered = answer(stream)
+  const responded = readResponse(stream)
   stream.end(Buffer.concat(messages.map(message => frame(message))))
-  return answered
+  return responded
 }
 
 /** Waits until the condition holds. Throws after five seconds. */

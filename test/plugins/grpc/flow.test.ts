@@ -3,12 +3,12 @@ import { GrpcServer } from '../../../plugins/grpc/grpc-server.js'
 import { listMethod } from '../../../src/wire/grpc/index.js'
 import {
   activeCalls,
-  answer,
   connect,
   defaults,
   eventually,
   exchange,
   frame,
+  readResponse,
   recorder,
   request,
   serve
@@ -41,16 +41,16 @@ t.test(
     await eventually(() => refusals > 0, 'the writer got backpressure')
     await new Promise(resolve => setTimeout(resolve, 100))
     t.ok(sent < 500, `only ${sent} of ${total} were accepted while the client was not reading`)
-    const answered = answer(stream)
+    const responded = readResponse(stream)
     stream.resume()
-    const { messages, status } = await answered
+    const { messages, status } = await responded
     t.equal(status, '0')
     t.equal(messages.length, total)
     t.ok(
       messages.every((message, index) => message.readUInt32BE(0) === index),
       'in order'
     )
-    t.equal(feed.calls[0]?.told.filter(word => word === 'drain').length, refusals)
+    t.equal(feed.calls[0]?.events.filter(word => word === 'drain').length, refusals)
   }
 )
 
@@ -63,7 +63,7 @@ t.test('a paused call applies backpressure to its client and loses no messages',
   const server = await serve(t, [take.method])
   const session = connect(t, server.port)
   const stream = request(session, '/test.Service/Take')
-  const answered = answer(stream)
+  const responded = readResponse(stream)
   let accepted = 0
   const message = frame(Buffer.alloc(1000))
   const push = (): void => {
@@ -82,9 +82,9 @@ t.test('a paused call applies backpressure to its client and loses no messages',
   t.equal(take.calls[0]?.messages.length, 0, 'no message is delivered while the call is paused')
   t.ok(accepted < 1000, `the client was able to send ${accepted} of ${total}`)
   take.calls[0]?.call.resume()
-  t.match(await answered, { status: '0' })
+  t.match(await responded, { status: '0' })
   t.equal(take.calls[0]?.messages.length, total)
-  t.strictSame(take.calls[0]?.told, ['halfClose'])
+  t.strictSame(take.calls[0]?.events, ['halfClose'])
 })
 
 t.test('a listener can pause and resume while it handles a message', async t => {
@@ -166,8 +166,8 @@ t.test('shutdown waits for open calls and cancels the rest after a timeout', asy
   t.match(await finished, { status: '0' })
   await stopped
   t.ok(Date.now() - begun < 2000)
-  t.strictSame(slow.calls[0]?.told, ['halfClose'])
-  t.strictSame(endless.calls[0]?.told, ['cancel'])
+  t.strictSame(slow.calls[0]?.events, ['halfClose'])
+  t.strictSame(endless.calls[0]?.events, ['cancel'])
   t.equal(server.connections.open, 0)
   const again = await serve(t, [], { port })
   t.equal(again.port, port, 'the port is free')

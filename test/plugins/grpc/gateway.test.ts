@@ -16,7 +16,7 @@ import {
 } from '../../../src/wire/generated/grpc/reflection/v1/reflection.js'
 import { type GrpcService, unaryMethod, unknownContextError } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { answer, connect, defaults, eventually, exchange, frame, request } from './fixture.js'
+import { connect, defaults, eventually, exchange, frame, readResponse, request } from './fixture.js'
 
 const eventStore = 'io.axoniq.axonserver.grpc.event.EventStore'
 const echo = unaryMethod(`/${eventStore}/GetLastToken`, message => message, { operation: 'OPEN' })
@@ -25,11 +25,11 @@ const watch = '/grpc.health.v1.Health/Watch'
 
 async function gateway(
   t: Test,
-  parts: Partial<GatewayDependencies> = {},
+  dependencies: Partial<GatewayDependencies> = {},
   clock = new ManualClock()
 ): Promise<Gateway> {
   const started = new Gateway({ ...defaults, clock, drainMs: 300 })
-  await started.start({ services: [{ methods: [echo] }], checks: [], gate: undefined, ...parts })
+  await started.start({ services: [{ methods: [echo] }], checks: [], gate: undefined, ...dependencies })
   t.teardown(() => started.stop())
   return started
 }
@@ -84,12 +84,12 @@ t.test('watchers are notified before the server shuts down', async t => {
   const session = connect(t, started.port)
   const known = request(session, watch)
   const unknown = request(session, watch)
-  const answers = Promise.all([answer(known), answer(unknown)])
+  const responses = Promise.all([readResponse(known), readResponse(unknown)])
   known.end(frame(asking(eventStore)))
   unknown.end(frame(asking('no.such.Service')))
   await exchange(session, check, [asking('')])
   await started.stop()
-  const [ofKnown, ofUnknown] = await answers
+  const [ofKnown, ofUnknown] = await responses
   t.strictSame(ofKnown?.messages.map(statusIn), [ServingStatus.SERVING, ServingStatus.NOT_SERVING])
   t.strictSame(ofUnknown?.messages.map(statusIn), [ServingStatus.SERVICE_UNKNOWN])
   t.strictSame(
@@ -136,7 +136,10 @@ t.test('reflection lists and describes the served methods', async t => {
 
 t.test('the gateway logs its start and stop, and counts calls', async t => {
   const lines: string[] = []
-  const log = { ...silentLogger, info: (...parts: unknown[]) => void lines.push(String(parts.at(-1))) }
+  const log = {
+    ...silentLogger,
+    info: (...dependencies: unknown[]) => void lines.push(String(dependencies.at(-1)))
+  }
   const started = new Gateway({ ...defaults, log, clock: new ManualClock() })
   t.equal(started.port, 0)
   t.strictSame([...started.measurements()], [])
@@ -146,16 +149,16 @@ t.test('the gateway logs its start and stop, and counts calls', async t => {
   const session = connect(t, port)
   await exchange(session, echo.path, [Buffer.alloc(7)])
   await exchange(session, echo.path, [])
-  const figures = new Map(
+  const metrics = new Map(
     [...started.measurements()].map(({ name, tags, value }) => [`${name} ${tags?.method ?? ''}`, value])
   )
   const method = echo.path.slice(1)
-  t.equal(figures.get(`grpc.server.calls ${method}`), 2)
-  t.equal(figures.get(`grpc.server.calls.active ${method}`), 0)
-  t.equal(figures.get(`grpc.server.errors ${method}`), 1)
-  t.equal(figures.get(`grpc.server.received ${method}`), 7)
-  t.equal(figures.get(`grpc.server.sent ${method}`), 7)
-  t.equal(figures.get('grpc.server.connections '), 1)
+  t.equal(metrics.get(`grpc.server.calls ${method}`), 2)
+  t.equal(metrics.get(`grpc.server.calls.active ${method}`), 0)
+  t.equal(metrics.get(`grpc.server.errors ${method}`), 1)
+  t.equal(metrics.get(`grpc.server.received ${method}`), 7)
+  t.equal(metrics.get(`grpc.server.sent ${method}`), 7)
+  t.equal(metrics.get('grpc.server.connections '), 1)
   await started.stop()
   t.strictSame(lines, [
     `Axon Server Gateway started on port: ${port} - no SSL`,
@@ -165,11 +168,11 @@ t.test('the gateway logs its start and stop, and counts calls', async t => {
 
 t.test('a service that fails or hangs during shutdown does not prevent it', async t => {
   const clock = new ManualClock()
-  const told: string[] = []
+  const events: string[] = []
   const named = (name: string, leave: () => Promise<void>): GrpcService => ({
     methods: [unaryMethod(`/test.${name}/Echo`, message => message, { operation: 'OPEN' })],
     leave,
-    drain: () => void told.push(name)
+    drain: () => void events.push(name)
   })
   const failing = () => {
     throw new Error('broken')
@@ -182,10 +185,10 @@ t.test('a service that fails or hangs during shutdown does not prevent it', asyn
   const started = await gateway(t, { services }, clock)
   const stopped = started.stop()
   await new Promise(resolve => setImmediate(resolve))
-  t.same(told, [], 'the endless service still has time to finish')
+  t.same(events, [], 'the endless service still has time to finish')
   clock.advance(800)
   await stopped
-  t.same(told, ['Failing', 'Endless'])
+  t.same(events, ['Failing', 'Endless'])
   finish()
 })
 
@@ -213,7 +216,9 @@ t.test('watchers share the health checks, and a flood of them does not lock out 
 t.test('methods that require no token accept only small messages, compressed or not', async t => {
   const session = connect(t, (await gateway(t)).port)
   const compressed = (service: string) =>
-    answer(request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1)))
+    readResponse(
+      request(session, check, { 'grpc-encoding': 'gzip' }).end(frame(gzipSync(asking(service)), 1))
+    )
   const long = 'x'.repeat(13_000)
   t.match(await compressed(eventStore), { status: '0' })
   t.match(await compressed(long), { status: '8', text: /decompressed message exceeds 12288 bytes/ })

@@ -5,12 +5,12 @@ import t, { type Test } from 'tap'
 import { unaryMethod } from '../../../src/wire/grpc/index.js'
 import {
   activeCalls,
-  answer,
   connect,
   connectWithSocket,
   eventually,
   exchange,
   frame,
+  readResponse,
   recorder,
   request,
   serve
@@ -32,7 +32,7 @@ t.test('rejects a 5 MiB message and keeps the connection open', async t => {
     /5242880 bytes exceeds the maximum of 4194304; .* axoniq\.axonserver\.max-message-size/
   )
   t.match(await exchange(session, '/test.Service/Take', [Buffer.of(1), big]), { status: '8' })
-  t.strictSame(take.calls[0]?.told, ['cancel'])
+  t.strictSame(take.calls[0]?.events, ['cancel'])
   const fits = await exchange(session, '/test.Service/Echo', [Buffer.alloc(4 * megabyte)])
   t.equal(fits.messages[0]?.length, 4 * megabyte)
   t.equal(activeCalls(server), 0)
@@ -52,10 +52,10 @@ t.test('a lost connection is never mistaken for a half-close', async t => {
     if (round % 3 === 0) socket.destroy()
     else if (round % 3 === 1) socket.resetAndDestroy()
     else session.destroy()
-    await eventually(() => append.calls[round]?.told.length === 1, 'the listener was notified')
+    await eventually(() => append.calls[round]?.events.length === 1, 'the listener was notified')
   }
   t.strictSame(
-    append.calls.map(({ told }) => told.join()),
+    append.calls.map(({ events }) => events.join()),
     new Array(rounds).fill('cancel')
   )
   t.ok(append.calls.every(({ call }) => call.cancelled))
@@ -72,17 +72,17 @@ t.test('a reset stream is cancelled once, and an earlier half-close is still rep
   await eventually(() => append.calls[0]?.messages.length === 1, 'the message arrived')
   // Do not use close(8), because the Node.js client would half-close before that reset.
   stream.destroy()
-  await eventually(() => append.calls[0]?.told.length === 1, 'the call was cancelled')
+  await eventually(() => append.calls[0]?.events.length === 1, 'the call was cancelled')
   append.calls[0]?.call.write(Buffer.of(1))
   append.calls[0]?.call.fail(new Error('too late'))
-  t.strictSame(append.calls[0]?.told, ['cancel'])
+  t.strictSame(append.calls[0]?.events, ['cancel'])
 
   const finished = request(session, '/test.Service/Append')
   finished.end(frame(Buffer.of(1)))
-  await eventually(() => append.calls[1]?.told.length === 1, 'the call was half-closed')
+  await eventually(() => append.calls[1]?.events.length === 1, 'the call was half-closed')
   socket.destroy()
-  await eventually(() => append.calls[1]?.told.length === 2, 'the call was cancelled')
-  t.strictSame(append.calls[1]?.told, ['halfClose', 'cancel'])
+  await eventually(() => append.calls[1]?.events.length === 2, 'the call was cancelled')
+  t.strictSame(append.calls[1]?.events, ['halfClose', 'cancel'])
   t.match(server.methods.methods[0]?.counters, { calls: 2, active: 0, cancelled: 2, errors: 0 })
 })
 
@@ -106,9 +106,9 @@ t.test('a cancellation by the Node.js gRPC client is never mistaken for a half-c
     await eventually(() => append.calls[round]?.messages.length === 1, 'the message arrived')
     stream.cancel()
   }
-  await eventually(() => append.calls.every(({ told }) => told.length > 0), 'all calls ended')
+  await eventually(() => append.calls.every(({ events }) => events.length > 0), 'all calls ended')
   t.strictSame(
-    append.calls.flatMap(({ told }) => told),
+    append.calls.flatMap(({ events }) => events),
     new Array(rounds).fill('cancel')
   )
   const finished = await Promise.all(
@@ -131,10 +131,10 @@ t.test(
       stream.write(frame(Buffer.of(1)))
       await eventually(() => append.calls[count]?.messages.length === 1, 'the message arrived')
       stream.close(8)
-      await eventually(() => append.calls[count]?.told.length === 1, 'the call ended')
+      await eventually(() => append.calls[count]?.events.length === 1, 'the call ended')
     }
     t.strictSame(
-      append.calls.flatMap(({ told }) => told),
+      append.calls.flatMap(({ events }) => events),
       ['cancel', 'cancel']
     )
     t.match(await exchange(session, '/test.Service/Append', [Buffer.of(1)]), { status: '0' })
@@ -147,11 +147,11 @@ t.test('a stream that ends in the middle of a message is an error, not a shorter
   const session = connect(t, server.port)
   for (const path of ['/test.Service/Append', '/test.Service/Echo']) {
     const stream = request(session, path)
-    const answered = answer(stream)
+    const responded = readResponse(stream)
     stream.end(Buffer.concat([frame(Buffer.of(1)), Buffer.of(0, 0, 0, 0, 9, 1)]))
-    t.match(await answered, { status: '13' })
+    t.match(await responded, { status: '13' })
   }
-  t.strictSame(append.calls[0]?.told, ['cancel'])
+  t.strictSame(append.calls[0]?.events, ['cancel'])
 })
 
 t.test('unary and server-streaming calls require exactly one request message', async t => {
@@ -238,7 +238,7 @@ t.test('a thousand calls that are opened and immediately reset leave nothing ope
     setImmediate(() => stream.destroy())
   }
   await eventually(
-    () => chat.calls.every(({ told }) => told.length === 1) && activeCalls(server) === 0,
+    () => chat.calls.every(({ events }) => events.length === 1) && activeCalls(server) === 0,
     'all services were notified'
   )
   t.match(await exchange(session, '/test.Service/Echo', [Buffer.of(1)]), { status: '0' })
@@ -247,16 +247,16 @@ t.test('a thousand calls that are opened and immediately reset leave nothing ope
 t.test('disconnects a client on a dead connection when it does not acknowledge a ping', async t => {
   const chat = recorder('/test.Service/Chat', 'bidiStream')
   const server = await serve(t, [chat.method], { keepAliveMs: 50, keepAliveTimeoutMs: 100 })
-  const line = await deadLine(t, server.port)
+  const line = await blackHoleProxy(t, server.port)
   request(connect(t, line.port), '/test.Service/Chat').write(frame(Buffer.of(1)))
   await eventually(() => chat.calls[0]?.messages.length === 1, 'the call is open')
   line.cut()
-  await eventually(() => chat.calls[0]?.told.includes('cancel') === true, 'the call was cancelled')
+  await eventually(() => chat.calls[0]?.events.includes('cancel') === true, 'the call was cancelled')
   await eventually(() => server.connections.open === 0, 'the connection is closed')
 })
 
 /** A proxy that can stop forwarding without closing its connections. */
-async function deadLine(t: Test, port: number): Promise<{ port: number; cut: () => void }> {
+async function blackHoleProxy(t: Test, port: number): Promise<{ port: number; cut: () => void }> {
   const ends: Socket[] = []
   let alive = true
   const proxy = createServer(near => {

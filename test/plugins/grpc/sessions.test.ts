@@ -26,8 +26,8 @@ t.test(
     for (const [name, hex] of Object.entries(attacks)) {
       const socket = connectTcp(server.port, '127.0.0.1')
       socket.on('error', () => {})
-      const greeting = hex === '' || hex.startsWith(preface.toString('hex')) ? [] : [preface, settings]
-      socket.write(Buffer.concat([...greeting, Buffer.from(hex, 'hex')]))
+      const opening = hex === '' || hex.startsWith(preface.toString('hex')) ? [] : [preface, settings]
+      socket.write(Buffer.concat([...opening, Buffer.from(hex, 'hex')]))
       socket.resume()
       await once(socket, 'close')
       await eventually(() => server.connections.open === 1, `the connection with ${name} is closed`)
@@ -47,9 +47,9 @@ t.test(
 
 t.test('a client that closes before sending a request is removed immediately', async t => {
   const server = await serve(t, [echo])
-  for (const greeting of [Buffer.alloc(0), preface, Buffer.concat([preface, settings])]) {
+  for (const opening of [Buffer.alloc(0), preface, Buffer.concat([preface, settings])]) {
     const socket = connectTcp({ port: server.port, host: '127.0.0.1', allowHalfOpen: true })
-    socket.resume().write(greeting)
+    socket.resume().write(opening)
     socket.end()
     await once(socket, 'end')
     await eventually(() => server.connections.open === 0, 'the server has closed its side')

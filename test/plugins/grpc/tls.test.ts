@@ -27,10 +27,10 @@ t.test('serves TLS connections whose records split frames at arbitrary offsets',
   t.teardown(() => session.destroy())
   const sent = Array.from({ length: 30 }, (_, index) => Buffer.alloc(index * 3000, index))
   t.strictSame((await exchange(session, '/test.Service/Take', sent)).messages, sent)
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from({ length: 200 }, (_, index) => exchange(session, echo.path, [Buffer.of(index)]))
   )
-  t.ok(answers.every(({ messages, status }, index) => status === '0' && messages[0]?.[0] === index))
+  t.ok(responses.every(({ messages, status }, index) => status === '0' && messages[0]?.[0] === index))
   t.equal(session.alpnProtocol, 'h2')
 
   session.destroy()

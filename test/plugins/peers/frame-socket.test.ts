@@ -11,42 +11,42 @@ const KiB = 1024
 function slowConnection(onFrame: (frames: FrameSocket) => void = () => {}) {
   const leaving: (() => void)[] = []
   const socket = new Duplex({ read() {}, write: (_bytes, _encoding, done) => void leaving.push(done) })
-  const heard = { frames: 0, drains: 0, isOver: false }
+  const received = { frames: 0, drains: 0, isOver: false }
   const frames = new FrameSocket(socket as unknown as Socket, {
     onFrame: () => {
-      heard.frames++
+      received.frames++
       onFrame(frames)
     },
-    onDrain: () => void heard.drains++,
+    onDrain: () => void received.drains++,
     onMalformed: () => {},
     onEnd: () => {
-      heard.isOver = true
+      received.isOver = true
     }
   })
   t.teardown(() => frames.destroy())
   const receive = (...received: readonly Buffer[]) =>
     socket.push(Buffer.concat(received.flatMap(frame => [lengthPrefix(frame), frame])))
-  return { frames, heard, leaving, receive }
+  return { frames, received, leaving, receive }
 }
 
 t.test(
   'a backpressured writer receives a drain event, regardless of what it wrote in the meantime',
   async t => {
-    const { frames, heard, leaving } = slowConnection()
+    const { frames, received, leaving } = slowConnection()
     t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), true)
     t.equal(frames.writeAll([Buffer.alloc(600 * KiB)]), false)
     leaving.shift()!()
     frames.write(encodePing())
     while (leaving.length > 0) leaving.shift()!()
     await until('all bytes are written', () => frames.unsentBytes === 0)
-    t.equal(heard.drains, 1)
+    t.equal(received.drains, 1)
   }
 )
 
 t.test('pings from a peer that does not read cannot exhaust memory', async t => {
-  const { frames, heard, leaving, receive } = slowConnection()
+  const { frames, received, leaving, receive } = slowConnection()
   receive(...Array<Buffer>(10_000).fill(encodePing()), encodeEnd())
-  await until('all pings are read', () => heard.frames === 1)
+  await until('all pings are read', () => received.frames === 1)
   t.ok(frames.unsentBytes < KiB, `${frames.unsentBytes} bytes are unsent`)
   leaving.shift()!()
   receive(encodePing())
@@ -64,8 +64,8 @@ t.test('a paused connection keeps sending pongs', async t => {
 })
 
 t.test('ignores frames after the one that closed the connection', async t => {
-  const { heard, receive } = slowConnection(frames => frames.destroy())
+  const { received, receive } = slowConnection(frames => frames.destroy())
   receive(encodeEnd(), encodeEnd())
-  await until('the connection has closed', () => heard.isOver)
-  t.equal(heard.frames, 1)
+  await until('the connection has closed', () => received.isOver)
+  t.equal(received.frames, 1)
 })

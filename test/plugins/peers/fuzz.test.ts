@@ -42,9 +42,9 @@ const stream: StreamMethod = {
 
 /** Returns the bytes of valid calls on one connection, without the handshake. */
 async function callBytes(payloadBytes: number): Promise<Buffer> {
-  const parts: Buffer[] = []
+  const buffers: Buffer[] = []
   const write = (written: readonly Buffer[]) => {
-    parts.push(...written)
+    buffers.push(...written)
     return true
   }
   const calls = new OutboundCalls({ write }, { node: 'b', log: silentLogger }, true)
@@ -61,14 +61,14 @@ async function callBytes(payloadBytes: number): Promise<Buffer> {
     else if (randomInt(2) > 0) call.cancel()
   }
   await new Promise(resolve => setImmediate(resolve))
-  return Buffer.concat(parts)
+  return Buffer.concat(buffers)
 }
 
 function framed(...frames: readonly Buffer[]): Buffer {
   return Buffer.concat(frames.flatMap(frame => [lengthPrefix(frame), frame]))
 }
 
-function greeting(lane: number): Buffer {
+function helloFrame(lane: number): Buffer {
   const address = { host: '127.0.0.1', port: 1 }
   const names = { node: 'stranger', incarnation: 1, target: 'b', targetIncarnation: 0 }
   return framed(encodeHello({ ...names, lane: lane as Lane, address, header: Buffer.alloc(3) }))
@@ -76,11 +76,11 @@ function greeting(lane: number): Buffer {
 
 /** Returns a hello followed by valid frames for its lane. */
 async function validStream(lane: number): Promise<Buffer> {
-  if (lane >= 4) return Buffer.concat([greeting(lane), await callBytes(3000), framed(encodePing())])
+  if (lane >= 4) return Buffer.concat([helloFrame(lane), await callBytes(3000), framed(encodePing())])
   if (lane === 3)
-    return Buffer.concat([greeting(lane), framed(encodeStreamChunk(Buffer.alloc(5000)), encodeEnd())])
+    return Buffer.concat([helloFrame(lane), framed(encodeStreamChunk(Buffer.alloc(5000)), encodeEnd())])
   const messages = [vote(1, 2), heartbeat(2, 3), append(1, 5, Buffer.alloc(2000)), append(3, 1)]
-  return Buffer.concat([greeting(lane), framed(...packFrames(messages))])
+  return Buffer.concat([helloFrame(lane), framed(...packFrames(messages))])
 }
 
 function mutated(bytes: Buffer): Buffer {
@@ -124,17 +124,17 @@ t.test('garbage and corrupt streams do not affect other connections', async t =>
   const a = await startNode(t, 'a', addresses)
   const b = await startNode(t, 'b', addresses)
   b.network.methods.serveNodes(() => [echo, stream])
-  const strangers = isFull ? 5000 : 600
+  const attackers = isFull ? 5000 : 600
   let isOver = false
-  let answers = 0
+  let responses = 0
   const calling = (async () => {
     while (!isOver) {
       a.transport.send('b', [vote(9, 9)])
-      const message = Buffer.alloc(100, answers)
+      const message = Buffer.alloc(100, responses)
       const options = { timeoutMs: 10_000 }
-      const answer = await callNode(a.network.calls, 'b', { path: echo.path }, message, options)
-      if (!answer.equals(message)) throw new Error('received the wrong response')
-      answers++
+      const response = await callNode(a.network.calls, 'b', { path: echo.path }, message, options)
+      if (!response.equals(message)) throw new Error('received the wrong response')
+      responses++
     }
   })()
   const attack = async () => {
@@ -155,10 +155,10 @@ t.test('garbage and corrupt streams do not affect other connections', async t =>
     setTimeout(() => socket.destroy(), 100).unref()
     await closed
   }
-  for (let i = 0; i < strangers; i += 20) await Promise.all(Array.from({ length: 20 }, attack))
+  for (let i = 0; i < attackers; i += 20) await Promise.all(Array.from({ length: 20 }, attack))
   isOver = true
   await calling
-  t.ok(answers > 50, `${answers} responses`)
+  t.ok(responses > 50, `${responses} responses`)
   t.equal(a.transport.peers[0]!.losses, 0)
   t.strictSame(a.recorder.unreachables, [])
   await until('only the connections of the legitimate peer remain', () => b.network.openConnections <= 4)

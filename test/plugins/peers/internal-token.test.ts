@@ -5,7 +5,7 @@ import { beginFrame, callNode, FrameKind, lengthPrefix } from '../../../src/peer
 import { type Addresses, startNode, until, vote } from './transports.js'
 
 /** Starts two nodes with the given tokens and reports whether a message from one reaches the other. */
-async function meeting(t: Parameters<typeof startNode>[0], callers: string[], listeners: string[]) {
+async function connectWithTokens(t: Parameters<typeof startNode>[0], callers: string[], listeners: string[]) {
   const addresses: Addresses = new Map()
   const lines: string[] = []
   const log = {
@@ -23,25 +23,25 @@ async function meeting(t: Parameters<typeof startNode>[0], callers: string[], li
 }
 
 t.test('nodes with the same internal token can communicate', async t => {
-  t.ok((await meeting(t, ['secret'], ['secret'])).hasArrived)
-  t.ok((await meeting(t, [], [])).hasArrived)
+  t.ok((await connectWithTokens(t, ['secret'], ['secret'])).hasArrived)
+  t.ok((await connectWithTokens(t, [], [])).hasArrived)
 })
 
 t.test('during token rotation, each node accepts both the old and the new token', async t => {
-  t.ok((await meeting(t, ['new', 'old'], ['old'])).hasArrived)
-  t.ok((await meeting(t, ['old'], ['new', 'old'])).hasArrived)
-  t.ok((await meeting(t, ['new'], ['new', 'old'])).hasArrived)
+  t.ok((await connectWithTokens(t, ['new', 'old'], ['old'])).hasArrived)
+  t.ok((await connectWithTokens(t, ['old'], ['new', 'old'])).hasArrived)
+  t.ok((await connectWithTokens(t, ['new'], ['new', 'old'])).hasArrived)
 })
 
 t.test('rejects a node without the internal token, and the listener logs the reason', async t => {
-  for (const [callers, listeners, words] of [
+  for (const [callers, listeners, pattern] of [
     [['wrong'], ['secret'], /caller does not have this node's internal token/],
     [[], ['secret'], /access control is disabled on this node/],
     [['secret'], [], /listener did not prove that it has the internal token/]
   ] as const) {
-    const { hasArrived, lines } = await meeting(t, [...callers], [...listeners])
+    const { hasArrived, lines } = await connectWithTokens(t, [...callers], [...listeners])
     t.notOk(hasArrived)
-    await until('the rejection is logged', () => lines.some(line => words.test(line)))
+    await until('the rejection is logged', () => lines.some(line => pattern.test(line)))
   }
 })
 
@@ -52,13 +52,13 @@ t.test('a node that has not proved the internal token cannot respond to calls', 
   message.bytes(Buffer.from('forged'))
   const end = beginFrame(FrameKind.callEnd, 16)
   end.varint(1)
-  const answer = [message, end].flatMap(writer => {
+  const response = [message, end].flatMap(writer => {
     const frame = writer.finish()
     return [lengthPrefix(frame), frame]
   })
   const impostor = createServer(socket => {
     socket.on('error', () => {})
-    socket.once('data', () => socket.write(Buffer.concat(answer)))
+    socket.once('data', () => socket.write(Buffer.concat(response)))
   })
   await new Promise<void>(resolve => impostor.listen(0, '127.0.0.1', resolve))
   t.teardown(() => impostor.close())

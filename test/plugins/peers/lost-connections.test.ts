@@ -56,7 +56,7 @@ t.test('reports an exit for a node that restarted between two connection attempt
   proxy.target = second.network.port
   proxy.breakAll()
   await until('connected to the restarted node', () => a.transport.peers[0]!.connects === 4)
-  await until('told', () => a.recorder.ends.length > 0)
+  await until('events', () => a.recorder.ends.length > 0)
   t.strictSame(a.recorder.ends, ['b'])
 })
 
@@ -176,7 +176,7 @@ t.test('reconnects immediately to a restarted node that connects first', async t
   const { port } = b.network
   await b.network.close()
   a.transport.send('b', [vote(1, 1)])
-  await until('told', () => a.recorder.ends.length > 0)
+  await until('events', () => a.recorder.ends.length > 0)
   await sleep(700) // Let the backoff grow.
   const back = await startNode(t, 'b', addresses, { port })
   const start = Date.now()

@@ -30,18 +30,18 @@ async function start(t: Test, node: string, options: Partial<PeerNetworkOptions>
     ...options
   })
   const service = new ServiceRecorder()
-  const greetings: PeerHandshake[] = []
+  const handshakes: PeerHandshake[] = []
   const connections: PeerInfo[] = []
   const echo = unaryMethod(path, request => request, { anyContext: true })
   network.methods.serveNodes(() => [echo, service.method(stream)])
-  network.onHandshake(greeting => greetings.push(greeting))
+  network.onHandshake(handshake => handshakes.push(handshake))
   network.onConnection(peer => connections.push(peer))
   await network.listen()
   t.teardown(() => network.close())
   const address = { host, port: network.port }
   const call = (target: PeerTarget, text = 'hello') =>
     callNode(network.calls, target, { path }, Buffer.from(text), { timeoutMs: 5000 }).then(String)
-  return { node, network, service, greetings, connections, warnings, address, call }
+  return { node, network, service, handshakes, connections, warnings, address, call }
 }
 
 function know(
@@ -78,7 +78,7 @@ t.test('a new node calls an address, and the callee can call it back by name', a
   const first = await start(t, 'first')
   const newcomer = await start(t, 'newcomer')
   t.equal(await newcomer.call(first.address), 'hello')
-  t.strictSame(first.greetings, [
+  t.strictSame(first.handshakes, [
     { node: 'newcomer', address: newcomer.address, cluster: undefined, target: '' }
   ])
   t.equal(await first.call('newcomer'), 'hello')
@@ -95,16 +95,16 @@ t.test('a node that is called at two of its addresses serves both calls', async 
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   const { port } = await TcpProxy.start(t, b.address.port)
-  const heard: CallRecorder[] = []
+  const received: CallRecorder[] = []
   for (const address of [b.address, { host, port }]) {
     const recorder = new CallRecorder()
-    heard.push(recorder)
+    received.push(recorder)
     a.network.calls.open(address, { path: stream }, recorder)
-    await until('the call arrives', () => b.service.calls.length === heard.length)
+    await until('the call arrives', () => b.service.calls.length === received.length)
   }
   for (const { call } of b.service.calls) call.end()
-  await until('both calls have ended', () => heard.every(({ isOver }) => isOver))
-  t.match(heard, [{ failure: undefined }, { failure: undefined }])
+  await until('both calls have ended', () => received.every(({ isOver }) => isOver))
+  t.match(received, [{ failure: undefined }, { failure: undefined }])
 })
 
 t.test('a node outside the cluster is forgotten some time after it has disconnected', async t => {
@@ -129,20 +129,20 @@ t.test('nodes of different clusters reject each other, and both sides get the re
   const b = await start(t, 'b')
   a.network.setCluster('one')
   b.network.setCluster('two')
-  const words = /Node a belongs to cluster one, but node b belongs to cluster two/
-  await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isUnprocessed: true, message: words })
-  t.match(JSON.stringify(b.warnings), words)
-  t.match(b.greetings, [{ node: 'a', cluster: 'one' }], 'the handshake is still reported')
+  const pattern = /Node a belongs to cluster one, but node b belongs to cluster two/
+  await t.rejects(a.call(b.address), { code: 'AXONIQ-1500', isUnprocessed: true, message: pattern })
+  t.match(JSON.stringify(b.warnings), pattern)
+  t.match(b.handshakes, [{ node: 'a', cluster: 'one' }], 'the handshake is still reported')
   for (let i = 0; i < 5; i++) await t.rejects(a.call(b.address))
   t.equal(b.warnings.length, 1, 'the rejection is logged once')
   b.network.setCluster(undefined)
   t.equal(await a.call(b.address), 'hello', 'a node without a cluster is accepted')
-  const heard = new CallRecorder()
-  a.network.calls.open(b.address, { path: stream }, heard)
+  const received = new CallRecorder()
+  a.network.calls.open(b.address, { path: stream }, received)
   await until('the call arrives', () => b.service.calls.length === 1)
   b.network.setCluster('two')
-  await until('the connection closes once the clusters differ', () => heard.isOver)
-  t.match(heard.failure, { error: { message: words }, isUnprocessed: false })
+  await until('the connection closes once the clusters differ', () => received.isOver)
+  t.match(received.failure, { error: { message: pattern }, isUnprocessed: false })
 })
 
 t.test('two nodes with the same name reject each other', async t => {
@@ -157,11 +157,11 @@ t.test('calls in flight to a stopping node are not served and are reported as un
   know(a.network, b)
   await a.call('b')
   const calls: CallRecorder[] = []
-  for (let turn = 0; turn < 30; turn++) {
-    if (turn === 5) void b.network.close()
-    const heard = new CallRecorder()
-    calls.push(heard)
-    a.network.calls.open('b', { path: stream }, heard)
+  for (let tick = 0; tick < 30; tick++) {
+    if (tick === 5) void b.network.close()
+    const received = new CallRecorder()
+    calls.push(received)
+    a.network.calls.open('b', { path: stream }, received)
     await nextTurn()
   }
   await until('all calls have ended', () => calls.every(({ isOver }) => isOver))
@@ -172,12 +172,12 @@ t.test('calls fail when their node exits, and succeed again after it restarts', 
   const a = await start(t, 'a')
   const b = await start(t, 'b')
   know(a.network, b)
-  const heard = new CallRecorder()
-  a.network.calls.open('b', { path: stream }, heard)
+  const received = new CallRecorder()
+  a.network.calls.open('b', { path: stream }, received)
   await until('the call arrives', () => b.service.calls.length === 1)
   await b.network.close()
-  await until('failed', () => heard.isOver)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
+  await until('failed', () => received.isOver)
+  t.match(received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
   await until('the disconnect is detected', () => a.network.peers()[0]?.isConnected === false)
   await t.rejects(a.call('b'), { code: 'AXONIQ-1500', isUnprocessed: true })
   const back = await start(t, 'b', { port: b.address.port })
@@ -189,14 +189,14 @@ t.test('calls fail when their node exits, and succeed again after it restarts', 
 t.test('delivers a response that was sent just before the node stopped', async t => {
   const a = await start(t, 'a')
   const b = await start(t, 'b')
-  const heard = new CallRecorder()
-  a.network.calls.open(b.address, { path: stream }, heard)
+  const received = new CallRecorder()
+  a.network.calls.open(b.address, { path: stream }, received)
   await until('the call arrives', () => b.service.calls.length === 1)
   b.service.calls[0]!.call.write(Buffer.from('stored'))
   b.service.calls[0]!.call.end()
   await b.network.close()
-  await until('the call has ended', () => heard.isOver)
-  t.match(heard, { messages: [Buffer.from('stored')], failure: undefined })
+  await until('the call has ended', () => received.isOver)
+  t.match(received, { messages: [Buffer.from('stored')], failure: undefined })
 })
 
 t.test('a silent node is disconnected on both sides after the configured time', async t => {
@@ -205,17 +205,17 @@ t.test('a silent node is disconnected on both sides after the configured time', 
   const b = await start(t, 'b', options)
   const proxy = await TcpProxy.start(t, b.address.port)
   know(a.network, { node: 'b', address: { host, port: proxy.port } })
-  const heard = new CallRecorder()
-  a.network.calls.open('b', { path: stream }, heard)
+  const received = new CallRecorder()
+  a.network.calls.open('b', { path: stream }, received)
   await until('the call arrives', () => b.service.calls.length === 1)
   await sleep(700)
-  t.equal(heard.isOver, false, 'an idle call stays open as long as its node is alive')
+  t.equal(received.isOver, false, 'an idle call stays open as long as its node is alive')
   const startMs = Date.now()
   proxy.swallows = true
-  await until('failed', () => heard.isOver)
+  await until('failed', () => received.isOver)
   const elapsedMs = Date.now() - startMs
   t.ok(elapsedMs < 1500, `${elapsedMs} ms`)
-  t.match(heard.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
+  t.match(received.failure, { error: { code: 'AXONIQ-1500' }, isUnprocessed: false })
   await until('the service receives the cancel', () => b.service.calls[0]!.cancelled)
 })
 

@@ -134,7 +134,7 @@ t.test('sends only the latest queued heartbeat of each group', async t => {
 t.test('reports a node without an address as unreachable, and queues nothing for it', async t => {
   const a = await startNode(t, 'a', new Map())
   a.transport.send('nobody', [append(1, 1), vote(1, 1)])
-  await until('told', () => a.recorder.unreachables.length === 1)
+  await until('events', () => a.recorder.unreachables.length === 1)
   t.strictSame(a.recorder.unreachables, [['nobody', undefined]])
   t.match(a.transport.peers[0], { queuedBytes: 0, dropped: 2, connected: false })
 })
@@ -150,7 +150,7 @@ t.test('a node rejects messages addressed to a different name or incarnation', a
   addresses.set('b', { host: '127.0.0.1', port, incarnation: 4 })
   a.transport.send('c', [vote(1, 1)])
   a.transport.send('b', [vote(1, 1)])
-  await until('told', () => a.recorder.unreachables.length === 2)
+  await until('events', () => a.recorder.unreachables.length === 2)
   t.strictSame(b.recorder.messages, [])
   t.ok(warnings.some(fields => JSON.stringify(fields).includes('"found":"b","incarnation":5')))
   addresses.set('b', { host: '127.0.0.1', port, incarnation: 5 })
@@ -168,7 +168,7 @@ t.test('notifies the sender once about messages for a former member ID', async t
   b.recorder.isMember = (group, id) => group !== 9 || id === 3
   for (let i = 0; i < 3; i++) a.transport.send('b', [append(9, i + 1), append(8, i + 1)])
   await until('the others arrive', () => b.recorder.messages.length === 3)
-  await until('told', () => warnings.length > 0)
+  await until('events', () => warnings.length > 0)
   t.strictSame(warnings, [{ node: 'b', group: 9, id: 2 }])
   t.ok(b.recorder.messages.every(({ group }) => group === 8))
   t.strictSame(a.recorder.unreachables, [['b', 9]])

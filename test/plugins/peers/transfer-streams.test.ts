@@ -6,7 +6,7 @@ import { TcpProxy } from './tcp-proxy.js'
 import { type Addresses, startNode, until, vote } from './transports.js'
 
 const MiB = 1024 * 1024
-const PIECES = 200
+const CHUNKS = 200
 
 async function pair(t: Parameters<typeof startNode>[0]) {
   const addresses: Addresses = new Map()
@@ -18,9 +18,9 @@ async function pair(t: Parameters<typeof startNode>[0]) {
 }
 
 async function collect(stream: PeerStream): Promise<Buffer[]> {
-  const pieces: Buffer[] = []
-  for await (const piece of stream) pieces.push(piece)
-  return pieces
+  const chunks: Buffer[] = []
+  for await (const chunk of stream) chunks.push(chunk)
+  return chunks
 }
 
 t.test('delivers chunks of up to 1 MiB in order in both directions, and ends on both sides', async t => {
@@ -29,9 +29,9 @@ t.test('delivers chunks of up to 1 MiB in order in both directions, and ends on 
   const sent = createHash('sha256')
   const sending = (async () => {
     for (let i = 0; i < 40; i++) {
-      const piece = Buffer.alloc(i % 4 === 0 ? MiB : i * 1000, i)
-      sent.update(piece)
-      await out.write(piece)
+      const chunk = Buffer.alloc(i % 4 === 0 ? MiB : i * 1000, i)
+      sent.update(chunk)
+      await out.write(chunk)
     }
     out.end()
   })()
@@ -41,7 +41,7 @@ t.test('delivers chunks of up to 1 MiB in order in both directions, and ends on 
   t.equal(header.toString(), 'header')
   await stream.write(Buffer.from('have'))
   const arrived = createHash('sha256')
-  for (const piece of await collect(stream)) arrived.update(piece)
+  for (const chunk of await collect(stream)) arrived.update(chunk)
   stream.end()
   await sending
   t.equal(arrived.digest('hex'), sent.digest('hex'))
@@ -53,7 +53,7 @@ t.test('a receiver that does not read applies backpressure to the sender', async
   const out = a.transport.openStream('b', Buffer.alloc(0))
   let written = 0
   const sending = (async () => {
-    for (let i = 0; i < PIECES; i++) {
+    for (let i = 0; i < CHUNKS; i++) {
       await out.write(Buffer.alloc(MiB))
       written++
     }
@@ -66,8 +66,8 @@ t.test('a receiver that does not read applies backpressure to the sender', async
     await sleep(200)
   }
   // The operating system buffers up to 37 MiB for each of the two connections.
-  t.ok(written < PIECES / 2, `${written} MiB written`)
-  t.equal((await collect(b.recorder.streams[0]!.stream)).length, PIECES)
+  t.ok(written < CHUNKS / 2, `${written} MiB written`)
+  t.equal((await collect(b.recorder.streams[0]!.stream)).length, CHUNKS)
   await sending
 })
 
@@ -77,10 +77,10 @@ t.test('a lost connection fails reads and writes on both sides', async t => {
   await out.write(Buffer.from('one'))
   await until('opened', () => b.recorder.streams.length === 1)
   const reading = collect(b.recorder.streams[0]!.stream)
-  const answers = collect(out)
+  const responses = collect(out)
   proxy.breakAll()
   await t.rejects(reading, /was interrupted/)
-  await t.rejects(answers, /lost|was interrupted/)
+  await t.rejects(responses, /lost|was interrupted/)
   await t.rejects(out.write(Buffer.from('two')), /lost|was interrupted/)
   const again = a.transport.openStream('b', Buffer.from('again'))
   again.end()
@@ -97,9 +97,9 @@ t.test('an abort on either side is an error on the other', async t => {
   await t.rejects(first.write(Buffer.alloc(1)), /changed my mind/)
   const second = a.transport.openStream('b', Buffer.alloc(0))
   await until('opened', () => b.recorder.streams.length === 2)
-  const answers = collect(second)
+  const responses = collect(second)
   b.recorder.streams[1]!.stream.abort(new Error('the disk is full'))
-  await t.rejects(answers, /the disk is full/)
+  await t.rejects(responses, /the disk is full/)
 })
 
 t.test('a stream to an unknown or stopped node fails', async t => {

@@ -13,7 +13,7 @@ import {
 } from '../../../src/peers/index.js'
 import { type Addresses, append, startNode, until, vote } from './transports.js'
 
-const greeting = {
+const helloFrame = {
   lane: Lane.bulk,
   node: 'x',
   incarnation: 1,
@@ -24,20 +24,20 @@ const greeting = {
 }
 
 /** Opens a connection on which the test can send arbitrary frames. */
-function callerOf(t: Parameters<typeof startNode>[0], port: number) {
+function connectRaw(t: Parameters<typeof startNode>[0], port: number) {
   const options = { clock: systemClock, connectTimeoutMs: 1000, keepAliveMs: 0, keepAliveTimeoutMs: 1000 }
-  const heard: { kinds: number[]; reason: string | undefined; ended: boolean } = {
+  const received: { kinds: number[]; reason: string | undefined; ended: boolean } = {
     kinds: [],
     reason: undefined,
     ended: false
   }
   const connection = new PeerConnection({ host: '127.0.0.1', port }, options, {
-    onFrame: ({ kind }) => void heard.kinds.push(kind),
+    onFrame: ({ kind }) => void received.kinds.push(kind),
     onDrain: () => {},
-    onLost: (_, reason) => Object.assign(heard, { reason, ended: true })
+    onLost: (_, reason) => Object.assign(received, { reason, ended: true })
   })
   t.teardown(() => connection.abort())
-  return { heard, connection }
+  return { received, connection }
 }
 
 t.test('rejects a connection that does not start with a hello, and sends the reason', async t => {
@@ -48,11 +48,11 @@ t.test('rejects a connection that does not start with a hello, and sends the rea
     [encodeWelcome({ node: 'x', incarnation: 1 }), /not a hello/],
     [Buffer.alloc(1100 * 1024), /not a cluster node/]
   ]
-  for (const [frame, words] of cases) {
-    const { heard, connection } = callerOf(t, b.network.port)
+  for (const [frame, pattern] of cases) {
+    const { received, connection } = connectRaw(t, b.network.port)
     connection.write(frame)
-    await until(`the connection is rejected with ${words}`, () => heard.ended)
-    t.match(heard.reason, words)
+    await until(`the connection is rejected with ${pattern}`, () => received.ended)
+    t.match(received.reason, pattern)
   }
   t.equal(b.network.inbound.refused, cases.length)
 })
@@ -63,11 +63,11 @@ t.test('a malformed frame closes only its own connection', async t => {
   const b = await startNode(t, 'b', addresses)
   a.transport.send('b', [vote(1, 1)])
   await until('a is connected', () => b.recorder.messages.length === 1)
-  const { heard, connection } = callerOf(t, b.network.port)
-  connection.write(encodeHello(greeting))
+  const { received, connection } = connectRaw(t, b.network.port)
+  connection.write(encodeHello(helloFrame))
   connection.write(Buffer.from([0x10, 4, 3, 0, 0, 0, 9, 9]))
-  await until('refused', () => heard.ended)
-  t.match(heard.reason, /malformed at byte/)
+  await until('refused', () => received.ended)
+  t.match(received.reason, /malformed at byte/)
   a.transport.send('b', [append(1, 1)])
   await until('other nodes are served', () => b.recorder.messages.length === 2)
   t.equal(a.transport.peers[0]!.losses, 0)
@@ -75,37 +75,37 @@ t.test('a malformed frame closes only its own connection', async t => {
 
 t.test('ignores frames from a newer version', async t => {
   const b = await startNode(t, 'b', new Map())
-  const { heard, connection } = callerOf(t, b.network.port)
-  connection.write(encodeHello(greeting))
+  const { received, connection } = connectRaw(t, b.network.port)
+  connection.write(encodeHello(helloFrame))
   connection.write(Buffer.from([0x1f, 99, 1, 2, 3]))
   connection.write(encodeStreamChunk(Buffer.from('not for this lane')))
-  await until('welcome', () => heard.kinds.length === 1)
-  t.equal(heard.ended, false)
+  await until('welcome', () => received.kinds.length === 1)
+  t.equal(received.ended, false)
   t.equal(b.network.inbound.refused, 0)
 })
 
 t.test('a second connection from the same node on the same lane replaces the first', async t => {
   const b = await startNode(t, 'b', new Map())
-  const first = callerOf(t, b.network.port)
-  first.connection.write(encodeHello(greeting))
-  await until('the first is accepted', () => first.heard.kinds.length === 1)
-  const second = callerOf(t, b.network.port)
-  second.connection.write(encodeHello(greeting))
-  await until('the first is closed', () => first.heard.ended)
-  t.equal(second.heard.ended, false)
+  const first = connectRaw(t, b.network.port)
+  first.connection.write(encodeHello(helloFrame))
+  await until('the first is accepted', () => first.received.kinds.length === 1)
+  const second = connectRaw(t, b.network.port)
+  second.connection.write(encodeHello(helloFrame))
+  await until('the first is closed', () => first.received.ended)
+  t.equal(second.received.ended, false)
 })
 
 t.test('closes a connection that has not completed the handshake after five seconds', async t => {
   const clock = new ManualClock()
   const b = await startNode(t, 'b', new Map(), { clock })
-  const { heard } = callerOf(t, b.network.port)
-  const other = callerOf(t, b.network.port)
-  other.connection.write(encodeHello(greeting))
-  await until('the other is accepted', () => other.heard.kinds.length === 1)
+  const { received } = connectRaw(t, b.network.port)
+  const other = connectRaw(t, b.network.port)
+  other.connection.write(encodeHello(helloFrame))
+  await until('the other is accepted', () => other.received.kinds.length === 1)
   clock.advance(5000)
-  await until('ended', () => heard.ended)
-  t.match(heard.reason, /handshake was not completed in time/)
-  t.equal(other.heard.ended, false)
+  await until('ended', () => received.ended)
+  t.match(received.reason, /handshake was not completed in time/)
+  t.equal(other.received.ended, false)
 })
 
 t.test('a caller that reaches the wrong node is notified, and disconnected if it stays', async t => {
@@ -114,7 +114,7 @@ t.test('a caller that reaches the wrong node is notified, and disconnected if it
   t.teardown(() => socket.destroy())
   socket.on('error', () => {}).resume()
   const send = (frame: Buffer) => socket.write(Buffer.concat([lengthPrefix(frame), frame]))
-  send(encodeHello({ ...greeting, target: 'c' }))
+  send(encodeHello({ ...helloFrame, target: 'c' }))
   await until('the caller is disconnected', () => {
     if (!socket.destroyed) send(encodePing())
     return socket.destroyed
@@ -135,7 +135,7 @@ t.test('idle connections from one address do not evict those from another', asyn
   for (let i = 0; i < 100; i++) dial('127.0.0.2')
   await until('the excess connections are evicted', () => b.network.inbound.refused === 37)
   t.notOk(node.closed)
-  node.write(Buffer.concat([lengthPrefix(encodeHello(greeting)), encodeHello(greeting)]))
-  const [answer] = await once(node, 'data')
-  t.ok(answer.length > 0, 'the node sends its hello and gets a response')
+  node.write(Buffer.concat([lengthPrefix(encodeHello(helloFrame)), encodeHello(helloFrame)]))
+  const [response] = await once(node, 'data')
+  t.ok(response.length > 0, 'the node sends its hello and gets a response')
 })

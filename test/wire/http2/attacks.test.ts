@@ -8,7 +8,7 @@ import {
   type RefusalReason
 } from '../../../src/wire/http2/index.js'
 import { bodyHandler, connectionOptions } from './support/body-server.js'
-import { frame, Line, postRequest, setting, uint32 } from './support/line.js'
+import { FakeSocket, frame, postRequest, setting, uint32 } from './support/fake-socket.js'
 
 /** The clock does not advance, so the rate limits never recover. */
 const options = (): ConnectionOptions => ({ ...connectionOptions(), nowMs: () => 0 })
@@ -24,7 +24,7 @@ interface Attack {
   readonly bytes: () => Buffer
   readonly ends: EndReason
   /** If true, the attacker does not read what the server sends. */
-  readonly isDeaf?: boolean
+  readonly stopsReading?: boolean
 }
 
 /** Attacks that get their connection closed, named by kind and best-known CVE. */
@@ -62,7 +62,7 @@ const attacks: Readonly<Record<string, Attack>> = {
   'unread PING acknowledgments (CVE-2019-9512)': {
     bytes: () => many(12_000, () => frame(6, 0, 0, Buffer.alloc(8))),
     ends: 'unread',
-    isDeaf: true
+    stopsReading: true
   },
   'window updates of one byte (CVE-2019-9511)': {
     bytes: () =>
@@ -85,20 +85,20 @@ const attacks: Readonly<Record<string, Attack>> = {
   }
 }
 
-for (const [name, { bytes, ends, isDeaf }] of Object.entries(attacks)) {
+for (const [name, { bytes, ends, stopsReading }] of Object.entries(attacks)) {
   t.test(`${name} close only the attacker's connection`, t => {
     const shared = options()
-    const attacker = new Line(bodyHandler, shared).greet()
-    const other = new Line(bodyHandler, shared).greet()
-    attacker.isTaking = isDeaf !== true
-    attacker.give(bytes())
+    const attacker = new FakeSocket(bodyHandler, shared).sendPreface()
+    const other = new FakeSocket(bodyHandler, shared).sendPreface()
+    attacker.completesWrites = stopsReading !== true
+    attacker.send(bytes())
     t.ok(attacker.isEnded)
     t.strictSame(
       Object.entries(shared.counters.ended).filter(([, count]) => count > 0),
       [[ends, 1]]
     )
     other.frames()
-    other.give(frame(1, 5, 1, postRequest))
+    other.send(frame(1, 5, 1, postRequest))
     t.strictSame(
       other.frames().map(({ type }) => type),
       [1, 0, 0],
@@ -110,61 +110,61 @@ for (const [name, { bytes, ends, isDeaf }] of Object.entries(attacks)) {
 
 t.test('the limits on control frames are rates, so a client can send many over a long period', t => {
   let nowMs = 0
-  const line = new Line(bodyHandler, { ...options(), nowMs: () => nowMs }).greet()
+  const socket = new FakeSocket(bodyHandler, { ...options(), nowMs: () => nowMs }).sendPreface()
   for (let second = 0; second < 30; second++) {
-    line.give(many(20, () => frame(4, 0, 0)))
+    socket.send(many(20, () => frame(4, 0, 0)))
     nowMs += 1000
   }
-  t.notOk(line.isEnded)
+  t.notOk(socket.isEnded)
   t.end()
 })
 
 t.test('a client can send a small window update for each response, as the gRPC C core does', t => {
-  const line = new Line(bodyHandler, options()).greet()
-  line.give(frame(8, 0, 0, uint32(10_000_000)))
-  line.give(
+  const socket = new FakeSocket(bodyHandler, options()).sendPreface()
+  socket.send(frame(8, 0, 0, uint32(10_000_000)))
+  socket.send(
     many(20_001, index => {
       const id = streamId(index)
       return Buffer.concat([open(index), frame(8, 0, id, uint32(5)), frame(0, 1, id)])
     })
   )
-  t.notOk(line.isEnded)
-  t.equal(line.frames().filter(({ type }) => type === 1).length, 20_001, 'all requests get a response')
+  t.notOk(socket.isEnded)
+  t.equal(socket.frames().filter(({ type }) => type === 1).length, 20_001, 'all requests get a response')
   t.end()
 })
 
 t.test('rejects HPACK bombs (CVE-2016-6581)', t => {
   const shared = options()
-  const line = new Line(bodyHandler, shared).greet()
+  const socket = new FakeSocket(bodyHandler, shared).sendPreface()
   const remembered = Buffer.concat([Buffer.of(0x40, 1, 97, 0x7f, 0x81, 0x0f), Buffer.alloc(2048, 98)])
-  line.give(frame(1, 5, 1, Buffer.concat([postRequest, remembered])))
-  line.frames()
-  line.give(frame(1, 5, 3, Buffer.concat([postRequest, Buffer.alloc(8, 0xbe)])))
-  line.give(frame(1, 5, 5, Buffer.concat([postRequest, Buffer.alloc(200, 0x90)])))
+  socket.send(frame(1, 5, 1, Buffer.concat([postRequest, remembered])))
+  socket.frames()
+  socket.send(frame(1, 5, 3, Buffer.concat([postRequest, Buffer.alloc(8, 0xbe)])))
+  socket.send(frame(1, 5, 5, Buffer.concat([postRequest, Buffer.alloc(200, 0x90)])))
   t.equal(shared.counters.refused.headers, 2, 'one for its size, and one for its number of fields')
   t.ok(
-    line.frames().every(({ type, payload }) => type === 1 && payload.toString('latin1') === '\x08\x03431'),
+    socket.frames().every(({ type, payload }) => type === 1 && payload.toString('latin1') === '\x08\x03431'),
     'with status 431'
   )
-  line.give(frame(1, 5, 7, Buffer.concat([postRequest, Buffer.of(0xbe)])))
-  t.equal(line.frames().length, 3, 'the connection stays open')
+  socket.send(frame(1, 5, 7, Buffer.concat([postRequest, Buffer.of(0xbe)])))
+  t.equal(socket.frames().length, 3, 'the connection stays open')
   t.end()
 })
 
 t.test('open requests share a memory budget with a guaranteed minimum per connection (CVE-2026-49975)', t => {
-  const occupancy = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), occupancy }
+  const memory = new MemoryBudget(1024 * 1024)
+  const shared = { ...options(), occupancy: memory }
   const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
-  const hoarder = new Line({ onRequest: () => {} }, shared).greet()
-  for (let index = 0; index < 200; index++) hoarder.give(frame(1, 4, streamId(index), headers))
+  const hoarder = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
+  for (let index = 0; index < 200; index++) hoarder.send(frame(1, 4, streamId(index), headers))
   t.ok(hoarder.connection.openStreams < 120)
   t.equal(shared.counters.refused.memory, 200 - hoarder.connection.openStreams)
-  const other = new Line({ onRequest: () => {} }, shared).greet()
-  other.give(open(0), open(1))
+  const other = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
+  other.send(open(0), open(1))
   t.equal(other.connection.openStreams, 2)
   hoarder.connection.lost()
   other.connection.lost()
-  t.equal(occupancy.bytes, 0, 'all memory is released')
+  t.equal(memory.bytes, 0, 'all memory is released')
   t.end()
 })
 
@@ -172,43 +172,43 @@ t.test(
   'unread responses apply backpressure and do not exhaust the memory of other connections (CVE-2019-9517)',
   t => {
     const shared = { ...options(), occupancy: new MemoryBudget(1024 * 1024) }
-    const answers: boolean[] = []
+    const responses: boolean[] = []
     const handler = {
       onRequest(stream: Http2Stream) {
         stream.respond(Buffer.of(0x88))
-        answers.push(stream.write(Buffer.alloc(0), Buffer.alloc(100_000)))
+        responses.push(stream.write(Buffer.alloc(0), Buffer.alloc(100_000)))
       }
     }
-    const hoarder = new Line(handler, shared).greet()
-    for (let index = 0; index < 30; index++) hoarder.give(open(index))
-    t.equal(answers.length, 12, 'about a megabyte of responses is accepted')
+    const hoarder = new FakeSocket(handler, shared).sendPreface()
+    for (let index = 0; index < 30; index++) hoarder.send(open(index))
+    t.equal(responses.length, 12, 'about a megabyte of responses is accepted')
     t.strictSame(
-      [answers[0], answers.at(-1)],
+      [responses[0], responses.at(-1)],
       [true, false],
       'a write gets backpressure once the budget is exhausted'
     )
     t.equal(shared.counters.refused.memory, 18)
-    const other = new Line(bodyHandler, shared).greet()
+    const other = new FakeSocket(bodyHandler, shared).sendPreface()
     other.frames()
-    other.give(frame(1, 5, 1, postRequest))
+    other.send(frame(1, 5, 1, postRequest))
     t.equal(other.frames().length, 3, 'another connection is served')
-    hoarder.give(frame(8, 0, 0, uint32(10_000_000)), frame(4, 0, 0, setting(4, 200_000)))
-    hoarder.give(open(30))
-    t.equal(answers.at(-1), true, 'a client that resumes reading is served again')
+    hoarder.send(frame(8, 0, 0, uint32(10_000_000)), frame(4, 0, 0, setting(4, 200_000)))
+    hoarder.send(open(30))
+    t.equal(responses.at(-1), true, 'a client that resumes reading is served again')
     t.end()
   }
 )
 
 t.test('refuses an already open request if memory has run out by the time its body arrives', t => {
-  const occupancy = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), occupancy }
-  let answers = 0
+  const memory = new MemoryBudget(1024 * 1024)
+  const shared = { ...options(), occupancy: memory }
+  let responses = 0
   const handler = {
     onRequest(stream: Http2Stream) {
       stream.listener = {
         onData() {},
         onEnd() {
-          answers++
+          responses++
           stream.respond(Buffer.of(0x88))
           stream.write(Buffer.alloc(0), Buffer.alloc(100_000))
         },
@@ -217,13 +217,13 @@ t.test('refuses an already open request if memory has run out by the time its bo
       }
     }
   }
-  const hoarder = new Line(handler, shared).greet()
-  for (let index = 0; index < 100; index++) hoarder.give(open(index))
-  for (let index = 0; index < 100; index++) hoarder.give(frame(0, 1, streamId(index), Buffer.alloc(1)))
-  t.equal(answers, 12, 'about a megabyte of responses is accepted')
+  const hoarder = new FakeSocket(handler, shared).sendPreface()
+  for (let index = 0; index < 100; index++) hoarder.send(open(index))
+  for (let index = 0; index < 100; index++) hoarder.send(frame(0, 1, streamId(index), Buffer.alloc(1)))
+  t.equal(responses, 12, 'about a megabyte of responses is accepted')
   t.equal(shared.counters.refused.memory, 88)
   hoarder.connection.lost()
-  t.equal(occupancy.bytes, 0, 'all memory is released')
+  t.equal(memory.bytes, 0, 'all memory is released')
   t.end()
 })
 
@@ -236,13 +236,13 @@ t.test('work that continues after a reset counts as an open request', t => {
     }
   }
   const shared = { ...connectionOptions({ streamsMax: 10 }), nowMs: () => 0 }
-  const line = new Line(handler, shared).greet()
-  for (let index = 0; index < 15; index++) line.give(open(index), frame(3, 0, streamId(index), uint32(8)))
+  const socket = new FakeSocket(handler, shared).sendPreface()
+  for (let index = 0; index < 15; index++) socket.send(open(index), frame(3, 0, streamId(index), uint32(8)))
   t.equal(streams.length, 10)
   const refused: Record<RefusalReason, number> = shared.counters.refused
   t.equal(refused.tooMany, 5)
   streams[0]?.release()
-  line.give(open(20))
+  socket.send(open(20))
   t.equal(streams.length, 11, 'the next request is accepted once the work has finished')
   t.end()
 })
@@ -250,25 +250,25 @@ t.test('work that continues after a reset counts as an open request', t => {
 t.test(
   'evicts the largest consumer when responses exceed the memory ceiling or keep the budget exhausted',
   async t => {
-    const occupancy = new MemoryBudget(1024 * 1024)
-    const shared = { ...options(), occupancy }
+    const memory = new MemoryBudget(1024 * 1024)
+    const shared = { ...options(), occupancy: memory }
     const holding = (bytes: number) => {
       const streams: Http2Stream[] = []
-      const line = new Line({ onRequest: stream => void streams.push(stream) }, shared).greet()
-      line.give(frame(4, 0, 0, setting(4, 0)), open(0))
+      const socket = new FakeSocket({ onRequest: stream => void streams.push(stream) }, shared).sendPreface()
+      socket.send(frame(4, 0, 0, setting(4, 0)), open(0))
       streams[0]!.write(Buffer.alloc(0), Buffer.alloc(bytes))
-      return line
+      return socket
     }
     const [large, modest] = [holding(1_000_000), holding(400_000)]
     await Promise.resolve()
     t.same([large.isEnded, modest.isEnded], [true, false], 'above the ceiling, eviction is immediate')
     const lasting = holding(700_000)
     await Promise.resolve()
-    for (const nowMs of [0, 1999]) occupancy.tick(nowMs)
+    for (const nowMs of [0, 1999]) memory.tick(nowMs)
     t.notOk(lasting.isEnded, 'below the ceiling, a client has time to read')
-    occupancy.tick(2000)
+    memory.tick(2000)
     t.same([lasting.isEnded, modest.isEnded, shared.counters.ended.memory], [true, false, 2])
-    for (const line of [large, modest, lasting]) line.connection.lost()
-    t.same([occupancy.bytes, occupancy.consumers.size], [0, 0])
+    for (const socket of [large, modest, lasting]) socket.connection.lost()
+    t.same([memory.bytes, memory.consumers.size], [0, 0])
   }
 )

@@ -5,30 +5,30 @@ import { encodeLiteralFields } from '../../../src/wire/http2/hpack/encoder-table
 import type { Http2Stream, RequestHandler, RequestHead } from '../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { connectionOptions } from './support/body-server.js'
-import { frame, Line, postRequest, type SentFrame, setting, uint32 } from './support/line.js'
+import { FakeSocket, frame, postRequest, type SentFrame, setting, uint32 } from './support/fake-socket.js'
 
 const nothing = Buffer.alloc(0)
 
 /** Echoes the body of each request, and records all events. */
 class Echo implements RequestHandler {
-  readonly told: string[] = []
+  readonly events: string[] = []
 
   onRequest(stream: Http2Stream, head: RequestHead): void {
-    const { told } = this
-    const note = (what: string) => void told.push(`${stream.id} ${what}`)
+    const { events } = this
+    const note = (what: string) => void events.push(`${stream.id} ${what}`)
     note(`${head.method} ${head.path} ${head.fields.map(({ name, value }) => `${name}=${value}`)}`)
-    const parts: Buffer[] = []
+    const bodyChunks: Buffer[] = []
     stream.listener = {
-      onData: (bytes, from, to) => void parts.push(bytes.subarray(from, to)),
+      onData: (bytes, from, to) => void bodyChunks.push(bytes.subarray(from, to)),
       onEnd() {
-        const body = Buffer.concat(parts)
+        const body = Buffer.concat(bodyChunks)
         note(`ended after ${body.toString('hex')}`)
         stream.respond(Buffer.of(0x88))
         stream.write(nothing, body)
         stream.end()
       },
       onAbort() {
-        note(`gone after ${Buffer.concat(parts).toString('hex')}`)
+        note(`gone after ${Buffer.concat(bodyChunks).toString('hex')}`)
         return false
       },
       onDrain: () => note('drain')
@@ -62,10 +62,10 @@ const conversation = Buffer.concat([
 function outcomeOf(chunks: readonly Buffer[]) {
   const echo = new Echo()
   const options = connectionOptions()
-  const line = new Line(echo, options)
-  for (const chunk of chunks) line.give(chunk)
+  const socket = new FakeSocket(echo, options)
+  for (const chunk of chunks) socket.send(chunk)
   const { ended, refused } = options.counters
-  return { told: echo.told, sent: joined(line.frames()), isEnded: line.isEnded, ended, refused }
+  return { events: echo.events, sent: joined(socket.frames()), isEnded: socket.isEnded, ended, refused }
 }
 
 /** Formats frames as text. Consecutive DATA frames of a stream are merged, because their number depends on timing. */
@@ -98,7 +98,7 @@ const sizes = fc.array(fc.oneof(fc.integer({ min: 1, max: 12 }), fc.integer({ mi
 
 t.test('a conversation has the same result regardless of how its bytes are split', t => {
   const whole = outcomeOf([conversation])
-  t.strictSame(whole.told, [
+  t.strictSame(whole.events, [
     '1 POST / a=b',
     '3 POST / a=b',
     '1 ended after 4142'.replace('4142', `4142${'01'.repeat(300)}`),
@@ -138,55 +138,55 @@ t.test('a corrupted conversation is also independent of splitting, and at worst 
 
 t.test('data respects the stream and connection windows, and streams are served round-robin', t => {
   const echo = new Echo()
-  const line = new Line(echo, connectionOptions())
-  line
-    .greet()
-    .give(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
+  const socket = new FakeSocket(echo, connectionOptions())
+  socket
+    .sendPreface()
+    .send(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
     .frames()
-  line.give(
+  socket.send(
     frame(0, 0, 1, Buffer.alloc(16_000)),
     frame(0, 0, 1, Buffer.alloc(16_000)),
     frame(0, 0, 1, Buffer.alloc(16_000))
   )
-  line.give(frame(0, 1, 1, Buffer.alloc(12_000, 1)))
-  line.give(frame(0, 0, 3, Buffer.alloc(16_000)), frame(0, 1, 3, Buffer.alloc(16_000, 3)))
-  const dataOf = (id: number, frames = line.frames()) =>
+  socket.send(frame(0, 1, 1, Buffer.alloc(12_000, 1)))
+  socket.send(frame(0, 0, 3, Buffer.alloc(16_000)), frame(0, 1, 3, Buffer.alloc(16_000, 3)))
+  const dataOf = (id: number, frames = socket.frames()) =>
     frames
       .filter(frame => frame.type === 0 && frame.id === id)
       .reduce((sum, { payload }) => sum + payload.length, 0)
-  const first = line.frames()
+  const first = socket.frames()
   t.equal(dataOf(1, first), 60_000)
   t.equal(dataOf(3, first), 5_535, 'only what is left of the connection window')
-  line.give(frame(8, 0, 3, uint32(100_000)))
+  socket.send(frame(8, 0, 3, uint32(100_000)))
   t.equal(dataOf(3), 0, 'opening the stream window alone is not enough')
-  line.give(frame(8, 0, 0, uint32(1)))
+  socket.send(frame(8, 0, 0, uint32(1)))
   t.equal(dataOf(3), 1)
-  line.give(frame(8, 0, 0, uint32(100_000)))
-  const rest = line.frames()
+  socket.send(frame(8, 0, 0, uint32(100_000)))
+  const rest = socket.frames()
   t.equal(dataOf(3, rest), 26_464)
   t.strictSame([rest.at(-1)?.type, rest.at(-1)?.flags], [0, 1], 'the last frame ends the stream')
-  t.equal(line.connection.openStreams, 0)
+  t.equal(socket.connection.openStreams, 0)
   t.end()
 })
 
 t.test('a draining connection serves requests in flight, refuses later ones, and then closes', t => {
   const echo = new Echo()
-  const line = new Line(echo, connectionOptions())
-  line
-    .greet()
-    .give(frame(1, 4, 1, postRequest))
+  const socket = new FakeSocket(echo, connectionOptions())
+  socket
+    .sendPreface()
+    .send(frame(1, 4, 1, postRequest))
     .frames()
-  line.connection.drain()
+  socket.connection.drain()
   t.strictSame(
-    line.frames().map(({ type, payload }) => [type, payload.readUInt32BE(0)]),
+    socket.frames().map(({ type, payload }) => [type, payload.readUInt32BE(0)]),
     [
       [7, 2 ** 31 - 1],
       [6, 0]
     ]
   )
-  line.give(frame(1, 5, 3, postRequest), frame(6, 1, 0, Buffer.alloc(8)), frame(1, 5, 5, postRequest))
+  socket.send(frame(1, 5, 3, postRequest), frame(6, 1, 0, Buffer.alloc(8)), frame(1, 5, 5, postRequest))
   t.strictSame(
-    line
+    socket
       .frames()
       .filter(({ type }) => type === 7 || type === 3)
       .map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
@@ -195,11 +195,11 @@ t.test('a draining connection serves requests in flight, refuses later ones, and
       [3, 5, 7]
     ]
   )
-  t.notOk(line.isEnded)
-  line.give(frame(0, 1, 1))
-  t.ok(line.isEnded)
+  t.notOk(socket.isEnded)
+  socket.send(frame(0, 1, 1))
+  t.ok(socket.isEnded)
   t.strictSame(
-    echo.told.filter(text => text.includes('ended')),
+    echo.events.filter(text => text.includes('ended')),
     ['3 ended after ', '1 ended after ']
   )
   t.end()
@@ -219,24 +219,24 @@ t.test('a paused listener receives at most one stream window, which is replenish
     }
   }
   const limits = { streamWindowBytes: 30_000, connectionWindowBytes: 100_000 }
-  const line = new Line(handler, connectionOptions(limits))
-  line
-    .greet()
-    .give(frame(1, 4, 1, postRequest))
+  const socket = new FakeSocket(handler, connectionOptions(limits))
+  socket
+    .sendPreface()
+    .send(frame(1, 4, 1, postRequest))
     .frames()
-  line.give(frame(0, 0, 1, Buffer.alloc(16_000)), frame(0, 0, 1, Buffer.alloc(14_000)))
-  t.strictSame(line.frames(), [], 'the window is not replenished')
+  socket.send(frame(0, 0, 1, Buffer.alloc(16_000)), frame(0, 0, 1, Buffer.alloc(14_000)))
+  t.strictSame(socket.frames(), [], 'the window is not replenished')
   stream?.hold(0)
   t.strictSame(
-    line.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
+    socket.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
     [[8, 1, 30_000]]
   )
-  line.give(
+  socket.send(
     frame(0, 0, 1, Buffer.alloc(16_000)),
     frame(0, 0, 1, Buffer.alloc(14_000)),
     frame(0, 0, 1, Buffer.of(1))
   )
-  const [reset] = line.frames().filter(({ type }) => type === 3)
+  const [reset] = socket.frames().filter(({ type }) => type === 3)
   t.equal(reset?.payload.readUInt32BE(0), 3, 'data beyond the window is a FLOW_CONTROL_ERROR')
   t.end()
 })
@@ -261,13 +261,13 @@ class Holder implements RequestHandler {
 
 t.test('when paused streams are reset, their share of the connection window is returned', t => {
   const limits = { streamWindowBytes: 35_000, connectionWindowBytes: 70_000 }
-  const line = new Line(new Holder(), connectionOptions(limits)).greet()
+  const socket = new FakeSocket(new Holder(), connectionOptions(limits)).sendPreface()
   for (const id of [1, 3])
-    line.give(frame(1, 4, id, postRequest), ...[15_000, 15_000, 5000].map(size => data(id, size)))
-  line.frames()
-  line.give(frame(3, 0, 1, uint32(8)), frame(3, 0, 3, uint32(8)))
+    socket.send(frame(1, 4, id, postRequest), ...[15_000, 15_000, 5000].map(size => data(id, size)))
+  socket.frames()
+  socket.send(frame(3, 0, 1, uint32(8)), frame(3, 0, 3, uint32(8)))
   t.strictSame(
-    line.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
+    socket.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
     [
       [8, 0, 35_000],
       [8, 0, 35_000]
@@ -279,13 +279,13 @@ t.test('when paused streams are reset, their share of the connection window is r
 t.test('a paused stream that holds most of the connection window does not block other streams', t => {
   const limits = { streamWindowBytes: 50_000, connectionWindowBytes: 80_000 }
   const holder = new Holder()
-  const line = new Line(holder, connectionOptions(limits)).greet()
-  line.give(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
-  line.give(...[1, 1, 1, 1, 1, 3, 3, 3].map(id => data(id, 10_000)))
-  line.frames()
+  const socket = new FakeSocket(holder, connectionOptions(limits)).sendPreface()
+  socket.send(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
+  socket.send(...[1, 1, 1, 1, 1, 3, 3, 3].map(id => data(id, 10_000)))
+  socket.frames()
   holder.streams[1]?.hold(0)
   t.strictSame(
-    line.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
+    socket.frames().map(({ type, id, payload }) => [type, id, payload.readUInt32BE(0)]),
     [
       [8, 3, 30_000],
       [8, 0, 30_000]
@@ -296,30 +296,30 @@ t.test('a paused stream that holds most of the connection window does not block 
 
 t.test('a backpressured stream receives a drain event, even after further writes', t => {
   const holder = new Holder()
-  const line = new Line(holder, connectionOptions({ streamBufferBytes: 100_000 })).greet()
-  line.give(frame(1, 4, 1, postRequest))
+  const socket = new FakeSocket(holder, connectionOptions({ streamBufferBytes: 100_000 })).sendPreface()
+  socket.send(frame(1, 4, 1, postRequest))
   const stream = holder.streams[0]!
   t.equal(stream.write(nothing, Buffer.alloc(170_000)), false)
-  line.give(frame(8, 0, 1, uint32(20_000)), frame(8, 0, 0, uint32(20_000)))
+  socket.send(frame(8, 0, 1, uint32(20_000)), frame(8, 0, 0, uint32(20_000)))
   t.equal(holder.drains, 0, 'more than half of the buffer is still full')
   t.equal(stream.write(nothing, Buffer.of(1)), false)
-  line.give(frame(8, 0, 1, uint32(100_000)), frame(8, 0, 0, uint32(100_000)))
+  socket.send(frame(8, 0, 1, uint32(100_000)), frame(8, 0, 0, uint32(100_000)))
   t.equal(holder.drains, 1)
   t.end()
 })
 
 t.test('sends the end of a response even if other streams have exhausted the connection window', t => {
   const holder = new Holder()
-  const line = new Line(holder, connectionOptions()).greet()
-  line.give(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
-  line.give(frame(8, 0, 0, uint32(128 * 1024 - 65_535)), frame(8, 0, 1, uint32(1_000_000)))
-  line.frames()
-  line.isTaking = false
+  const socket = new FakeSocket(holder, connectionOptions()).sendPreface()
+  socket.send(frame(1, 4, 1, postRequest), frame(1, 4, 3, postRequest))
+  socket.send(frame(8, 0, 0, uint32(128 * 1024 - 65_535)), frame(8, 0, 1, uint32(1_000_000)))
+  socket.frames()
+  socket.completesWrites = false
   holder.streams[0]?.write(nothing, Buffer.alloc(300_000))
   holder.streams[1]?.end(encodeLiteralFields([['grpc-status', '5']]))
-  line.take()
+  socket.completeWrites()
   t.strictSame(
-    line
+    socket
       .frames()
       .filter(({ id }) => id === 3)
       .map(({ type }) => type),
@@ -329,23 +329,23 @@ t.test('sends the end of a response even if other streams have exhausted the con
 })
 
 t.test('concurrent round trips share a ping, but later ones do not', t => {
-  const line = new Line(new Echo(), connectionOptions()).greet()
+  const socket = new FakeSocket(new Echo(), connectionOptions()).sendPreface()
   const done: number[] = []
-  const ask = (number: number) => line.connection.afterRoundTrip(() => void done.push(number))
-  const pings = () => line.frames().filter(({ type, flags }) => type === 6 && flags === 0).length
+  const ask = (number: number) => socket.connection.afterRoundTrip(() => void done.push(number))
+  const pings = () => socket.frames().filter(({ type, flags }) => type === 6 && flags === 0).length
   const pong = frame(6, 1, 0, Buffer.alloc(8))
-  line.frames()
+  socket.frames()
   ask(1)
   ask(2)
   t.equal(pings(), 1)
   ask(3)
   t.equal(pings(), 1)
-  line.give(pong)
+  socket.send(pong)
   t.same(done, [1, 2], 'the client had not received the second ping')
-  line.give(pong)
+  socket.send(pong)
   t.same(done, [1, 2, 3])
   ask(4)
-  line.connection.drain()
+  socket.connection.drain()
   t.equal(pings(), 2, 'the client must learn that no further requests are accepted')
   t.end()
 })

@@ -11,7 +11,7 @@ import {
 import { PREFACE } from '../../../src/wire/http2/protocol.js'
 import { GrpcStatus } from '../../../src/wire/index.js'
 import { connectionOptions } from './support/body-server.js'
-import { frame } from './support/line.js'
+import { frame } from './support/fake-socket.js'
 import { Random, RandomClient } from './support/random-client.js'
 
 /** A few seconds find most bugs. CI runs longer, and so should you after changing the protocol code. */
@@ -73,7 +73,7 @@ function attack(seed: number): void {
   const random = new Random(seed)
   const client = new RandomClient(random)
   const service = new RandomService(random)
-  const awaited = new ReassemblyBudget(1_000_000)
+  const reassembly = new ReassemblyBudget(1_000_000)
   let nowMs = 0
   let underWay = 0
   const sink = {
@@ -83,7 +83,7 @@ function attack(seed: number): void {
   }
   const options = {
     ...connectionOptions({ streamBufferBytes: 50_000 }),
-    awaited,
+    reassembly,
     keepAliveMs: 1000,
     keepAliveTimeoutMs: 5000,
     messageBytesMax: 4000,
@@ -107,7 +107,7 @@ function attack(seed: number): void {
   for (const call of service.working) call.release()
   assert.equal(service.open.size, 0, 'a call was not notified of its end')
   assert.equal(options.memory.bytes, 0, 'the memory of open calls was not released')
-  assert.equal(awaited.bytes, 0, 'the memory of incomplete messages was not released')
+  assert.equal(reassembly.bytes, 0, 'the memory of incomplete messages was not released')
 }
 
 function heapBytes(): number {

@@ -4,12 +4,12 @@ import { Liveness } from '../../../src/wire/http2/liveness.js'
 const options = { keepAliveMs: 1000, keepAliveTimeoutMs: 2000, prefaceTimeoutMs: 500 }
 
 /** Runs a check every 100 ms until the connection must be closed, and returns the results with their times. */
-function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[] {
+function runChecks(liveness: Liveness, fromMs: number, untilMs: number): string[] {
   const found: string[] = []
   for (let nowMs = fromMs + 100; nowMs <= untilMs; nowMs += 100) {
-    const verdict = liveness.check(nowMs)
-    if (verdict !== undefined) found.push(`${nowMs} ${verdict}`)
-    if (verdict !== undefined && verdict !== 'ping') break
+    const action = liveness.check(nowMs)
+    if (action !== undefined) found.push(`${nowMs} ${action}`)
+    if (action !== undefined && action !== 'ping') break
   }
   return found
 }
@@ -17,23 +17,23 @@ function verdicts(liveness: Liveness, fromMs: number, untilMs: number): string[]
 t.test('pings an idle client, and disconnects it if it does not respond', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasPreface = true
-  t.strictSame(verdicts(liveness, 0, 10_000), ['1000 ping', '3100 silence'])
+  t.strictSame(runChecks(liveness, 0, 10_000), ['1000 ping', '3100 silence'])
   t.end()
 })
 
 t.test('any data from the client counts as a response', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasPreface = true
-  t.strictSame(verdicts(liveness, 0, 2900), ['1000 ping'])
+  t.strictSame(runChecks(liveness, 0, 2900), ['1000 ping'])
   liveness.hasReceived = true
-  t.strictSame(verdicts(liveness, 2900, 6000), ['4000 ping'])
+  t.strictSame(runChecks(liveness, 2900, 6000), ['4000 ping'])
   t.end()
 })
 
 t.test('disconnects a client that does not send the preface, even if it sends other data', t => {
   const liveness = new Liveness(options, 0)
   liveness.hasReceived = true
-  t.strictSame(verdicts(liveness, 0, 10_000), ['600 greeting'])
+  t.strictSame(runChecks(liveness, 0, 10_000), ['600 greeting'])
   t.end()
 })
 

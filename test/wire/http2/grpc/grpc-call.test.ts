@@ -3,7 +3,7 @@ import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-ta
 import { type GrpcCall, GrpcConnection } from '../../../../src/wire/http2/index.js'
 import { PREFACE } from '../../../../src/wire/http2/protocol.js'
 import { connectionOptions } from '../support/body-server.js'
-import { frame } from '../support/line.js'
+import { frame } from '../support/fake-socket.js'
 
 const request = Buffer.concat([
   Buffer.of(0x83, 0x86),

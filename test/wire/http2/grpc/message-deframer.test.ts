@@ -29,14 +29,14 @@ function frame(message: Buffer): Buffer {
   return Buffer.concat([prefix, message])
 }
 
-function give(cutter: MessageDeframer, bytes: Buffer, sizes: readonly number[]): void {
+function feed(deframer: MessageDeframer, bytes: Buffer, sizes: readonly number[]): void {
   for (let at = 0, index = 0; at < bytes.length; index++) {
     const size = sizes.length === 0 ? bytes.length : sizes[index % sizes.length]!
     const end = Math.min(at + size, bytes.length)
-    cutter.push(bytes, at, end)
+    deframer.push(bytes, at, end)
     at = end
   }
-  cutter.end()
+  deframer.end()
 }
 
 const messages = fc.array(
@@ -54,14 +54,14 @@ t.test(
         fc.nat(3),
         async (sent, sizes, pauseEvery) => {
           const sink = new Sink()
-          const cutter = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
+          const deframer = new MessageDeframer(sink, { messageBytesMax: 300 }, 'identity')
           sink.onMessageHook = () => {
             if (pauseEvery === 0 || sink.messages.length % pauseEvery !== 0) return
-            cutter.pause()
-            setImmediate(() => cutter.resume())
+            deframer.pause()
+            setImmediate(() => deframer.resume())
           }
-          give(cutter, Buffer.concat(sent.map(frame)), sizes)
-          for (let turn = 0; sink.ends === 0 && turn < 2000; turn++)
+          feed(deframer, Buffer.concat(sent.map(frame)), sizes)
+          for (let step = 0; sink.ends === 0 && step < 2000; step++)
             await new Promise(resolve => setImmediate(resolve))
           assert.deepStrictEqual(sink.messages, sent)
           assert.equal(sink.ends, 1)
@@ -76,14 +76,14 @@ t.test(
 
 t.test('a message that arrives byte by byte is cheap to reassemble', t => {
   const sink = new Sink()
-  const cutter = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity')
+  const deframer = new MessageDeframer(sink, { messageBytesMax: 100_000 }, 'identity')
   const message = Buffer.from(Array.from({ length: 100_000 }, (_, index) => index % 251))
   const bytes = frame(message)
   const last = bytes.length - 1
   const startMs = performance.now()
-  for (let at = 0; at < last; at++) cutter.push(bytes, at, at + 1)
+  for (let at = 0; at < last; at++) deframer.push(bytes, at, at + 1)
   const takenMs = performance.now()
-  cutter.push(bytes, last, last + 1)
+  deframer.push(bytes, last, last + 1)
   t.ok(performance.now() - takenMs < takenMs - startMs)
   t.strictSame(sink.messages, [message])
   t.end()
@@ -93,7 +93,7 @@ t.test('random bytes yield messages followed by exactly one error or completion'
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), fc.integer({ min: 1, max: 100 }), (bytes, size) => {
       const sink = new Sink()
-      give(new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip'), Buffer.from(bytes), [size])
+      feed(new MessageDeframer(sink, { messageBytesMax: 50 }, 'gzip'), Buffer.from(bytes), [size])
       assert.equal(sink.ends + sink.faults.length, 1)
     }),
     { numRuns: 1000 }

@@ -1,5 +1,5 @@
 import { encodeLiteralFields } from '../../../../src/wire/http2/hpack/encoder-table.js'
-import { frame, setting, uint32 } from './line.js'
+import { frame, setting, uint32 } from './fake-socket.js'
 
 /** A seeded pseudorandom number generator (mulberry32). */
 export class Random {
@@ -88,9 +88,9 @@ export class RandomClient {
     const id = isWrong ? random.below(50) : this.#nextId
     if (!isWrong) this.#nextId += 2
     const isPadded = random.chance(10)
-    const parts = [isPadded ? Buffer.of(random.below(5)) : Buffer.alloc(0), this.#fields()]
-    if (isPadded) parts.push(Buffer.alloc(5))
-    const block = Buffer.concat(parts)
+    const buffers = [isPadded ? Buffer.of(random.below(5)) : Buffer.alloc(0), this.#fields()]
+    if (isPadded) buffers.push(Buffer.alloc(5))
+    const block = Buffer.concat(buffers)
     const flags = (isPadded ? 8 : 0) | random.below(2)
     if (isPadded || random.chance(80)) return frame(1, flags | 4, id, block)
     const cut = random.below(block.length)
@@ -108,11 +108,11 @@ export class RandomClient {
 
   #fields(): Buffer {
     const { random } = this
-    const parts = [Buffer.of(0x83, 0x86), grpcFields]
-    if (random.chance(5)) parts.unshift(Buffer.from(random.pick(['20', '3fe11f', '3f01', '2020']), 'hex'))
-    if (random.chance(20)) parts.push(encodeLiteralFields([['user-agent', 'grpc-node']]))
+    const buffers = [Buffer.of(0x83, 0x86), grpcFields]
+    if (random.chance(5)) buffers.unshift(Buffer.from(random.pick(['20', '3fe11f', '3f01', '2020']), 'hex'))
+    if (random.chance(20)) buffers.push(encodeLiteralFields([['user-agent', 'grpc-node']]))
     while (random.chance(this.#wrongPercent * 4))
-      parts.push(
+      buffers.push(
         random.pick([
           () => Buffer.of(0x80 | random.below(128)),
           () =>
@@ -127,7 +127,7 @@ export class RandomClient {
           () => random.bytes(10)
         ])()
       )
-    return Buffer.concat(parts)
+    return Buffer.concat(buffers)
   }
 
   #data(): Buffer {

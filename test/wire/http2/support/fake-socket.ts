@@ -14,13 +14,13 @@ export interface SentFrame {
 }
 
 /** An in-memory socket: `send` delivers bytes to the connection, and everything that the connection writes is recorded. */
-export class Line implements ByteSink {
+export class FakeSocket implements ByteSink {
   readonly connection: Http2Connection
   isEnded = false
   /** Whether writes complete immediately. If not, they stay pending until `completeWrites` is called. */
-  isTaking = true
+  completesWrites = true
   #written: Buffer[] = []
-  #underWay = 0
+  #pendingWrites = 0
 
   constructor(handler: RequestHandler, options: ConnectionOptions) {
     this.connection = new Http2Connection(this, handler, options)
@@ -30,8 +30,8 @@ export class Line implements ByteSink {
 
   write(bytes: Buffer): void {
     this.#written.push(Buffer.from(bytes))
-    this.#underWay++
-    if (this.isTaking) this.take()
+    this.#pendingWrites++
+    if (this.completesWrites) this.completeWrites()
   }
 
   end(): void {
@@ -39,15 +39,15 @@ export class Line implements ByteSink {
   }
 
   /** Reports all pending writes as sent. */
-  take(): void {
-    for (; this.#underWay > 0; this.#underWay--) this.connection.sent()
+  completeWrites(): void {
+    for (; this.#pendingWrites > 0; this.#pendingWrites--) this.connection.sent()
   }
 
-  greet(): this {
-    return this.give(PREFACE, frame(4, 0, 0))
+  sendPreface(): this {
+    return this.send(PREFACE, frame(4, 0, 0))
   }
 
-  give(...bytes: readonly Buffer[]): this {
+  send(...bytes: readonly Buffer[]): this {
     this.connection.receive(Buffer.concat(bytes))
     this.connection.flush()
     return this
