@@ -1,5 +1,5 @@
 import { Administration, ClusterWait } from '../../src/cluster/index.js'
-import { EventStoreToken } from '../../src/eventstore/index.js'
+import { EventStoreToken, StreamStatistics, TransformationStatistics } from '../../src/eventstore/index.js'
 import {
   Clock,
   definePlugin,
@@ -24,7 +24,16 @@ export default definePlugin({
   version: '1.0.0',
   kernel: '*',
   provides: [BrowserPages],
-  requires: [Administration, EventStoreToken, MessagingToken, NodeCalls, Clock, KernelInfo],
+  requires: [
+    Administration,
+    EventStoreToken,
+    StreamStatistics,
+    TransformationStatistics,
+    MessagingToken,
+    NodeCalls,
+    Clock,
+    KernelInfo
+  ],
   optional: [ClusterWait],
   extends: [HttpRoutes, NodeService, MetricsSource],
   register: ({ services }) => {
@@ -43,6 +52,8 @@ function assemble(services: Services) {
     administration: services.get(Administration),
     messaging: services.get(MessagingToken),
     eventStore: services.get(EventStoreToken),
+    streams: services.get(StreamStatistics),
+    transformations: services.get(TransformationStatistics),
     info: services.get(KernelInfo),
     clock: services.get(Clock),
     backupHealth: () =>

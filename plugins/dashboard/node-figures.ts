@@ -1,13 +1,11 @@
 import type { Administration, ReplicaStatus } from '../../src/cluster/index.js'
-import type { EventStore } from '../../src/eventstore/index.js'
+import type { EventStore, TransformationSummary } from '../../src/eventstore/index.js'
 import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
 import { MessageFigures } from './message-figures.js'
 import { Rates } from './rates.js'
 import type { Client, Connection, Handler, NodeProcess, PersistentStream, Store } from './state.js'
-import { streamFigures } from './stream-figures.js'
-import { readTransformations, type TransformationFigures } from './transformation-figures.js'
 
 export interface EventPosition {
   readonly context: string
@@ -22,7 +20,7 @@ export interface NodeFigures {
   readonly handlers: readonly Handler[]
   readonly stores: readonly Store[]
   readonly streams?: readonly PersistentStream[]
-  readonly transformations?: readonly TransformationFigures[]
+  readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
   /** Of the positions in the question, those in contexts that the node leads. */
@@ -33,6 +31,8 @@ export interface FigureSources {
   readonly administration: Administration
   readonly messaging: Messaging
   readonly eventStore: EventStore
+  readonly streams: () => readonly PersistentStream[]
+  readonly transformations: () => Promise<readonly TransformationSummary[]>
   readonly info: KernelInfo
   readonly clock: Clock
   /** The component `backup` of the node's health, if its plugin is loaded. */
@@ -44,6 +44,8 @@ export function nodeFigures({
   administration,
   messaging,
   eventStore,
+  streams,
+  transformations,
   info,
   clock,
   backupHealth
@@ -84,8 +86,8 @@ export function nodeFigures({
         bytes: store.state.segments.stats.bytes,
         eventsPerSecond: rates.perSecond(store, store.lastToken())
       })),
-      streams: streamFigures(eventStore.stores()),
-      transformations: await readTransformations(eventStore.stores()),
+      streams: streams(),
+      transformations: await transformations(),
       led,
       timestamps
     }

@@ -3,9 +3,14 @@
 
 import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
+import type { PersistentStream } from '../../src/eventstore/features/streams/stream-summary.js'
+import type {
+  TransformationRow,
+  TransformationSummary
+} from '../../src/eventstore/features/transformations/transformation-summary.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
 
-export type { Finding, ProcessorWarning, Severity }
+export type { Finding, PersistentStream, ProcessorWarning, Severity, TransformationRow }
 
 export interface State {
   readonly nowMs: number
@@ -91,23 +96,9 @@ export interface Transformations {
   readonly work: readonly TransformationWork[]
 }
 
-export interface TransformationRow {
-  readonly id: string
-  readonly description: string
-  readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
-  /** Of its last change, from 0. */
-  readonly sequence: number
-  /** −1 until it is applied. */
-  readonly appliedAtMs: number
-  readonly applyRequester: string
-}
-
 /** How far one node is with the transformations of a context. */
-export interface TransformationWork {
+export interface TransformationWork extends Omit<TransformationSummary, 'context' | 'newest'> {
   readonly node: string
-  readonly eventsLeft: number
-  readonly oldContent: 'kept' | 'erasing' | 'erased'
-  readonly obstacle: string | undefined
 }
 
 export interface Store {
@@ -187,28 +178,6 @@ export interface Segment {
   readonly replaying: boolean
   readonly errorState: string
   readonly behindEvents: number | undefined
-}
-
-export interface PersistentStream {
-  readonly context: string
-  readonly id: string
-  readonly name: string
-  /** With its parameters. */
-  readonly policy: string
-  readonly filter: string
-  readonly clients: number
-  readonly segmentCount: number
-  /** Events that its slowest segment has not passed. */
-  readonly lag: number
-  readonly isInError: boolean
-  /** Empty when the leader has too many to send. */
-  readonly segments: readonly {
-    readonly segment: number
-    readonly position: number
-    readonly lag: number
-    readonly clientId: string
-    readonly error: string
-  }[]
 }
 
 /** Consecutive events of a context or of an aggregate. A position is a token in a context, and a sequence number in an aggregate. */

@@ -7,8 +7,8 @@ import {
 import type { Clock } from '../../src/kernel/index.js'
 import { ALL_RIGHTS, type CallRights } from '../../src/wire/index.js'
 import type { ClusterFigures } from './cluster-figures.js'
-import type { ContextState, State } from './state.js'
-import { transformationsOf } from './transformation-figures.js'
+import type { NodeFigures } from './node-figures.js'
+import type { ContextState, State, Transformations } from './state.js'
 
 export interface StateSources {
   readonly administration: Administration
@@ -88,4 +88,19 @@ function contextState(
     mayReadEvents: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_EVENTS'),
     maySteer: rights.may(name, 'PAUSE_EVENT_PROCESSOR')
   }
+}
+
+/** The list of the leader, or else of any node, and the work of each node that has answered. */
+function transformationsOf(
+  context: string,
+  leader: string | null,
+  byNode: ReadonlyMap<string, NodeFigures>
+): Transformations | undefined {
+  const copies = [...byNode]
+    .flatMap(([node, { transformations = [] }]) =>
+      transformations.filter(each => each.context === context).map(each => ({ ...each, node }))
+    )
+    .sort((one, other) => (one.node < other.node ? -1 : 1))
+  const listing = copies.find(({ node }) => node === leader) ?? copies[0]
+  return listing && { newest: listing.newest, work: copies.map(({ newest: _, ...work }) => work) }
 }

@@ -3,11 +3,11 @@ import { join } from 'node:path'
 import {
   type AppendLimits,
   assembleEventStore,
-  EventSelector,
   type EventStoreOptions,
   EventStoreToken,
   Sequencer,
-  type StreamOptions
+  StreamStatistics,
+  TransformationStatistics
 } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -20,70 +20,64 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { FileSystem, journalDirectory, KeyValueStore } from '../../src/storage/index.js'
-import { GrpcService, MemoryQuota, messageBytesMax } from '../../src/wire/grpc/index.js'
+import { GrpcService, LocalCallRoutes, MemoryQuota, messageBytesMax } from '../../src/wire/grpc/index.js'
 import { createInterception } from '../../src/wire/index.js'
-import { dcbService } from './dcb/dcb-service.js'
+import { readDcbOptions, registerDcb } from './dcb/index.js'
 import { eventService } from './event-service.js'
 import { eventStoreHealth } from './health.js'
 import { eventStoreMetrics } from './metrics.js'
 import { ReadLimits } from './read-limits.js'
 import { schedulerService } from './scheduler-service.js'
-import { streamService } from './streams/stream-service.js'
-import { transformationService } from './transformations/transformation-service.js'
+import type { FeatureSetup } from './service-options.js'
+import { readStreamOptions, registerStreams } from './streams/index.js'
+import { registerTransformations } from './transformations/index.js'
 
 const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
-/** Without this pause, a busy persistent stream would sync the journal for nearly every acknowledgement. */
-const PROGRESS_PAUSE_MS = 10
 
 /**
- * The gRPC services, health and metrics of event store and scheduler. The plugin `cluster` opens the event store, because it knows the
+ * The gRPC services, health and metrics of the event store. The plugin `cluster` opens the event store, because it knows the
  * contexts.
  */
 export default definePlugin({
   name: 'eventstore',
   version: '1.0.0',
   kernel: '*',
-  provides: [EventStoreToken],
+  provides: [EventStoreToken, StreamStatistics, TransformationStatistics],
   requires: [Sequencer, KeyValueStore, FileSystem, Clock, Logger, Fatal],
-  extends: [GrpcService, HealthCheck, MetricsSource],
+  extends: [GrpcService, LocalCallRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {
     const budget = new MemoryQuota(RECEIVE_BYTES_MAX)
     const readLimits = new ReadLimits()
     services.bind(EventStoreToken, bound =>
       assembleEventStore(
-        { ...optionsOf(settings), streams: streamOptionsOf(settings, bound) },
+        { ...optionsOf(settings), streams: readStreamOptions(settings, bound) },
         portsOf(bound)
       )
     )
-    for (const service of [eventService, dcbService])
-      services.add(GrpcService, bound =>
-        service(bound.get(EventStoreToken), {
-          clock: bound.get(Clock),
-          stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
-          budget,
-          readLimits,
-          limits: limitsOf(settings),
-          interception: createInterception(bound, settings),
-          messageBytesMax: messageBytesMax(settings)
-        })
-      )
-    services.add(GrpcService, bound =>
-      schedulerService(bound.get(EventStoreToken), {
+    const setup: FeatureSetup = {
+      services,
+      settings,
+      serviceOptions: bound => ({
+        clock: bound.get(Clock),
+        stallTimeoutMs: settings.number(`${PREFIX}.event.aggregate.timeout`),
+        budget,
+        readLimits,
+        limits: limitsOf(settings),
         interception: createInterception(bound, settings),
         messageBytesMax: messageBytesMax(settings)
-      })
-    )
-    services.add(GrpcService, bound =>
-      streamService(bound.get(EventStoreToken), { clock: bound.get(Clock), readLimits })
-    )
-    services.add(GrpcService, bound =>
-      transformationService(bound.get(EventStoreToken), {
-        isEnabled: settings.boolean(`${PREFIX}.event-transformation.enabled`),
-        interception: createInterception(bound, settings),
-        messageBytesMax: messageBytesMax(settings)
-      })
-    )
+      }),
+      addContextMetrics: metrics =>
+        services.add(MetricsSource, bound => ({
+          *measurements() {
+            for (const store of bound.get(EventStoreToken).stores())
+              yield* metrics(store, { context: store.name })
+          }
+        }))
+    }
+    for (const service of [eventService, schedulerService])
+      services.add(GrpcService, bound => service(bound.get(EventStoreToken), setup.serviceOptions(bound)))
+    for (const register of [registerDcb, registerStreams, registerTransformations]) register(setup)
     services.add(HealthCheck, bound => eventStoreHealth(bound.get(EventStoreToken)))
     services.add(MetricsSource, () => readLimits)
     services.add(MetricsSource, bound =>
@@ -110,12 +104,7 @@ function optionsOf(settings: Settings): EventStoreOptions {
     },
     unwrittenBytesMax: settings.number('myelin.event.unwritten-bytes-max'),
     limits: limitsOf(settings),
-    tags: {
-      eventTagsMax: settings.number('myelin.dcb.max-tags-per-event'),
-      transactionTagsMax: settings.number('myelin.dcb.max-tags-per-transaction'),
-      tagBytesMax: settings.number('myelin.dcb.max-tag-size'),
-      criteriaTermsMax: settings.number('myelin.dcb.max-criteria-terms')
-    },
+    tags: readDcbOptions(settings),
     tracker: {
       newPermitsTimeoutMs: settings.number(`${PREFIX}.new-permits-timeout`),
       blacklistedSendAfter: settings.number(`${PREFIX}.blacklisted-send-after`)
@@ -133,19 +122,6 @@ function optionsOf(settings: Settings): EventStoreOptions {
       bytesPerSecondMax: settings.number('myelin.scrub.rate-max')
     },
     repairWaitMs: settings.number('myelin.event.secondary-timeout')
-  }
-}
-
-function streamOptionsOf(settings: Settings, services: Services): StreamOptions {
-  const isBuffered = settings.boolean(`${PREFIX}.streams.buffer-progress`)
-  return {
-    streamsMax: settings.number('myelin.streams.streams-max'),
-    segmentsMax: settings.number('myelin.streams.segments-max'),
-    clientsMax: settings.number('myelin.streams.clients-max'),
-    closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
-    lostClientMs: settings.number('myelin.streams.lost-client-wait'),
-    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_PAUSE_MS,
-    selector: services.all(EventSelector)[0]
   }
 }
 

@@ -10,9 +10,6 @@ import {
   timer
 } from '../../src/kernel/index.js'
 import type { MemoryQuota } from '../../src/wire/grpc/index.js'
-import { dcbMetrics } from './dcb/dcb-metrics.js'
-import { streamMetrics } from './streams/stream-metrics.js'
-import { transformationMetrics } from './transformations/transformation-metrics.js'
 
 /** Metrics of each context, and of the components that all contexts share. */
 export function eventStoreMetrics(
@@ -25,11 +22,8 @@ export function eventStoreMetrics(
       for (const store of eventStore.stores()) {
         const tags = { context: store.name }
         yield* operations(store, tags)
-        yield* streamMetrics(store, tags)
         if (withOldNames) yield* oldNames(store, tags)
         yield* storage(store, tags)
-        yield* transformationMetrics(store, tags)
-        if (store.options.dcb) yield* dcbMetrics(store, tags)
       }
       yield gauge('myelin.event.receiving', 'Transactions being received', budget.usedBytes, {}, 'bytes')
       yield* indexes(eventStore)

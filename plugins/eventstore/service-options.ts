@@ -1,5 +1,5 @@
-import type { AppendLimits } from '../../src/eventstore/index.js'
-import type { Clock } from '../../src/kernel/index.js'
+import type { AppendLimits, ContextStore } from '../../src/eventstore/index.js'
+import type { Clock, Measurement, ServiceRegistry, Services, Settings, Tags } from '../../src/kernel/index.js'
 import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 import type { Interception } from '../../src/wire/index.js'
 import { ServerError } from '../../src/wire/index.js'
@@ -32,4 +32,13 @@ export function checkReadable(event: Buffer, messageBytesMax: number): void {
     'AXONIQ-2001',
     `An event may have at most ${bytesMax} bytes, this one has ${event.length}: with its token it would not fit in a message of a reader (axoniq.axonserver.max-message-size)`
   )
+}
+
+/** What the directory of a feature receives to register its services. */
+export interface FeatureSetup {
+  readonly services: ServiceRegistry
+  readonly settings: Settings
+  readonly serviceOptions: (bound: Services) => EventServiceOptions
+  /** Adds metrics that each open context has. */
+  readonly addContextMetrics: (metrics: (store: ContextStore, tags: Tags) => Iterable<Measurement>) => void
 }

@@ -1,11 +1,10 @@
 import { Clock, definePlugin } from '../../src/kernel/index.js'
-import { LocalCalls } from '../../src/wire/grpc/index.js'
+import { LocalCallRoutes, LocalCalls } from '../../src/wire/grpc/index.js'
 import { HttpRoutes } from '../../src/wire/index.js'
 import { appendRoutes } from './append-routes.js'
 import { dispatchRoutes } from './dispatch-routes.js'
 import { readRoutes } from './read-routes.js'
 import { searchRoute } from './search-route.js'
-import { streamRoutes } from './stream-routes.js'
 
 /** Events, snapshots, searches, commands and queries over HTTP. Each route translates to a gRPC method of this node. */
 export default definePlugin({
@@ -16,8 +15,8 @@ export default definePlugin({
   extends: [HttpRoutes],
   register: ({ services }) => {
     services.add(HttpRoutes, bound => ({
-      routes: [readRoutes, appendRoutes, searchRoute, streamRoutes, dispatchRoutes].flatMap(routes =>
-        routes(bound.get(LocalCalls), bound.get(Clock))
+      routes: [readRoutes, appendRoutes, searchRoute, ...bound.all(LocalCallRoutes), dispatchRoutes].flatMap(
+        routes => routes(bound.get(LocalCalls), bound.get(Clock))
       )
     }))
   }

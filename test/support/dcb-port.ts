@@ -1,4 +1,4 @@
-import { dcbService } from '../../plugins/eventstore/dcb/dcb-service.js'
+import { dcbService } from '../../plugins/eventstore/dcb/index.js'
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
 import type { EventServiceOptions } from '../../plugins/eventstore/service-options.js'
 import type { EventStore } from '../../src/eventstore/index.js'

@@ -1,5 +1,6 @@
 import { token } from '../../kernel/index.js'
 import type { CallRights } from '../access/call-rights.js'
+import type { HttpRoute } from '../http/http-routes.js'
 
 /** The caller on whose behalf an in-process call is made. An `HttpRequest` satisfies this interface. */
 export interface LocalCaller {
@@ -22,3 +23,9 @@ export interface LocalCalls {
 }
 
 export const LocalCalls = token<LocalCalls>('wire/LocalCalls@1')
+
+/**
+ * An extension point for HTTP routes that translate to the gRPC methods of the contributing plugin. The plugin `rest-messages` serves them,
+ * so a node without that plugin has none of them.
+ */
+export const LocalCallRoutes = token<(calls: LocalCalls) => HttpRoute[]>('wire/LocalCallRoutes@1')

@@ -1,3 +1,4 @@
+import { token } from '../../../kernel/index.js'
 import type {
   InitializationProperties,
   ResetStreamConfiguration
@@ -21,6 +22,7 @@ import {
   StreamState
 } from './stream-state.js'
 import { type StreamStatus, streamStatuses } from './stream-status.js'
+import type { PersistentStream } from './stream-summary.js'
 
 /** The Java connector sends this initial position for "only events from now on". */
 const HEAD = -99
@@ -239,3 +241,6 @@ export const streamFeature = defineFeature({
     new StreamCalls(store, state, needs.options),
   lead: ({ api }) => api.lead()
 })
+
+/** Summarizes the streams of the contexts that this node leads, for the dashboard. */
+export const StreamStatistics = token<() => PersistentStream[]>('eventstore/StreamStatistics@1')

@@ -2,17 +2,7 @@ import type { StoreCore } from '../../core/feature.js'
 import type { Deliveries } from './delivery/deliveries.js'
 import type { StreamDefinition } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
-
-export interface SegmentStatus {
-  readonly segment: number
-  /** Stored token up to which its events are handled. */
-  readonly position: number
-  /** Events of the context that it has not passed yet, those of other segments included. */
-  readonly lag: number
-  /** Empty: no client has it. */
-  readonly clientId: string
-  readonly error: string
-}
+import type { SegmentStatus } from './stream-summary.js'
 
 export interface StreamStatus extends StreamDefinition {
   readonly id: string

@@ -1,4 +1,4 @@
-import { sleep, type Throttle } from '../../../kernel/index.js'
+import { sleep, type Throttle, token } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import type { StateCore, StoreCore } from '../../core/feature.js'
 import { defineFeature } from '../../core/feature.js'
@@ -18,6 +18,7 @@ import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from
 import type { TransformationStateNeeds } from './transformation-state.js'
 import { type SavedTransformations, TransformationState } from './transformation-state.js'
 import { TransformationKey } from './transformation-store.js'
+import type { TransformationSummary } from './transformation-summary.js'
 
 /** event.proto, `TransformRequest` */
 export interface ChangeRequest {
@@ -208,3 +209,8 @@ export const transformationFeature = defineFeature({
   },
   removeFiles: removeNewFile
 })
+
+/** Summarizes the transformations of the contexts on this node that have had any, for the dashboard. */
+export const TransformationStatistics = token<() => Promise<TransformationSummary[]>>(
+  'eventstore/TransformationStatistics@1'
+)

@@ -1,19 +1,19 @@
-import { ContextHeader, Type } from '../../src/api/index.js'
+import { ContextHeader, Type } from '../../../src/api/index.js'
 import {
   DeleteStreamRequest,
   type ResetStreamConfiguration,
   ResetStreamRequest,
   StreamStatus,
   UpdateStreamRequest
-} from '../../src/wire/generated/persistent-streams.js'
-import type { LocalCaller, LocalCalls } from '../../src/wire/grpc/index.js'
+} from '../../../src/wire/generated/persistent-streams.js'
+import type { LocalCaller, LocalCalls } from '../../../src/wire/grpc/index.js'
 import {
   BadRequest,
   decodeMessage,
   defineRoute,
   encodeMessage,
   type HttpRoute
-} from '../../src/wire/index.js'
+} from '../../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const INT32_MAX = 2 ** 31 - 1

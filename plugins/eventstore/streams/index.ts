@@ -1,0 +1,33 @@
+import type { StreamOptions } from '../../../src/eventstore/index.js'
+import { EventSelector, EventStoreToken, StreamStatistics } from '../../../src/eventstore/index.js'
+import type { Services, Settings } from '../../../src/kernel/index.js'
+import { GrpcService, LocalCallRoutes } from '../../../src/wire/grpc/index.js'
+import type { FeatureSetup } from '../service-options.js'
+import { streamRoutes } from './stream-routes.js'
+import { streamService } from './stream-service.js'
+import { streamMetrics, streamStatistics } from './stream-statistics.js'
+
+const PREFIX = 'axoniq.axonserver'
+/** Without this pause, a busy persistent stream would sync the journal for nearly every acknowledgement. */
+const PROGRESS_PAUSE_MS = 10
+
+/** Registers the gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
+export function registerStreams({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
+  services.add(GrpcService, bound => streamService(bound.get(EventStoreToken), serviceOptions(bound)))
+  services.add(LocalCallRoutes, () => streamRoutes)
+  addContextMetrics(streamMetrics)
+  services.bind(StreamStatistics, bound => () => streamStatistics(bound.get(EventStoreToken).stores()))
+}
+
+export function readStreamOptions(settings: Settings, services: Services): StreamOptions {
+  const isBuffered = settings.boolean(`${PREFIX}.streams.buffer-progress`)
+  return {
+    streamsMax: settings.number('myelin.streams.streams-max'),
+    segmentsMax: settings.number('myelin.streams.segments-max'),
+    clientsMax: settings.number('myelin.streams.clients-max'),
+    closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
+    lostClientMs: settings.number('myelin.streams.lost-client-wait'),
+    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_PAUSE_MS,
+    selector: services.all(EventSelector)[0]
+  }
+}
