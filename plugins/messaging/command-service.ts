@@ -4,7 +4,7 @@ import { CommandSubscription } from '../../src/wire/generated/command.js'
 import type { GrpcService } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type Interception } from '../../src/wire/index.js'
 import { type HandlerProtocol, serveHandler } from './handler-protocol.js'
-import { interceptedCommand } from './intercepted-methods.js'
+import { interceptCommand } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 /** command.proto, `CommandProviderOutbound`. */
@@ -37,7 +37,7 @@ export function commandService(
         kind: 'unary',
         operation: 'DISPATCH_COMMAND',
         handle: (received, call) => {
-          const command = interceptedCommand(received, call, interception.command)
+          const command = interceptCommand(received, call, interception.command)
           if (command === undefined) return
           const pending = messaging.commands.dispatch(call.context, command, response => call.reply(response))
           if (pending !== undefined) call.onCancel(() => messaging.commands.abandon(pending))

@@ -14,7 +14,7 @@ export function logConnections({ clients, platform }: Messaging, log: Logger): v
       )
   })
   platform.addListener({
-    clientSilent: ({ componentName, clientId, context }, timeoutMs) =>
+    clientTimedOut: ({ componentName, clientId, context }, timeoutMs) =>
       log.info(
         `Application inactivity timeout: ${componentName}, clientId = ${clientId}, context = ${context}: no heartbeat in ${timeoutMs} ms`
       ),

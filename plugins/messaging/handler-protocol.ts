@@ -7,7 +7,7 @@ import {
   InstructionStream,
   type InstructionStreamOptions
 } from './instruction-stream.js'
-import type { KeptInstructions } from './kept-instructions.js'
+import type { RetainedInstructions } from './retained-instructions.js'
 
 /** Field numbers that `CommandProviderOutbound` and `QueryProviderOutbound` have in common. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, flowControl: 3, response: 4 }
@@ -31,14 +31,14 @@ export function serveHandler<S extends HandlerStream>(
   { nodeName, log }: ServeOptions
 ): StreamListener {
   const { fields } = protocol
-  const process = (field: number, request: Buffer, kept: KeptInstructions): boolean => {
+  const process = (field: number, request: Buffer, retained: RetainedInstructions): boolean => {
     switch (field) {
       case FIELDS.response:
         stream.respond(request)
         return true
       case FIELDS.flowControl: {
         const { clientId, permits } = decodeMessage(FlowControl, request)
-        kept.identify(request)
+        retained.identify(request)
         stream.addPermits(clientId, permits)
         return true
       }
@@ -46,14 +46,14 @@ export function serveHandler<S extends HandlerStream>(
         const subscription = protocol.decodeSubscription(request)
         stream.subscribe(subscription)
         // A repeated command subscription replaces the previous one, whereas a repeated query subscription adds a result name.
-        if (stream.kind === 'command') kept.replace(subscription.name, request)
-        else kept.add(subscription.name, request)
+        if (stream.kind === 'command') retained.replace(subscription.name, request)
+        else retained.add(subscription.name, request)
         return true
       }
       case FIELDS.unsubscribe: {
         const { name } = protocol.decodeSubscription(request)
         stream.unsubscribe(name)
-        kept.remove(name)
+        retained.remove(name)
         return true
       }
       default:

@@ -8,7 +8,7 @@ const UNREAD_ACKS_MAX = 1000
 /** Acknowledges the instructions on one stream as received, failed or unsupported. Instructions without an id are not acknowledged. */
 export class InstructionAcks {
   #unread = 0
-  #isBehind = false
+  #hasBackpressure = false
 
   constructor(
     private readonly call: StreamCall,
@@ -46,16 +46,16 @@ export class InstructionAcks {
 
   /** Resumes reading, if it was paused, after the transport has drained. */
   resume(): void {
-    if (!this.#isBehind) return
+    if (!this.#hasBackpressure) return
     if (this.#unread >= UNREAD_ACKS_MAX) this.call.resume()
-    this.#isBehind = false
+    this.#hasBackpressure = false
     this.#unread = 0
   }
 
   #send(ack: InstructionAck): void {
     if (!this.call.write(wrapMessage(this.ackField, encodeMessage(InstructionAck, ack))))
-      this.#isBehind = true
-    if (!this.#isBehind) return
+      this.#hasBackpressure = true
+    if (!this.#hasBackpressure) return
     this.#unread++
     if (this.#unread === UNREAD_ACKS_MAX) this.call.pause()
   }

@@ -3,11 +3,11 @@ import { InstructionAck } from '../../src/wire/generated/common.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, scanEnvelope } from '../../src/wire/index.js'
 import { InstructionAcks } from './instruction-acks.js'
-import { KeptInstructions } from './kept-instructions.js'
-import { MessageFaults } from './message-faults.js'
+import { MessageErrorLog } from './message-error-log.js'
+import { RetainedInstructions } from './retained-instructions.js'
 
 /** The object in `src/messaging` that represents a client's stream. */
-export interface InstructedStream {
+export interface ClientStream {
   readonly clientId: string
   resume(): void
   /** Cleans up after the connection has been lost. */
@@ -26,27 +26,27 @@ export interface InstructionFields {
 
 export interface InstructionStreamOptions {
   readonly call: StreamCall
-  readonly stream: InstructedStream
+  readonly stream: ClientStream
   readonly fields: InstructionFields
   readonly nodeName: string
   readonly log: Logger
   /** The kind of client, for log messages; for example `command handler`. */
   readonly sender: string
   /** Processes the `oneof` member with the number `field`. Returns false if the field is unknown. */
-  readonly process: (field: number, request: Buffer, kept: KeptInstructions) => boolean
+  readonly process: (field: number, request: Buffer, retained: RetainedInstructions) => boolean
 }
 
 /** Receives and acknowledges the instructions on a command, query or platform stream. */
 export class InstructionStream implements StreamListener {
   readonly #acks: InstructionAcks
-  readonly #kept: KeptInstructions
-  readonly #faults: MessageFaults
+  readonly #retained: RetainedInstructions
+  readonly #errorLog: MessageErrorLog
 
   constructor(private readonly options: InstructionStreamOptions) {
     const { call, fields, nodeName, log, sender } = options
     this.#acks = new InstructionAcks(call, fields.outboundAck, nodeName)
-    this.#kept = new KeptInstructions(call)
-    this.#faults = new MessageFaults(log, `failed to process a message from a ${sender}`)
+    this.#retained = new RetainedInstructions(call)
+    this.#errorLog = new MessageErrorLog(log, `failed to process a message from a ${sender}`)
   }
 
   /** Processes one message. An error affects only that message, and the stream stays open. */
@@ -57,7 +57,7 @@ export class InstructionStream implements StreamListener {
       id = instructionId
       this.#receive(field, message.subarray(start, end), id)
     } catch (error) {
-      this.#faults.report(error, this.options.call.context, this.options.stream.clientId)
+      this.#errorLog.report(error, this.options.call.context, this.options.stream.clientId)
       this.#acks.failed(id, error)
     }
   }
@@ -81,7 +81,7 @@ export class InstructionStream implements StreamListener {
    */
   #receive(field: number, request: Buffer, instructionId: string): void {
     if (field === this.options.fields.ack) this.#logAck(decodeMessage(InstructionAck, request))
-    if (this.options.process(field, request, this.#kept)) this.#acks.received(instructionId)
+    if (this.options.process(field, request, this.#retained)) this.#acks.received(instructionId)
     else this.#acks.unsupported(instructionId)
   }
 

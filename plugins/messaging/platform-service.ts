@@ -1,11 +1,11 @@
 import type { Logger } from '../../src/kernel/index.js'
-import { type ClientSession, type Messaging, platformInfo } from '../../src/messaging/index.js'
+import { type ClientSession, encodePlatformInfo, type Messaging } from '../../src/messaging/index.js'
 import { InstructionAck, InstructionResult } from '../../src/wire/generated/common.js'
 import { ClientIdentification, EventProcessorInfo } from '../../src/wire/generated/control.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { InstructionStream } from './instruction-stream.js'
-import type { KeptInstructions } from './kept-instructions.js'
+import type { RetainedInstructions } from './retained-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
 /** control.proto, `PlatformInboundInstruction` (sent by clients). `outboundAck` is `PlatformOutboundInstruction.ack`. */
@@ -37,7 +37,7 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
         },
         handle: (request, call) => {
           call.rights.check(call.context)
-          call.reply(placeClient(messaging, call.context, decodeMessage(ClientIdentification, request)))
+          call.reply(directClient(messaging, call.context, decodeMessage(ClientIdentification, request)))
         }
       },
       {
@@ -50,14 +50,14 @@ export function platformService(messaging: Messaging, log: Logger): GrpcService 
   }
 }
 
-function placeClient(
+function directClient(
   { node, placement }: Messaging,
   context: string,
   { componentName, tags }: ClientIdentification
 ): Buffer {
-  const best = placement.place(context, { componentName, tags: new Map(Object.entries(tags)) })
-  const isHere = best === undefined || best.name === node.name
-  return platformInfo(isHere ? node : best, isHere)
+  const best = placement.assignNode(context, { componentName, tags: new Map(Object.entries(tags)) })
+  const isLocal = best === undefined || best.name === node.name
+  return encodePlatformInfo(isLocal ? node : best, isLocal)
 }
 
 /** Opens the platform stream of a client. */
@@ -70,12 +70,17 @@ function openStream(call: StreamCall, { platform, node }: Messaging, log: Logger
     nodeName: node.name,
     log,
     sender: 'client',
-    process: (field, request, kept) => receive(session, kept, field, request)
+    process: (field, request, retained) => receive(session, retained, field, request)
   })
 }
 
 /** Applies an instruction to the session. Returns false if the instruction is unknown. */
-function receive(session: ClientSession, kept: KeptInstructions, field: number, request: Buffer): boolean {
+function receive(
+  session: ClientSession,
+  retained: RetainedInstructions,
+  field: number,
+  request: Buffer
+): boolean {
   switch (field) {
     case FIELDS.heartbeat:
       session.heartbeat()
@@ -83,11 +88,11 @@ function receive(session: ClientSession, kept: KeptInstructions, field: number, 
     case FIELDS.eventProcessorInfo: {
       const info = decodeMessage(EventProcessorInfo, request)
       session.processorInfo(info)
-      kept.replace(info.processorName, request)
+      retained.replace(info.processorName, request)
       return true
     }
     case FIELDS.register:
-      kept.identify(request)
+      retained.identify(request)
       register(session, decodeMessage(ClientIdentification, request))
       return true
     case FIELDS.ack:

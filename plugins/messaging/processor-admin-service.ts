@@ -43,28 +43,30 @@ export function processorAdminService({ processors, processorBalancer }: Messagi
       action('MergeEventProcessor', 'MERGE_EVENT_PROCESSOR_SEGMENTS', processor =>
         processors.merge(processor)
       ),
-      single('MoveEventProcessorSegment', 'MOVE_EVENT_PROCESSOR_SEGMENT', async (request, call) => {
+      unary('MoveEventProcessorSegment', 'MOVE_EVENT_PROCESSOR_SEGMENT', async (request, call) => {
         const { eventProcessor, segment, targetClientId } = decodeMessage(MoveSegment, request)
-        return actionResult(await processors.move(identityOf(eventProcessor, call), segment, targetClientId))
+        return actionResult(
+          await processors.move(resolveProcessor(eventProcessor, call), segment, targetClientId)
+        )
       }),
-      many('GetAllEventProcessors', 'GET_EVENT_PROCESSORS', async (_request, call) =>
+      serverStream('GetAllEventProcessors', 'GET_EVENT_PROCESSORS', async (_request, call) =>
         visible(await processors.list(), call).map(encode)
       ),
-      many('GetEventProcessorsByComponent', 'GET_EVENT_PROCESSORS', async (request, call) => {
+      serverStream('GetEventProcessorsByComponent', 'GET_EVENT_PROCESSORS', async (request, call) => {
         const { component } = decodeMessage(Component, request)
         return visible(await processors.ofComponent(component), call).map(encode)
       }),
-      many('LoadBalanceProcessor', 'REBALANCE_PROCESSOR', async (request, call) => {
+      serverStream('LoadBalanceProcessor', 'REBALANCE_PROCESSOR', async (request, call) => {
         const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
-        await processors.balance(identityOf(processor, call), strategy)
+        await processors.balance(resolveProcessor(processor, call), strategy)
         return []
       }),
-      many('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async (request, call) => {
+      serverStream('SetAutoLoadBalanceStrategy', 'SET_EVENT_PROCESSOR_STRATEGY', async (request, call) => {
         const { processor, strategy } = decodeMessage(LoadBalanceRequest, request)
-        await processorBalancer.setStrategy(identityOf(processor, call), strategy)
+        await processorBalancer.setStrategy(resolveProcessor(processor, call), strategy)
         return []
       }),
-      many('GetBalancingStrategies', 'GET_EVENT_PROCESSORS_STRATEGIES', async () =>
+      serverStream('GetBalancingStrategies', 'GET_EVENT_PROCESSORS_STRATEGIES', async () =>
         BALANCING_STRATEGIES.map(({ name, label }) =>
           encodeMessage(LoadBalancingStrategy, { strategy: name, label })
         )
@@ -78,13 +80,13 @@ function action(
   operation: Operation,
   perform: (processor: ProcessorIdentity) => Promise<InstructionOutcome>
 ): GrpcMethod {
-  return single(method, operation, async (request, call) =>
-    actionResult(await perform(identityOf(decodeMessage(EventProcessorIdentifier, request), call)))
+  return unary(method, operation, async (request, call) =>
+    actionResult(await perform(resolveProcessor(decodeMessage(EventProcessorIdentifier, request), call)))
   )
 }
 
 /** Defines a unary method. It sets `anyContext`, because the request itself names its context. */
-function single(
+function unary(
   method: string,
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
@@ -92,7 +94,7 @@ function single(
   return unaryMethod(`${SERVICE}/${method}`, handler, { anyContext: true, operation })
 }
 
-function many(
+function serverStream(
   method: string,
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer[]>
@@ -114,7 +116,10 @@ function actionResult(outcome: InstructionOutcome): Buffer {
  * Resolves the event processor that a request refers to. The request's context takes precedence over the call's. Throws if the caller lacks
  * permission for the operation in that context.
  */
-function identityOf(identifier: EventProcessorIdentifier | undefined, call: ServerCall): ProcessorIdentity {
+function resolveProcessor(
+  identifier: EventProcessorIdentifier | undefined,
+  call: ServerCall
+): ProcessorIdentity {
   const { processorName = '', tokenStoreIdentifier = '', contextName = '' } = identifier ?? {}
   const context = contextName === '' ? call.context : contextName
   call.rights.check(context)

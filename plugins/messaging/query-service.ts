@@ -1,9 +1,9 @@
-import type { ActiveQuery, Queries, QueryHandlerStream } from '../../src/messaging/index.js'
+import type { ActiveQuery, QueryHandlerStream, QueryRouter } from '../../src/messaging/index.js'
 import { QueryComplete, QuerySubscription } from '../../src/wire/generated/query.js'
 import type { GrpcService, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { decodeMessage, type Intercept, type Interception } from '../../src/wire/index.js'
 import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler-protocol.js'
-import { interceptedQuery, interceptedSubscription } from './intercepted-methods.js'
+import { interceptQuery, interceptSubscription } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
 /** query.proto, `QueryProviderOutbound`. */
@@ -23,7 +23,7 @@ const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
 }
 
 export interface QueryServiceOptions extends ServeOptions {
-  readonly queries: Queries
+  readonly queries: QueryRouter
 }
 
 /** Implements the gRPC service `io.axoniq.axonserver.grpc.query.QueryService`. */
@@ -48,7 +48,7 @@ export function queryService(options: QueryServiceOptions, interception: Interce
         kind: 'bidiStream',
         operation: 'DISPATCH_SUBSCRIPTION_QUERY',
         open: call =>
-          interceptedSubscription(
+          interceptSubscription(
             queries.openSubscription(call.context, call, clientIdOf(call)),
             call,
             interception.subscriptionRequest
@@ -71,13 +71,13 @@ class QueryCall implements StreamListener {
 
   constructor(
     private readonly call: StreamCall,
-    private readonly queries: Queries,
+    private readonly queries: QueryRouter,
     private readonly intercept: Intercept | undefined
   ) {}
 
   onMessage(received: Buffer): void {
     try {
-      const request = interceptedQuery(received, this.call, this.intercept)
+      const request = interceptQuery(received, this.call, this.intercept)
       if (request === undefined) return
       this.#query = this.queries.query(this.call.context, request, this.call, clientIdOf(this.call))
     } catch (error) {

@@ -7,8 +7,8 @@ import {
   rates,
   timer
 } from '../../src/kernel/index.js'
-import type { CommandRouter, MessageRouter, MessageTimer, Queries } from '../../src/messaging/index.js'
-import { oldSubscriptionMetrics, subscriptionMetrics } from './query-subscription-metrics.js'
+import type { CommandRouter, MessageRouter, MessageTimer, QueryRouter } from '../../src/messaging/index.js'
+import { legacySubscriptionMetrics, subscriptionMetrics } from './query-subscription-metrics.js'
 
 /** The words and help texts in which command metrics and query metrics differ. */
 const COMMAND_TERMS = {
@@ -45,7 +45,7 @@ export function commandMetrics(commands: CommandRouter, withLegacyNames: boolean
 }
 
 /** Returns the metrics of queries and subscription queries, named as for `commandMetrics`. */
-export function queryMetrics(queries: Queries, withLegacyNames: boolean): MetricsSource {
+export function queryMetrics(queries: QueryRouter, withLegacyNames: boolean): MetricsSource {
   return {
     *measurements() {
       yield* currentMetrics(queries, QUERY_TERMS)
@@ -60,7 +60,7 @@ export function queryMetrics(queries: Queries, withLegacyNames: boolean): Metric
       )
       if (!withLegacyNames) return
       yield* legacyMetrics(queries, QUERY_TERMS)
-      yield* oldSubscriptionMetrics(queries)
+      yield* legacySubscriptionMetrics(queries)
     }
   }
 }
@@ -147,7 +147,7 @@ function messageTimer(name: string, description: string, durations: MessageTimer
 }
 
 /** Returns one timer per handler and query name, aggregated over all callers. */
-function* responseTimes({ stats }: Queries): Iterable<Measurement> {
+function* responseTimes({ stats }: QueryRouter): Iterable<Measurement> {
   const byHandler = new Map<string, { context: string; request: string; target: string; timer: Totals }>()
   for (const { context, request, target, count, totalMs, durations } of stats.timers.values()) {
     const key = `${context}\n${request}\n${target}`

@@ -11,7 +11,7 @@ export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
   }
   return {
     includes,
-    ofThisNode: () =>
+    assignedToThisNode: () =>
       cluster.admin.metadata.contexts
         .filter(({ balanced, group }) => balanced !== undefined && cluster.reports.leaderOf(group) === node)
         .flatMap(balancedIn),

@@ -1,7 +1,7 @@
 import { type MetaDataText, ServerError } from '../wire/index.js'
 
 /** The work that a stopping node must still complete. */
-export interface BegunWork {
+export interface InFlightWork {
   /** Returns true if a new message with this sender and metadata is needed to complete the work. */
   needs(clientId: string, metaData: () => MetaDataText): boolean
 }
@@ -19,7 +19,7 @@ export interface ContextCheck {
 export class Admission {
   #isLeaving = false
   #isClosed = false
-  #begun: BegunWork | undefined
+  #work: InFlightWork | undefined
 
   constructor(private readonly contexts?: ContextCheck) {}
 
@@ -33,22 +33,22 @@ export class Admission {
   }
 
   /** Starts rejecting new handler streams. Messages are still accepted until `close`, because handlers on other nodes can process them. */
-  leave(begun: BegunWork): void {
+  leave(work: InFlightWork): void {
     this.#isLeaving = true
-    this.#begun = begun
+    this.#work = work
   }
 
   /** Starts rejecting all new streams and messages, except the messages that `work` needs. */
-  close(begun?: BegunWork): void {
+  close(work?: InFlightWork): void {
     this.#isLeaving = true
     this.#isClosed = true
-    this.#begun = begun
+    this.#work = work
   }
 
   /** Checks whether a new handler stream is accepted. */
-  check(context: string): void {
+  checkHandlerStream(context: string): void {
     this.contexts?.check(context)
-    if (this.#isLeaving) throw nodeStops()
+    if (this.#isLeaving) throw nodeStoppingError()
   }
 
   /**
@@ -57,28 +57,28 @@ export class Admission {
    */
   checkClient(context: string): void {
     this.contexts?.check(context)
-    if (this.#isClosed) throw nodeStops()
+    if (this.#isClosed) throw nodeStoppingError()
   }
 
   /** Checks whether a call is accepted before its first message has arrived. */
   checkCall(context: string): void {
     this.contexts?.check(context)
-    if (this.#isClosed && this.#begun === undefined) throw nodeStops()
+    if (this.#isClosed && this.#work === undefined) throw nodeStoppingError()
   }
 
   /** Checks whether a command, query or subscription query is accepted. */
   checkMessage(context: string, clientId: string, metaData: () => MetaDataText): void {
     this.contexts?.check(context)
-    if (this.#isClosed && !this.isNeeded(clientId, metaData)) throw nodeStops()
+    if (this.#isClosed && !this.isNeeded(clientId, metaData)) throw nodeStoppingError()
   }
 
   /** Returns true if work that started before the shutdown needs this message. */
   isNeeded(clientId: string, metaData: () => MetaDataText): boolean {
-    return this.#begun?.needs(clientId, metaData) === true
+    return this.#work?.needs(clientId, metaData) === true
   }
 }
 
 /** Returns the error for calls to a stopping node. Its status, UNAVAILABLE, makes clients connect to another node. */
-export function nodeStops(): ServerError {
+export function nodeStoppingError(): ServerError {
   return new ServerError('AXONIQ-1400', 'This node is stopping. Connect to another node.')
 }

@@ -4,15 +4,15 @@ import { ClusterActivity } from './activity/cluster-activity.js'
 import { Admission } from './admission.js'
 import { ClientRegistry, type ConnectedClient } from './clients/client-registry.js'
 import { CommandRouter } from './command/command-router.js'
-import { contextLeft, contextRemoved } from './context-end.js'
-import { depart } from './departure.js'
+import { contextRemoved, contextServedElsewhere } from './context-close-reason.js'
 import type { RouterOptions } from './handlers/router-state.js'
+import { drainNode } from './node-drain.js'
 import type { MessagingPeers } from './peers/messaging-peers.js'
 import { PeerMessaging } from './peers/peer-messaging.js'
 import { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
 import { ServedContexts } from './peers/served-contexts.js'
 import { ClientBalancer } from './placement/client-balancer.js'
-import { ClientMoves } from './placement/client-moves.js'
+import { ClientMover } from './placement/client-mover.js'
 import { ClientPlacement } from './placement/client-placement.js'
 import type { HeartbeatOptions } from './platform/heartbeat-monitor.js'
 import { Instructions, type InstructionsOptions } from './platform/instructions.js'
@@ -20,9 +20,9 @@ import { Platform } from './platform/platform.js'
 import { Topology } from './platform/topology.js'
 import { EventProcessors } from './processor/event-processors.js'
 import { ProcessorBalancer } from './processor/processor-balancer.js'
-import { ProcessorInfos } from './processor/processor-infos.js'
-import { Queries } from './query/queries.js'
+import { ProcessorReports } from './processor/processor-reports.js'
 import type { QueryOptions } from './query/query-options.js'
+import { QueryRouter } from './query/query-router.js'
 
 /** The name and addresses of this node. Port numbers may not be known until the listeners have started. */
 export interface MessagingNode {
@@ -64,7 +64,7 @@ export class Messaging {
   readonly clients: ClientRegistry
   readonly topology = new Topology()
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   readonly instructions: Instructions
   readonly platform: Platform
   readonly processors: EventProcessors
@@ -74,7 +74,7 @@ export class Messaging {
   readonly activity: ClusterActivity
   readonly placement: ClientPlacement
   readonly balancer: ClientBalancer
-  readonly #moves: ClientMoves
+  readonly #moves: ClientMover
   /** Advances the sliding latency windows; see `DurationWindow`. */
   readonly #windows: Timer
 
@@ -96,12 +96,12 @@ export class Messaging {
       admission: this.admission
     }
     this.commands = new CommandRouter(options.commands, routerPorts)
-    this.queries = new Queries(options.queries, routerPorts)
+    this.queries = new QueryRouter(options.queries, routerPorts)
     this.topology.addDirectory(this.commands)
     this.topology.addDirectory(this.queries)
-    this.clients.addListener({ clientDisconnected: client => this.#forgetTimers(client) })
+    this.clients.addListener({ clientDisconnected: client => this.#removeTimers(client) })
     this.instructions = new Instructions(options.instructions, clock, randomId)
-    const processorInfos = new ProcessorInfos(clock, options.processorInfoTimeoutMs)
+    const processorInfos = new ProcessorReports(clock, options.processorInfoTimeoutMs)
     this.platform = new Platform(options.heartbeat, {
       clock,
       clients: this.clients,
@@ -117,17 +117,22 @@ export class Messaging {
     const peerOptions = options.peers ?? DEFAULT_PEER_OPTIONS
     const instructMs = options.instructions.timeoutMs + options.instructions.scanIntervalMs + 1000
     const { served, admission, clients, commands, queries, platform } = this
-    const parts = { served, admission, clients, commands, queries, platform, clock }
+    const components = { served, admission, clients, commands, queries, platform, clock }
     const { calls } = ports
     if (calls !== undefined)
-      this.peers = new PeerMessaging(peerOptions, { ...parts, calls, processors: processorInfos, instructMs })
+      this.peers = new PeerMessaging(peerOptions, {
+        ...components,
+        calls,
+        processors: processorInfos,
+        instructMs
+      })
     this.processors = new EventProcessors(processorInfos, this.platform, this.peers?.clients)
     this.processorBalancer = new ProcessorBalancer(this.processors, ports)
-    this.activity = new ClusterActivity({ ...parts, node: node.name, peers: this.peers })
-    this.placement = new ClientPlacement({ ...parts, node: node.name, loads: this.peers?.loads })
-    this.#moves = new ClientMoves(parts)
+    this.activity = new ClusterActivity({ ...components, node: node.name, peers: this.peers })
+    this.placement = new ClientPlacement({ ...components, node: node.name, loads: this.peers?.loads })
+    this.#moves = new ClientMover(components)
     this.balancer = new ClientBalancer(peerOptions.balancing, {
-      ...parts,
+      ...components,
       moves: this.#moves,
       node: node.name,
       placement: this.placement
@@ -137,15 +142,15 @@ export class Messaging {
 
   /** Joins messaging to a cluster and starts tracking its nodes. Call at most once. */
   follow(peers: MessagingPeers): void {
-    this.served.onChange(() => this.#sendAway())
+    this.served.onChange(() => this.#moveUnservedClients())
     this.served.follow(peers)
   }
 
   /** Asks a client on any node to reconnect, in one context or in all. Returns false if none of the responding nodes has the client. */
   async requestReconnect(clientId: string, reason: string, context?: string): Promise<boolean> {
-    const isHere = this.platform.requestReconnect(clientId, reason, context)
-    const isElsewhere = (await this.peers?.clients.requestReconnect(clientId, reason, context)) === true
-    return isHere || isElsewhere
+    const isLocal = this.platform.requestReconnect(clientId, reason, context)
+    const isRemote = (await this.peers?.clients.requestReconnect(clientId, reason, context)) === true
+    return isLocal || isRemote
   }
 
   /**
@@ -153,7 +158,7 @@ export class Messaging {
    * exists but is now served only by other nodes.
    */
   closeContext(context: string, isElsewhere = false): void {
-    const end = isElsewhere ? contextLeft(context) : contextRemoved(context)
+    const end = isElsewhere ? contextServedElsewhere(context) : contextRemoved(context)
     this.peers?.links.closeContext(context, end)
     this.commands.closeContext(context, end)
     this.queries.closeContext(context, end)
@@ -162,7 +167,7 @@ export class Messaging {
 
   /** Completes the work in progress and moves clients to other nodes, within `timeoutMs`. Call before `stop`; see `drainNode`. */
   leave(timeoutMs: number): Promise<void> {
-    return depart(this, this.ports, timeoutMs)
+    return drainNode(this, this.ports, timeoutMs)
   }
 
   /** Ends all streams and cancels all timers. */
@@ -178,7 +183,7 @@ export class Messaging {
   }
 
   /** Moves the clients of contexts that this node no longer serves to other nodes. */
-  #sendAway(): void {
+  #moveUnservedClients(): void {
     for (const { clientId, context } of this.clients.all()) {
       if (this.served.serves(context) || this.clients.isMoving(clientId)) continue
       this.#moves.move(clientId, `this node no longer serves clients of context ${context}`, context)
@@ -191,7 +196,7 @@ export class Messaging {
   }
 
   /** Removes the timers of a client when its last stream has closed. */
-  #forgetTimers({ context, clientId }: ConnectedClient): void {
+  #removeTimers({ context, clientId }: ConnectedClient): void {
     if (this.clients.streams(context, clientId).size > 0) return
     this.commands.stats.timers.removeClient(context, clientId)
     this.queries.stats.timers.removeClient(context, clientId)

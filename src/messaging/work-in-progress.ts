@@ -1,7 +1,7 @@
 import type { MetaDataText } from '../wire/index.js'
-import type { BegunWork } from './admission.js'
+import type { InFlightWork } from './admission.js'
 import type { CommandRouter } from './command/command-router.js'
-import type { Queries } from './query/queries.js'
+import type { QueryRouter } from './query/query-router.js'
 
 /** Metadata keys under which Axon Framework stores the id of the causing message, or of the first message in the chain. */
 const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
@@ -12,7 +12,7 @@ const ORIGIN_KEYS = ['correlationId', 'causationId', 'traceId']
  * handling a message from before the shutdown. Handling a later message does not qualify, because a client that handles its own messages
  * would then never finish.
  */
-export class WorkInProgress implements BegunWork {
+export class WorkInProgress implements InFlightWork {
   /** Ids of the clients that owe a response, or are waiting for the response to a message sent before the shutdown. */
   busy: ReadonlySet<string> = new Set()
   /** Number of streaming queries that have received a response. They may never end. */
@@ -22,10 +22,10 @@ export class WorkInProgress implements BegunWork {
 
   constructor(
     private readonly commands: CommandRouter,
-    private readonly queries: Queries,
-    private readonly stopsAtMs: number
+    private readonly queries: QueryRouter,
+    private readonly drainStartedAtMs: number
   ) {
-    this.look()
+    this.refresh()
   }
 
   /** Whether nothing but streaming queries is still in progress. */
@@ -40,25 +40,25 @@ export class WorkInProgress implements BegunWork {
   }
 
   /** Recomputes `busy` and `streams` from the messages in progress. */
-  look(): void {
+  refresh(): void {
     const busy = new Set<string>()
     const handling = new Set<string>()
     for (const { pending } of this.commands.contexts()) {
       for (const { handler, head, isAbandoned, receivedAtMs } of pending.values()) {
-        if (!isAbandoned && receivedAtMs <= this.stopsAtMs) busy.add(head.clientId)
+        if (!isAbandoned && receivedAtMs <= this.drainStartedAtMs) busy.add(head.clientId)
         if (handler === undefined) continue
         busy.add(handler.clientId)
-        if (receivedAtMs <= this.stopsAtMs) handling.add(handler.clientId)
+        if (receivedAtMs <= this.drainStartedAtMs) handling.add(handler.clientId)
       }
     }
     this.streams = 0
     for (const { active } of this.queries.contexts()) {
       for (const query of active.values()) {
-        if (query.receivedAtMs <= this.stopsAtMs) busy.add(query.head.clientId)
+        if (query.receivedAtMs <= this.drainStartedAtMs) busy.add(query.head.clientId)
         if (query.hasSource) this.streams++
         for (const clientId of query.handlers()) {
           busy.add(clientId)
-          if (!query.hasSource && query.receivedAtMs <= this.stopsAtMs) handling.add(clientId)
+          if (!query.hasSource && query.receivedAtMs <= this.drainStartedAtMs) handling.add(clientId)
         }
       }
     }

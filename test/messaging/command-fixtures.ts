@@ -1,4 +1,4 @@
-import { type Answers, command, FakeStream, type messagingWith } from './fixtures.js'
+import { type CommandResponses, command, FakeStream, type messagingWith } from './fixtures.js'
 
 export type Commands = ReturnType<typeof messagingWith>['messaging']['commands']
 
@@ -28,8 +28,9 @@ export function handler(commands: Commands, options: CommandHandlerOptions = {})
 export function dispatchMany(
   commands: Commands,
   count: number,
-  answers: Answers,
+  responses: CommandResponses,
   options: Parameters<typeof command>[0] = {}
 ) {
-  for (let number = 0; number < count; number++) commands.dispatch('default', command(options), answers.reply)
+  for (let number = 0; number < count; number++)
+    commands.dispatch('default', command(options), responses.reply)
 }

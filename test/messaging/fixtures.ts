@@ -161,7 +161,7 @@ export function commandResponse(requestIdentifier: string, errorCode = ''): Buff
 }
 
 /** Collects command responses. */
-export class Answers {
+export class CommandResponses {
   readonly bytes: Buffer[] = []
   readonly reply = (response: Buffer): void => {
     this.bytes.push(response)

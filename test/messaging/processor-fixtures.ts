@@ -47,16 +47,16 @@ export function connectProcessor(
   const session = messaging.platform.openStream(context, out)
   session.register({ clientId, componentName: `component of ${clientId}`, tags: new Map(), version: '4.6' })
   session.processorInfo(processorInfo(report))
-  const told: string[] = []
-  let answersWith: 'success' | 'failure' | 'nothing' = 'success'
+  const instructions: string[] = []
+  let outcome: 'success' | 'failure' | 'nothing' = 'success'
   out.onWrite = () => {
     const { request, instructionId } = out.instructions().at(-1)!
     const value = request?.value as { segmentIdentifier?: number }
-    told.push(
+    instructions.push(
       `${request?.$case}${value.segmentIdentifier === undefined ? '' : ` ${value.segmentIdentifier}`}`
     )
-    if (answersWith === 'nothing') return
-    const success = answersWith === 'success'
+    if (outcome === 'nothing') return
+    const success = outcome === 'success'
     const error = success
       ? undefined
       : { errorCode: 'AXONIQ-1004', message: 'no', location: clientId, details: [] }
@@ -64,10 +64,10 @@ export function connectProcessor(
   }
   return {
     session,
-    told,
+    instructions,
     id: () => out.instructions().at(-1)?.instructionId,
-    answer: (kind: typeof answersWith) => {
-      answersWith = kind
+    respondWith: (kind: typeof outcome) => {
+      outcome = kind
     }
   }
 }

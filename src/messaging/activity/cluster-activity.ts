@@ -1,8 +1,8 @@
 import { defineRpc, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import type { UnaryMethod } from '../../wire/grpc/index.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
+import { LEGACY_ACTIVITY, type LegacySources } from './legacy-activity.js'
 import { type ActivityList, type ActivityRows, type ActivitySources, NODE_ACTIVITY } from './node-activity.js'
-import { OLDER_ACTIVITY, type OlderSources } from './older-activity.js'
 
 /** Names of the nodes whose rows are missing from a result. */
 export interface MissingNodes {
@@ -22,12 +22,12 @@ export interface ClusterActivityPorts extends ActivitySources {
   readonly served: ServedContexts
   /** Undefined if this node has no peer transport. */
   readonly peers:
-    | { rpc: RpcClient; loads: OlderSources['loads']; clients: OlderSources['remoteClients'] }
+    | { rpc: RpcClient; loads: LegacySources['loads']; clients: LegacySources['remoteClients'] }
     | undefined
 }
 
 /** Timeout for other nodes, and therefore the longest that an unresponsive node can delay a list. */
-const ANSWER_MS = 1500
+const RESPONSE_TIMEOUT_MS = 1500
 
 /** Lists the clients, handlers and message counts of the whole cluster. Other nodes are queried on demand. */
 export class ClusterActivity {
@@ -43,7 +43,7 @@ export class ClusterActivity {
       own: NODE_ACTIVITY[list](ports),
       ofOlder: async node =>
         (peers &&
-          OLDER_ACTIVITY[list]?.({ ...ports, loads: peers.loads, remoteClients: peers.clients }, node)) ??
+          LEGACY_ACTIVITY[list]?.({ ...ports, loads: peers.loads, remoteClients: peers.clients }, node)) ??
         []
     })
   }
@@ -62,7 +62,7 @@ export class ClusterActivity {
       responses = [],
       failed = [],
       unsupported: older = []
-    } = (await peers?.rpc.broadcast(otherNodes, method, request, ANSWER_MS)) ?? {}
+    } = (await peers?.rpc.broadcast(otherNodes, method, request, RESPONSE_TIMEOUT_MS)) ?? {}
     const byNode = new Map<string, readonly Row[]>([[node, own], ...responses])
     await Promise.all(older.map(async name => byNode.set(name, (await ofOlder?.(name)) ?? [])))
     return {

@@ -1,8 +1,8 @@
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { TimerTable } from '../flow/timer-table.js'
-import type { Queries } from '../query/queries.js'
 import type { QueryHandler } from '../query/query-handler.js'
+import type { QueryRouter } from '../query/query-router.js'
 import type { SubscriptionCounts } from '../subscription/subscription-stats.js'
 
 /** An open client stream, as it appears in a list. */
@@ -54,14 +54,14 @@ export type ActivityList = keyof ActivityRows
 export interface ActivitySources {
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
 }
 
 /** The functions that produce this node's rows for each list. */
 export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources) => ActivityRows[List][] } = {
-  clients: ({ clients }) => [...clients.all()].map(listedClient),
-  commandHandlers: sources => commandHandlersOf(sources, undefined),
-  queryHandlers: sources => queryHandlersOf(sources, undefined),
+  clients: ({ clients }) => [...clients.all()].map(toListedClient),
+  commandHandlers: sources => listCommandHandlers(sources, undefined),
+  queryHandlers: sources => listQueryHandlers(sources, undefined),
   handledCommands: ({ commands }) => handledCounts(commands.stats.timers),
   handledQueries: ({ queries }) => handledCounts(queries.stats.timers),
   pendingCommands: ({ commands }) =>
@@ -74,20 +74,20 @@ export const NODE_ACTIVITY: { [List in ActivityList]: (sources: ActivitySources)
 }
 
 /** Lists the command handlers connected to `node`, or to this node if `node` is undefined. */
-export function commandHandlersOf(
+export function listCommandHandlers(
   { commands }: ActivitySources,
   node: string | undefined
 ): ActivityRows['commandHandlers'][] {
   return [...commands.allHandlers()]
     .filter(handler => handler.node === node)
     .map(handler => ({
-      ...listedHandler(handler),
+      ...toListedHandler(handler),
       commands: [...handler.registrations].map(({ name }) => name)
     }))
 }
 
 /** Lists the query handlers connected to `node`, or to this node if `node` is undefined. */
-export function queryHandlersOf(
+export function listQueryHandlers(
   { queries }: ActivitySources,
   node: string | undefined
 ): ActivityRows['queryHandlers'][] {
@@ -99,23 +99,23 @@ export function queryHandlersOf(
   }
   return [...handled]
     .filter(([stream]) => stream.node === node)
-    .map(([stream, queries]) => ({ ...listedHandler(stream), queries }))
+    .map(([stream, queries]) => ({ ...toListedHandler(stream), queries }))
 }
 
 /** Converts a client to its JSON-serializable row. */
-export function listedClient(
+export function toListedClient(
   client: ListedStream & { tags: ReadonlyMap<string, string>; version?: string }
 ): ListedClient {
-  return { ...listedStream(client), tags: Object.fromEntries(client.tags), version: client.version ?? '' }
+  return { ...toListedStream(client), tags: Object.fromEntries(client.tags), version: client.version ?? '' }
 }
 
-function listedHandler(
+function toListedHandler(
   handler: ListedStream & { node: string | undefined; queue: { waiting: number } }
 ): ListedHandler {
-  return { ...listedStream(handler), ...(handler.node === undefined && { waiting: handler.queue.waiting }) }
+  return { ...toListedStream(handler), ...(handler.node === undefined && { waiting: handler.queue.waiting }) }
 }
 
-function listedStream({ context, clientId, streamId, componentName }: ListedStream): ListedStream {
+function toListedStream({ context, clientId, streamId, componentName }: ListedStream): ListedStream {
   return { context, clientId, streamId, componentName }
 }
 
@@ -132,7 +132,7 @@ function handledCounts(timers: TimerTable): HandledCount[] {
   return [...counts.values()]
 }
 
-function subscriptionCounts(queries: Queries, table: 'byQuery' | 'byComponent') {
+function subscriptionCounts(queries: QueryRouter, table: 'byQuery' | 'byComponent') {
   return [...queries.contexts()].flatMap(({ name: context, subscriptions }) =>
     [...subscriptions[table].entries()].map(([name, counts]) => ({ context, name, ...counts }))
   )

@@ -23,7 +23,7 @@ export interface ClientListener {
 }
 
 /** How long a client counts as moving after a reconnect request. The Java connector takes up to five seconds to disconnect. */
-const MOVES_MS = 10_000
+const MOVE_TIMEOUT_MS = 10_000
 const NO_TAGS: ReadonlyMap<string, string> = new Map()
 const NO_CLIENTS: ReadonlySet<ConnectedClient> = new Set()
 
@@ -83,7 +83,7 @@ export class ClientRegistry {
     this.#clients.delete(client)
     this.#countDisconnect(this.clock.monotonicMs() - connectedAtMs)
     this.countTags(client, -1)
-    this.#forget(client)
+    this.#removeFromIndex(client)
     for (const listener of this.#listeners) listener.clientDisconnected?.(client, reason)
   }
 
@@ -118,10 +118,10 @@ export class ClientRegistry {
   }
 
   /** Records that a client was asked to reconnect. Its handlers are expected to register again soon, on any node. */
-  moves(clientId: string): void {
+  markMoving(clientId: string): void {
     const nowMs = this.clock.monotonicMs()
-    for (const [id, askedAtMs] of this.#moving) {
-      if (nowMs - askedAtMs < MOVES_MS) break
+    for (const [id, requestedAtMs] of this.#moving) {
+      if (nowMs - requestedAtMs < MOVE_TIMEOUT_MS) break
       this.#moving.delete(id)
     }
     this.#moving.delete(clientId)
@@ -129,8 +129,8 @@ export class ClientRegistry {
   }
 
   isMoving(clientId: string): boolean {
-    const askedAtMs = this.#moving.get(clientId)
-    return askedAtMs !== undefined && this.clock.monotonicMs() - askedAtMs < MOVES_MS
+    const requestedAtMs = this.#moving.get(clientId)
+    return requestedAtMs !== undefined && this.clock.monotonicMs() - requestedAtMs < MOVE_TIMEOUT_MS
   }
 
   #countDisconnect(connectedMs: number): void {
@@ -147,7 +147,7 @@ export class ClientRegistry {
     return streams
   }
 
-  #forget(client: ConnectedClient): void {
+  #removeFromIndex(client: ConnectedClient): void {
     const clients = this.#byContext.get(client.context)
     const streams = clients?.get(client.clientId)
     streams?.delete(client)

@@ -127,7 +127,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
   protected addRoute(handler: CommandHandler, registration: HandlerRegistration): void {
     this.shared.handlers.handlerAdded(registration)
     this.routes.add(registration.name, handler, registration.loadFactor)
-    this.awaited.arrived(registration.name)
+    this.awaited.handlerRegistered(registration.name)
   }
 
   protected rerouteQueued({ queue }: CommandHandler): void {
@@ -182,7 +182,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     pending.handler = handler
     const outcome = handler.queue.offer(pending, pending.head.priority)
     if (outcome === 'queued') pending.command = retainableSlice(pending.command)
-    return outcome !== 'refused' || this.#fail(pending, queueFull(pending.head.name, handler))
+    return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
   }
 
   /** Routes a command again after its handler has left. A command from another node goes back to that node, which selects the next. */

@@ -61,9 +61,9 @@ export class CommandRoutes {
     const preferred = this.#preferred(route.handlers, command)
     if (preferred.length === 1) return preferred[0]
     const isRestricted = preferred.length < route.handlers.length
-    const found = route.ring.find(head.routingKey, isRestricted ? new Set(preferred) : undefined)
+    const owner = route.ring.find(head.routingKey, isRestricted ? new Set(preferred) : undefined)
     // Handlers with weight 0 are not on the ring and serve only as a fallback. Ordering by stream id makes all nodes pick the same one.
-    return found ?? preferred.reduce((one, other) => (one.streamId < other.streamId ? one : other))
+    return owner ?? preferred.reduce((one, other) => (one.streamId < other.streamId ? one : other))
   }
 
   #preferred(handlers: readonly CommandHandler[], command: Buffer): readonly CommandHandler[] {

@@ -2,7 +2,7 @@ import type { OutboundStream } from './outbound-stream.js'
 
 /** Tracks the unsent bytes of a stream against a limit, because the transport itself buffers without bound. */
 export class BoundedOutput {
-  #isBehind = false
+  #hasBackpressure = false
   /** Bytes written since backpressure started. A fallback for transports that do not report their unsent bytes. */
   #unsentBytes = 0
 
@@ -11,8 +11,8 @@ export class BoundedOutput {
     private readonly unsentBytesMax: number
   ) {}
 
-  get isBehind(): boolean {
-    return this.#isBehind
+  get hasBackpressure(): boolean {
+    return this.#hasBackpressure
   }
 
   /** Whether the limit is reached. The receiver is reading too slowly, so the sender should end the stream. */
@@ -25,19 +25,21 @@ export class BoundedOutput {
    * drain completely and still make progress.
    */
   exceeds(factor: number): boolean {
-    return this.#isBehind && (this.out.unsentBytes ?? this.#unsentBytes) >= factor * this.unsentBytesMax
+    return (
+      this.#hasBackpressure && (this.out.unsentBytes ?? this.#unsentBytes) >= factor * this.unsentBytesMax
+    )
   }
 
   /** Writes a message. Returns false while the transport signals backpressure. */
   write(message: Buffer): boolean {
-    if (!this.out.write(message)) this.#isBehind = true
-    if (this.#isBehind) this.#unsentBytes += message.length
-    return !this.#isBehind
+    if (!this.out.write(message)) this.#hasBackpressure = true
+    if (this.#hasBackpressure) this.#unsentBytes += message.length
+    return !this.#hasBackpressure
   }
 
   /** Clears the backpressure state after the transport has drained. */
-  caughtUp(): void {
-    this.#isBehind = false
+  drained(): void {
+    this.#hasBackpressure = false
     this.#unsentBytes = 0
   }
 

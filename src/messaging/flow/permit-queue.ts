@@ -1,7 +1,7 @@
 import { PriorityFifo } from './priority-fifo.js'
 
 /** The result of `PermitQueue.offer`: the item was sent, queued, or rejected because the queue is full. */
-export type OfferOutcome = 'sent' | 'queued' | 'refused'
+export type OfferOutcome = 'sent' | 'queued' | 'rejected'
 
 export interface PermitQueueOptions<T> {
   /** Queue length at which items with priority 0 or lower are rejected. At 110% of this length, all items are rejected. */
@@ -25,8 +25,8 @@ export class PermitQueue<T> {
   readonly #hardLimit: number
   #permits = 0
   #sent = 0
-  #refused = 0
-  #isTransportBehind = false
+  #rejected = 0
+  #hasBackpressure = false
   #isPaused = false
   #isDelivering = false
 
@@ -53,8 +53,8 @@ export class PermitQueue<T> {
   }
 
   /** Total number of items rejected. */
-  get refused(): number {
-    return this.#refused
+  get rejected(): number {
+    return this.#rejected
   }
 
   /** Sends an item if possible, and otherwise queues or rejects it. The item must not already be queued. */
@@ -71,8 +71,8 @@ export class PermitQueue<T> {
     }
     const isFull = this.#waiting.size >= (priority > 0 ? this.#hardLimit : this.#softLimit)
     if (isFull && this.options.isIndispensable?.(item) !== true) {
-      this.#refused++
-      return 'refused'
+      this.#rejected++
+      return 'rejected'
     }
     this.#waiting.add(item, priority)
     if (this.#isPaused) this.#deliverWaiting()
@@ -88,7 +88,7 @@ export class PermitQueue<T> {
 
   /** Resumes sending after the transport has drained. */
   resume(): void {
-    this.#isTransportBehind = false
+    this.#hasBackpressure = false
     this.#deliverWaiting()
   }
 
@@ -118,7 +118,7 @@ export class PermitQueue<T> {
 
   #canDeliver(priority: number): boolean {
     if (this.#isPaused && priority !== Number.POSITIVE_INFINITY) return false
-    return this.#permits > 0 && !this.#isTransportBehind
+    return this.#permits > 0 && !this.#hasBackpressure
   }
 
   /** `send` may re-enter `offer` or `addPermits`. Only the outermost call runs this loop, which preserves the order. */
@@ -137,6 +137,6 @@ export class PermitQueue<T> {
     if (this.options.isObsolete?.(item) === true) return
     this.#permits--
     this.#sent++
-    if (!this.options.send(item)) this.#isTransportBehind = true
+    if (!this.options.send(item)) this.#hasBackpressure = true
   }
 }

@@ -82,8 +82,8 @@ export class PriorityFifo<T> {
 
   #bucket(priority: number): Bucket<T> {
     const index = this.#indexOf(priority)
-    const found = this.#buckets[index]
-    if (found?.priority === priority) return found
+    const existing = this.#buckets[index]
+    if (existing?.priority === priority) return existing
     const bucket: Bucket<T> = { priority, first: undefined, last: undefined }
     this.#buckets.splice(index, 0, bucket)
     return bucket

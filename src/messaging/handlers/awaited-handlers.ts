@@ -22,7 +22,7 @@ export class AwaitedHandlers<T> {
   /** Maps each message name to the monotonic deadline for its handler's return, in the order in which the handlers left. */
   readonly #expected = new Map<string, number>()
   readonly #waiting = new Map<T, Waiting<T>>()
-  #unsettled = 0
+  #discoveries = 0
   #isClosed = false
 
   constructor(
@@ -38,24 +38,24 @@ export class AwaitedHandlers<T> {
   /** Records that the last handler for a name has left and is expected to return soon. */
   expect(name: string): void {
     this.#expected.delete(name)
-    if (this.#expected.size >= NAMES_MAX) this.#dropOld()
+    if (this.#expected.size >= NAMES_MAX) this.#removeExpired()
     if (this.#expected.size < NAMES_MAX) this.#expected.set(name, this.clock.monotonicMs() + EXPECTED_MS)
   }
 
   /** Records that another node has yet to report its handlers. Until the matching `endDiscovery`, a handler is expected for every name. */
-  unsettled(): void {
-    this.#unsettled++
+  startDiscovery(): void {
+    this.#discoveries++
   }
 
-  settled(): void {
-    this.#unsettled--
-    if (this.#unsettled === 0) this.#release(({ name }) => !this.#isExpected(name))
+  endDiscovery(): void {
+    this.#discoveries--
+    if (this.#discoveries === 0) this.#release(({ name }) => !this.#isExpected(name))
   }
 
   /** Returns true if a handler is expected for the name and fewer than `WAITING_MAX` items are waiting. */
   canHold(name: string): boolean {
     if (this.#isClosed) return false
-    if (this.#unsettled === 0 && (this.#expected.size === 0 || !this.#isExpected(name))) return false
+    if (this.#discoveries === 0 && (this.#expected.size === 0 || !this.#isExpected(name))) return false
     return this.#waiting.size < WAITING_MAX
   }
 
@@ -76,7 +76,7 @@ export class AwaitedHandlers<T> {
   }
 
   /** Retries the items that were waiting for a handler of this name. */
-  arrived(name: string): void {
+  handlerRegistered(name: string): void {
     if (this.#expected.size === 0 && this.#waiting.size === 0) return
     this.#expected.delete(name)
     this.#release(waiting => waiting.name === name)
@@ -96,13 +96,13 @@ export class AwaitedHandlers<T> {
     return untilMs !== undefined && this.clock.monotonicMs() < untilMs
   }
 
-  #release(isMeant: (waiting: Waiting<T>) => boolean): void {
-    const released = [...this.#waiting.values()].filter(isMeant)
+  #release(matches: (waiting: Waiting<T>) => boolean): void {
+    const released = [...this.#waiting.values()].filter(matches)
     for (const { item } of released) this.remove(item)
     for (const { item } of released) this.retry(item, false)
   }
 
-  #dropOld(): void {
+  #removeExpired(): void {
     const now = this.clock.monotonicMs()
     for (const [name, untilMs] of this.#expected) {
       if (untilMs > now) return

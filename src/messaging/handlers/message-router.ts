@@ -1,6 +1,6 @@
 import type { Timer } from '../../kernel/index.js'
-import { nodeStops } from '../admission.js'
-import type { ContextEnd } from '../context-end.js'
+import { nodeStoppingError } from '../admission.js'
+import type { ContextCloseReason } from '../context-close-reason.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { Handler, HandlerDirectory, HandlerRegistration } from './handler.js'
 import type { HandlerStream } from './handler-stream.js'
@@ -34,7 +34,7 @@ export abstract class MessageRouter<
 
   /** Total size of the messages in progress on this node. */
   get heldBytes(): number {
-    return this.shared.held.bytes
+    return this.shared.budget.bytes
   }
 
   /** Returns the routing state of a context, creating it on first use. */
@@ -53,7 +53,7 @@ export abstract class MessageRouter<
 
   /** Opens a handler stream; the client identifies itself in its first message. Throws if `Admission` rejects the stream. */
   openHandlerStream(context: string, out: OutboundStream): S {
-    this.shared.admission.check(context)
+    this.shared.admission.checkHandlerStream(context)
     return this.context(context).openStream(out)
   }
 
@@ -91,7 +91,7 @@ export abstract class MessageRouter<
   }
 
   /** Terminates all streams of a context, fails its messages in progress, and discards its state. */
-  closeContext(context: string, { reason, error }: ContextEnd): void {
+  closeContext(context: string, { reason, error }: ContextCloseReason): void {
     this.byName.get(context)?.close(reason, error)
     this.byName.delete(context)
     this.stats.removeContext(context)
@@ -101,7 +101,7 @@ export abstract class MessageRouter<
   stop(): void {
     this.shared.admission.close()
     this.#expiry.cancel()
-    for (const context of this.contexts()) context.close('server stopped', nodeStops())
+    for (const context of this.contexts()) context.close('server stopped', nodeStoppingError())
   }
 
   protected abstract createContext(name: string): C

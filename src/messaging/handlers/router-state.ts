@@ -1,7 +1,7 @@
 import type { Clock, Logger } from '../../kernel/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
-import { HeldBytes } from '../flow/held-bytes.js'
+import { ByteBudget } from '../flow/byte-budget.js'
 import { type Failure, limitExceeded } from './error-response.js'
 import type { HandlerListener, MessageKind } from './handler.js'
 import { MessageStats } from './message-stats.js'
@@ -40,7 +40,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
   readonly handlers: HandlerListener
   readonly admission: Admission
   readonly stats: MessageStats
-  readonly held: HeldBytes
+  readonly budget: ByteBudget
   /** Number of messages between `acquire` and `release`. */
   inProgress = 0
 
@@ -56,7 +56,7 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     this.handlers = ports.handlers
     this.admission = ports.admission
     this.stats = new MessageStats(ports.clock)
-    this.held = new HeldBytes(options.heldBytesMax)
+    this.budget = new ByteBudget(options.heldBytesMax)
   }
 
   /** Returns the failure for a new message that would exceed a limit, or undefined if it can be admitted. */
@@ -70,17 +70,17 @@ export class RouterState<Options extends RouterOptions = RouterOptions> implemen
     if (this.inProgress >= inProgressMax) return this.#tooMany(name, 'on this server', inProgressMax)
     if (inProgressInContext >= inProgressPerContextMax)
       return this.#tooMany(name, `in context ${context}`, inProgressPerContextMax)
-    return this.held.hasRoom(bytes) ? undefined : limitExceeded(this.held.refusal(name))
+    return this.budget.fits(bytes) ? undefined : limitExceeded(this.budget.rejectionMessage(name))
   }
 
   /** Counts a message against the limits until `release`. */
   acquire(message: object, bytes: number): void {
-    this.held.hold(message, bytes)
+    this.budget.hold(message, bytes)
     this.inProgress++
   }
 
   release(message: object): void {
-    this.held.release(message)
+    this.budget.release(message)
     this.inProgress--
   }
 

@@ -1,19 +1,19 @@
 import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
 import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
-import { nodeStops } from '../admission.js'
-import type { ContextEnd } from '../context-end.js'
-import { ClosedLinks } from './closed-links.js'
-import { OfferedHandlers, type OfferedHandlersParts } from './offered-handlers.js'
-import { RemoteHandlers, type RemoteHandlersParts } from './remote-handlers.js'
+import { nodeStoppingError } from '../admission.js'
+import type { ContextCloseReason } from '../context-close-reason.js'
+import { LinkRetryQueue } from './link-retry-queue.js'
+import { OfferedHandlers, type OfferedHandlersPorts } from './offered-handlers.js'
+import { RemoteHandlers, type RemoteHandlersPorts } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 /** How long to wait for a node to report its handlers. After that, messages without a handler fail. */
-const SETTLE_MS = 5_000
+const DISCOVERY_TIMEOUT_MS = 5_000
 /** Delay before a closed link is reopened. */
 const RETRY_MS = 250
 
-type RemotePorts = Omit<RemoteHandlersParts, 'ready' | 'closed'>
-type OfferedPorts = Omit<OfferedHandlersParts, 'closed'>
+type RemotePorts = Omit<RemoteHandlersPorts, 'ready' | 'closed'>
+type OfferedPorts = Omit<OfferedHandlersPorts, 'closed'>
 
 export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
   readonly clock: Clock
@@ -24,18 +24,18 @@ export interface HandlerLinksPorts extends RemotePorts, OfferedPorts {
 export class HandlerLinks {
   /** The outbound links, by context and node. */
   readonly #remote = new Map<string, RemoteHandlers>()
-  readonly #waiting = new ClosedLinks()
+  readonly #retryQueue = new LinkRetryQueue()
   readonly #offered = new Set<OfferedHandlers>()
   /** The timeouts for nodes that have not reported their handlers yet, by context and node. */
-  readonly #unheard = new Map<string, Timer>()
+  readonly #discoveryTimeouts = new Map<string, Timer>()
   /** Every context and node for which discovery has started. It runs only once; handlers that are lost later are awaited by name. */
-  readonly #met = new Set<string>()
+  readonly #discoveryStarted = new Set<string>()
   #isWithdrawn = false
   readonly #retry: DelayedTask
 
   constructor(private readonly ports: HandlerLinksPorts) {
-    this.#retry = new DelayedTask(ports.clock, () => this.#adapt())
-    ports.served.onChange(() => this.#adapt())
+    this.#retry = new DelayedTask(ports.clock, () => this.#reconcile())
+    ports.served.onChange(() => this.#reconcile())
   }
 
   /** Returns, for each outbound link, the number of messages that are queued because the node or the connection is slow. */
@@ -44,7 +44,7 @@ export class HandlerLinks {
   }
 
   /** Accepts an inbound link from a node that wants to use the local handlers. */
-  offer(call: StreamCall): StreamListener {
+  accept(call: StreamCall): StreamListener {
     const offered = new OfferedHandlers(call, {
       closed: closed => this.#offered.delete(closed),
       ...this.ports
@@ -55,8 +55,8 @@ export class HandlerLinks {
   }
 
   /** Whether every peer has acknowledged `withdraw`, so that no more messages will arrive for local handlers. */
-  get isLeftAlone(): boolean {
-    return this.#isWithdrawn && [...this.#offered].every(({ isLeftAlone }) => isLeftAlone)
+  get isWithdrawalAcked(): boolean {
+    return this.#isWithdrawn && [...this.#offered].every(({ isWithdrawalAcked }) => isWithdrawalAcked)
   }
 
   /** Asks all other nodes to stop using the local handlers, because this node is about to stop. */
@@ -66,11 +66,13 @@ export class HandlerLinks {
     for (const offered of this.#offered) offered.withdraw()
   }
 
-  closeContext(context: string, { reason, error }: ContextEnd): void {
-    for (const key of [...this.#met].filter(met => met.startsWith(keyOf(context, '')))) {
-      this.#met.delete(key)
-      this.#unheard.get(key)?.cancel()
-      this.#unheard.delete(key)
+  closeContext(context: string, { reason, error }: ContextCloseReason): void {
+    for (const key of [...this.#discoveryStarted].filter(started =>
+      started.startsWith(linkKey(context, ''))
+    )) {
+      this.#discoveryStarted.delete(key)
+      this.#discoveryTimeouts.get(key)?.cancel()
+      this.#discoveryTimeouts.delete(key)
     }
     for (const offered of [...this.#offered]) if (offered.context === context) offered.terminate(error)
     for (const remote of [...this.#remote.values()]) if (remote.context === context) remote.close(reason)
@@ -78,77 +80,77 @@ export class HandlerLinks {
 
   stop(): void {
     this.#retry.stop()
-    for (const offered of [...this.#offered]) offered.terminate(nodeStops())
+    for (const offered of [...this.#offered]) offered.terminate(nodeStoppingError())
     for (const remote of [...this.#remote.values()]) remote.close('this node is stopping')
   }
 
   /** Opens and closes outbound links to match the nodes that the cluster reports. */
-  #adapt(): void {
+  #reconcile(): void {
     if (this.#retry.isStopped) return
-    this.#waiting.releaseProbes()
-    const wanted = new Set<string>()
+    this.#retryQueue.releaseProbes()
+    const desired = new Set<string>()
     for (const [context, nodes] of this.ports.served.knownPeers) {
-      for (const node of nodes) this.#meet(context, node)
+      for (const node of nodes) this.#startDiscovery(context, node)
     }
     for (const [context, nodes] of this.ports.served.peers) {
       for (const node of nodes) {
-        const key = keyOf(context, node)
-        wanted.add(key)
-        if (this.#waiting.has(context, node)) this.#retry.schedule(RETRY_MS)
+        const key = linkKey(context, node)
+        desired.add(key)
+        if (this.#retryQueue.has(context, node)) this.#retry.schedule(RETRY_MS)
         else if (!this.#remote.has(key)) this.#open(context, node)
       }
     }
     for (const [key, remote] of [...this.#remote])
-      if (!wanted.has(key))
+      if (!desired.has(key))
         remote.close('the peer is disconnected, or one of the two nodes no longer serves the context')
   }
 
   #open(context: string, node: string): void {
     const remote = new RemoteHandlers(context, node, {
       ready: () => {
-        this.#heard(context, node)
-        this.#waiting.releaseAll(node)
+        this.#endDiscovery(context, node)
+        this.#retryQueue.releaseAll(node)
       },
       closed: closed => this.#closed(closed),
       ...this.ports
     })
-    this.#remote.set(keyOf(context, node), remote)
+    this.#remote.set(linkKey(context, node), remote)
   }
 
   /**
    * Starts waiting for a node's handlers, even before the node is connected, because a message without a known handler may be meant for one
    * of them.
    */
-  #meet(context: string, node: string): void {
-    const key = keyOf(context, node)
-    if (this.#met.has(key)) return
-    this.#met.add(key)
-    this.#unheard.set(
+  #startDiscovery(context: string, node: string): void {
+    const key = linkKey(context, node)
+    if (this.#discoveryStarted.has(key)) return
+    this.#discoveryStarted.add(key)
+    this.#discoveryTimeouts.set(
       key,
-      this.ports.clock.after(SETTLE_MS, () => this.#heard(context, node))
+      this.ports.clock.after(DISCOVERY_TIMEOUT_MS, () => this.#endDiscovery(context, node))
     )
-    for (const awaited of this.#awaited(context)) awaited.unsettled()
+    for (const awaited of this.#awaited(context)) awaited.startDiscovery()
   }
 
-  #heard(context: string, node: string): void {
-    const key = keyOf(context, node)
-    this.#unheard.get(key)?.cancel()
-    if (!this.#unheard.delete(key)) return
-    for (const awaited of this.#awaited(context)) awaited.settled()
+  #endDiscovery(context: string, node: string): void {
+    const key = linkKey(context, node)
+    this.#discoveryTimeouts.get(key)?.cancel()
+    if (!this.#discoveryTimeouts.delete(key)) return
+    for (const awaited of this.#awaited(context)) awaited.endDiscovery()
   }
 
-  #awaited(context: string): readonly { unsettled(): void; settled(): void }[] {
+  #awaited(context: string): readonly { startDiscovery(): void; endDiscovery(): void }[] {
     const { commands, queries } = this.ports
     return [commands.context(context).awaited, queries.context(context).awaited]
   }
 
   #closed(remote: RemoteHandlers): void {
-    this.#remote.delete(keyOf(remote.context, remote.node))
-    this.#waiting.add(remote.context, remote.node)
+    this.#remote.delete(linkKey(remote.context, remote.node))
+    this.#retryQueue.add(remote.context, remote.node)
     this.#retry.schedule(RETRY_MS)
   }
 }
 
-function keyOf(context: string, node: string): string {
+function linkKey(context: string, node: string): string {
   return `${context}\n${node}`
 }

@@ -12,19 +12,19 @@ export const RECORD_KINDS = {
   /** A registration was removed. Body: `RemovalJson`. */
   removed: 3,
   /** The stream has closed. Every message sent to it is still completed or returned. Body: the reason. */
-  gone: 4,
+  handlerClosed: 4,
   /** All existing handlers have been reported. */
   ready: 5,
   /** Grants permits for more messages. Body: `PermitsJson`. */
   permits: 6,
   /** Body: a `CommandResponse`. */
-  commandAnswered: 7,
+  commandResponse: 7,
   /** A command could not be delivered to its handler. Body: the `Command`. */
   commandReturned: 8,
   /** The node has failed a command. Body: `FailureJson`. */
   commandFailed: 9,
   /** Body: a `QueryResponse`. */
-  queryAnswered: 10,
+  queryResponse: 10,
   /** The handler has completed a query. Body: the query id. */
   queryCompleted: 11,
   /** A query could not be delivered to its handler. Body: the query id. */
@@ -32,7 +32,7 @@ export const RECORD_KINDS = {
   /** The node has failed a query. Body: `FailureJson`. */
   queryFailed: 13,
   /** Body: a `SubscriptionQueryResponse`. */
-  subscriptionAnswered: 14,
+  subscriptionResponse: 14,
   /** The node has ended a subscription query. Body: `FailureJson`. */
   subscriptionEnded: 15,
   /** The node is about to stop. It has reported all its registrations as removed and will offer no new ones. */
@@ -43,14 +43,14 @@ export const RECORD_KINDS = {
   /** Body: a `QueryProviderInbound`. */
   query: 33,
   /** The caller is no longer waiting for the response to a command. Body: the command id. */
-  commandDropped: 34,
+  commandAbandoned: 34,
   /** Acknowledges `withdrawn`: no more messages will be sent. */
-  leftAlone: 35
+  withdrawalAck: 35
 } as const
 
 export type RecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS]
 
-export interface HandlerText {
+export interface HandlerJson {
   readonly kind: MessageKind
   readonly clientId: string
   readonly streamId: string
@@ -58,18 +58,18 @@ export interface HandlerText {
   readonly tags: Readonly<Record<string, string>>
 }
 
-export interface RemovalText {
+export interface RemovalJson {
   readonly name: string
   /** Whether the client was asked to reconnect, and so is expected to register again, possibly on another node. */
   readonly isMoving: boolean
 }
 
-export interface PermitsText {
+export interface PermitsJson {
   readonly commands?: number
   readonly queries?: number
 }
 
-export interface FailureText {
+export interface FailureJson {
   /** The id of the command, query or subscription query. */
   readonly id: string
   readonly code: string
@@ -85,29 +85,29 @@ export interface LinkRecord {
   readonly body: Buffer
 }
 
-const HEAD_BYTES = 5
+const HEADER_BYTES = 5
 
 /** Encodes a record: the kind (1 byte), the handler number (uint32, little-endian), then the body. */
 export function encodeRecord(kind: RecordKind, handler: number, body: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(HEAD_BYTES + body.length)
+  const bytes = Buffer.allocUnsafe(HEADER_BYTES + body.length)
   bytes[0] = kind
   bytes.writeUInt32LE(handler, 1)
-  body.copy(bytes, HEAD_BYTES)
+  body.copy(bytes, HEADER_BYTES)
   return bytes
 }
 
 /** Decodes a record without copying its body. Throws `RangeError` if the header is truncated. */
 export function decodeRecord(bytes: Buffer): LinkRecord {
-  return { kind: bytes.readUInt8(0), handler: bytes.readUInt32LE(1), body: bytes.subarray(HEAD_BYTES) }
+  return { kind: bytes.readUInt8(0), handler: bytes.readUInt32LE(1), body: bytes.subarray(HEADER_BYTES) }
 }
 
 /** Parses the JSON body of a record. The result is not validated, because it comes from another node of the cluster. */
-export function textOf<T>({ body }: LinkRecord): T {
+export function parseJsonBody<T>({ body }: LinkRecord): T {
   return JSON.parse(body.toString('utf8')) as T
 }
 
 /** Parses the body of a failure record. An error code that this release does not know becomes AXONIQ-0001. */
-export function parseFailure(record: LinkRecord): FailureText & Failure {
-  const failure = textOf<FailureText>(record)
+export function parseFailure(record: LinkRecord): FailureJson & Failure {
+  const failure = parseJsonBody<FailureJson>(record)
   return { ...failure, code: isErrorCode(failure.code) ? failure.code : 'AXONIQ-0001' }
 }

@@ -2,7 +2,7 @@ import type { CommandContext } from '../command/command-context.js'
 import { CommandHandlerStream } from '../command/command-handler-stream.js'
 import type { PendingCommand, RemoteCommandCaller } from '../command/pending-command.js'
 import type { Failure } from '../handlers/error-response.js'
-import { type FailureText, RECORD_KINDS } from './link-records.js'
+import { type FailureJson, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
 /** Passes the commands of another node to local handlers, and sends the outcomes back. */
@@ -31,7 +31,7 @@ export class OfferedCommandHandlers implements RemoteCommandCaller {
   }
 
   responded(response: Buffer): void {
-    this.streams.output.send(RECORD_KINDS.commandAnswered, 0, response)
+    this.streams.output.send(RECORD_KINDS.commandResponse, 0, response)
   }
 
   returned({ command }: PendingCommand): void {
@@ -39,7 +39,7 @@ export class OfferedCommandHandlers implements RemoteCommandCaller {
   }
 
   failed({ head }: PendingCommand, { code, message }: Failure): void {
-    const failure: FailureText = { id: head.messageIdentifier, code, message }
+    const failure: FailureJson = { id: head.messageIdentifier, code, message }
     this.streams.output.sendJson(RECORD_KINDS.commandFailed, 0, failure)
   }
 

@@ -2,19 +2,19 @@ import type { StreamCall, StreamListener } from '../../wire/grpc/index.js'
 import type { Admission } from '../admission.js'
 import type { ClientListener, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
-import { PermitGrant } from '../flow/permit-grant.js'
-import type { Queries } from '../query/queries.js'
-import { decodeRecord, type LinkRecord, type PermitsText, RECORD_KINDS } from './link-records.js'
+import { PermitGranter } from '../flow/permit-granter.js'
+import type { QueryRouter } from '../query/query-router.js'
+import { decodeRecord, type LinkRecord, type PermitsJson, RECORD_KINDS } from './link-records.js'
 import { OfferedCommandHandlers } from './offered-command-handlers.js'
 import { OfferedQueryHandlers } from './offered-query-handlers.js'
 import { OfferedStreams } from './offered-streams.js'
 import type { PeerOptions } from './peer-options.js'
 import { RecordOutput } from './record-output.js'
 
-export interface OfferedHandlersParts {
+export interface OfferedHandlersPorts {
   readonly options: PeerOptions
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   readonly clients: ClientRegistry
   readonly admission: Admission
   closed(offered: OfferedHandlers): void
@@ -23,31 +23,31 @@ export interface OfferedHandlersParts {
 /** An inbound link, over which another node uses the local handlers of one context. */
 export class OfferedHandlers implements StreamListener, ClientListener {
   readonly #output: RecordOutput
-  readonly #handlers: OfferedStreams
+  readonly #streams: OfferedStreams
   readonly #commands: OfferedCommandHandlers
   readonly #queries: OfferedQueryHandlers
-  readonly #commandPermits: PermitGrant
-  readonly #queryPermits: PermitGrant
-  #isLeftAlone = false
+  readonly #commandPermits: PermitGranter
+  readonly #queryPermits: PermitGranter
+  #isWithdrawalAcked = false
 
   constructor(
     private readonly call: StreamCall,
-    private readonly parts: OfferedHandlersParts
+    private readonly ports: OfferedHandlersPorts
   ) {
-    const { options, commands, queries, clients, admission } = parts
+    const { options, commands, queries, clients, admission } = ports
     this.#output = new RecordOutput(call, options.unsentBytesMax)
-    this.#handlers = new OfferedStreams(this.#output, () => admission.isLeaving)
-    this.#commands = new OfferedCommandHandlers(commands.context(call.context), this.#handlers)
-    this.#queries = new OfferedQueryHandlers(queries.context(call.context), this.#handlers)
-    this.#commandPermits = new PermitGrant(options.commandPermits, permits =>
-      this.#output.sendJson<PermitsText>(RECORD_KINDS.permits, 0, { commands: permits })
+    this.#streams = new OfferedStreams(this.#output, () => admission.isLeaving)
+    this.#commands = new OfferedCommandHandlers(commands.context(call.context), this.#streams)
+    this.#queries = new OfferedQueryHandlers(queries.context(call.context), this.#streams)
+    this.#commandPermits = new PermitGranter(options.commandPermits, permits =>
+      this.#output.sendJson<PermitsJson>(RECORD_KINDS.permits, 0, { commands: permits })
     )
-    this.#queryPermits = new PermitGrant(options.queryPermits, permits =>
-      this.#output.sendJson<PermitsText>(RECORD_KINDS.permits, 0, { queries: permits })
+    this.#queryPermits = new PermitGranter(options.queryPermits, permits =>
+      this.#output.sendJson<PermitsJson>(RECORD_KINDS.permits, 0, { queries: permits })
     )
     clients.addListener(this)
-    this.#commandPermits.begin()
-    this.#queryPermits.begin()
+    this.#commandPermits.start()
+    this.#queryPermits.start()
     this.#output.send(RECORD_KINDS.ready)
   }
 
@@ -73,21 +73,21 @@ export class OfferedHandlers implements StreamListener, ClientListener {
   }
 
   onDrain(): void {
-    this.#output.caughtUp()
+    this.#output.drained()
   }
 
   clientConnected({ context, clientId }: ConnectedClient): void {
-    if (context === this.context) this.#handlers.describeClient(clientId)
+    if (context === this.context) this.#streams.describeClient(clientId)
   }
 
   /** Whether the other node has acknowledged `withdraw` and stopped using the local handlers. */
-  get isLeftAlone(): boolean {
-    return this.#isLeftAlone
+  get isWithdrawalAcked(): boolean {
+    return this.#isWithdrawalAcked
   }
 
   /** Asks the other node to stop using the local handlers, because this node is about to stop. */
   withdraw(): void {
-    this.#handlers.withdraw()
+    this.#streams.withdraw()
     this.#output.send(RECORD_KINDS.withdrawn)
   }
 
@@ -100,24 +100,24 @@ export class OfferedHandlers implements StreamListener, ClientListener {
     switch (kind) {
       case RECORD_KINDS.command:
         this.#commands.receive(handler, body)
-        this.#commandPermits.used()
+        this.#commandPermits.consume()
         break
       case RECORD_KINDS.query:
-        if (this.#queries.receive(handler, body)) this.#queryPermits.used()
+        if (this.#queries.receive(handler, body)) this.#queryPermits.consume()
         break
-      case RECORD_KINDS.commandDropped:
+      case RECORD_KINDS.commandAbandoned:
         this.#commands.abandon(body.toString('utf8'))
         break
-      case RECORD_KINDS.leftAlone:
-        this.#isLeftAlone = true
+      case RECORD_KINDS.withdrawalAck:
+        this.#isWithdrawalAcked = true
         break
     }
   }
 
   #close(): void {
-    this.parts.clients.removeListener(this)
+    this.ports.clients.removeListener(this)
     this.#commands.close()
     this.#queries.close()
-    this.parts.closed(this)
+    this.ports.closed(this)
   }
 }

@@ -3,7 +3,7 @@ import { decodeMessage, scanEnvelope, scanQueryRequest } from '../../wire/index.
 import type { Failure } from '../handlers/error-response.js'
 import type { QueryContext } from '../query/query-context.js'
 import { QueryHandlerStream } from '../query/query-handler-stream.js'
-import { type FailureText, RECORD_KINDS } from './link-records.js'
+import { type FailureJson, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 import { RemoteCallerQuery, type RemoteQueryCaller } from './remote-caller-query.js'
 import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
@@ -17,14 +17,14 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
 
   constructor(
     private readonly context: QueryContext,
-    private readonly handlers: OfferedStreams
+    private readonly streams: OfferedStreams
   ) {
-    this.#subscriptions = new RemoteCallerSubscriptions(context.subscriptions, handlers)
+    this.#subscriptions = new RemoteCallerSubscriptions(context.subscriptions, streams)
     for (const { query, stream, resultNames } of context.routes.registrations()) {
       if (stream.node !== undefined) continue
-      for (const resultName of resultNames) handlers.subscribed(stream, { name: query, resultName })
+      for (const resultName of resultNames) streams.subscribed(stream, { name: query, resultName })
     }
-    context.observers.add(this.#subscriptions).add(handlers)
+    context.observers.add(this.#subscriptions).add(streams)
   }
 
   now(): number {
@@ -35,11 +35,11 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
   receive(number: number, message: Buffer): boolean {
     const { field, start, end } = scanEnvelope(message, FIELDS.instructionId)
     const body = message.subarray(start, end)
-    const stream = this.handlers.find(number)
+    const stream = this.streams.find(number)
     if (!(stream instanceof QueryHandlerStream)) {
       // The stream has closed in the meantime: send a query back, and drop anything else.
       if (field === FIELDS.query)
-        this.handlers.output.sendText(
+        this.streams.output.sendText(
           RECORD_KINDS.queryReturned,
           number,
           scanQueryRequest(body).messageIdentifier
@@ -48,7 +48,7 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
     }
     switch (field) {
       case FIELDS.query:
-        this.#take(stream, body)
+        this.#accept(stream, body)
         return true
       case FIELDS.flowControl: {
         const { queryReference, permits } = decodeMessage(QueryFlowControl, body)
@@ -59,31 +59,31 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
         this.#find(decodeMessage(QueryReference, body).requestId)?.cancel(stream)
         return true
       case FIELDS.subscription:
-        this.#subscriptions.tell(stream, message, decodeMessage(SubscriptionQueryRequest, body))
+        this.#subscriptions.forward(stream, message, decodeMessage(SubscriptionQueryRequest, body))
         return false
       default:
         return false
     }
   }
 
-  answered(handler: QueryHandlerStream, response: Buffer): boolean {
-    const { output } = this.handlers
+  responded(handler: QueryHandlerStream, response: Buffer): boolean {
+    const { output } = this.streams
     if (output.isFullOfResponses) return false
-    output.send(RECORD_KINDS.queryAnswered, this.handlers.numberOf(handler), response)
+    output.send(RECORD_KINDS.queryResponse, this.streams.numberOf(handler), response)
     return true
   }
 
   completed(handler: QueryHandlerStream, queryId: string): void {
-    this.handlers.output.sendText(RECORD_KINDS.queryCompleted, this.handlers.numberOf(handler), queryId)
+    this.streams.output.sendText(RECORD_KINDS.queryCompleted, this.streams.numberOf(handler), queryId)
   }
 
   returned(handler: QueryHandlerStream, queryId: string): void {
-    this.handlers.output.sendText(RECORD_KINDS.queryReturned, this.handlers.numberOf(handler), queryId)
+    this.streams.output.sendText(RECORD_KINDS.queryReturned, this.streams.numberOf(handler), queryId)
   }
 
   failed(handler: QueryHandlerStream, id: string, { code, message }: Failure, isRefused: boolean): void {
-    const failure: FailureText = { id, code, message, isRefused }
-    this.handlers.output.sendJson(RECORD_KINDS.queryFailed, this.handlers.numberOf(handler), failure)
+    const failure: FailureJson = { id, code, message, isRefused }
+    this.streams.output.sendJson(RECORD_KINDS.queryFailed, this.streams.numberOf(handler), failure)
   }
 
   ended(query: RemoteCallerQuery): void {
@@ -93,25 +93,25 @@ export class OfferedQueryHandlers implements RemoteQueryCaller {
   /** Cancels all queries of the other node after the link has closed. That node sends errors to their callers itself. */
   close(): void {
     this.context.observers.delete(this.#subscriptions)
-    this.context.observers.delete(this.handlers)
+    this.context.observers.delete(this.streams)
     for (const query of [...this.context.active.values()]) {
       if (query instanceof RemoteCallerQuery && query.caller === this) query.terminate()
     }
     this.#subscriptions.close()
   }
 
-  #take(stream: QueryHandlerStream, request: Buffer): void {
+  #accept(stream: QueryHandlerStream, request: Buffer): void {
     const head = scanQueryRequest(request)
     const id = head.messageIdentifier
     if (!stream.handles(head.query)) {
       this.returned(stream, id)
       return
     }
-    const known = this.#find(id)
-    const query = known ?? new RemoteCallerQuery(head, Buffer.from(request), this)
-    const refusal = known === undefined ? this.context.active.take(query) : undefined
-    if (refusal === undefined) query.give(stream)
-    else this.failed(stream, id, refusal, true)
+    const existing = this.#find(id)
+    const query = existing ?? new RemoteCallerQuery(head, Buffer.from(request), this)
+    const rejection = existing === undefined ? this.context.active.accept(query) : undefined
+    if (rejection === undefined) query.offer(stream)
+    else this.failed(stream, id, rejection, true)
   }
 
   #find(id = ''): RemoteCallerQuery | undefined {

@@ -1,6 +1,6 @@
 import type { Handler, HandlerRegistration, RegistrationRequest } from '../handlers/handler.js'
 import type { HandlerObserver } from '../handlers/router-context.js'
-import { type HandlerText, RECORD_KINDS, type RemovalText } from './link-records.js'
+import { type HandlerJson, RECORD_KINDS, type RemovalJson } from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
 /** Reports the local handler streams and their registrations to another node, and numbers the streams for use in link records. */
@@ -35,7 +35,7 @@ export class OfferedStreams implements HandlerObserver {
     const number = this.numberOf(stream)
     if (number === 0 || this.#isWithdrawn) return
     const isMoving = stream.isMoving || this.isLeaving()
-    this.output.sendJson<RemovalText>(RECORD_KINDS.removed, number, { name, isMoving })
+    this.output.sendJson<RemovalJson>(RECORD_KINDS.removed, number, { name, isMoving })
   }
 
   closed(stream: Handler, reason: string): void {
@@ -43,7 +43,7 @@ export class OfferedStreams implements HandlerObserver {
     if (number === 0) return
     this.#numbers.delete(stream)
     this.#streams.delete(number)
-    this.output.sendText(RECORD_KINDS.gone, number, reason)
+    this.output.sendText(RECORD_KINDS.handlerClosed, number, reason)
   }
 
   /** Describes the streams of a client again, because its tags may have changed. */
@@ -68,7 +68,13 @@ export class OfferedStreams implements HandlerObserver {
   }
 
   #describe({ kind, clientId, streamId, componentName, tags }: Handler, number: number): void {
-    const text: HandlerText = { kind, clientId, streamId, componentName, tags: Object.fromEntries(tags) }
-    this.output.sendJson(RECORD_KINDS.handler, number, text)
+    const description: HandlerJson = {
+      kind,
+      clientId,
+      streamId,
+      componentName,
+      tags: Object.fromEntries(tags)
+    }
+    this.output.sendJson(RECORD_KINDS.handler, number, description)
   }
 }

@@ -6,12 +6,12 @@ import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
 import { countClients, LOAD_RPC, NodeLoads } from '../placement/node-loads.js'
 import type { Platform } from '../platform/platform.js'
-import type { ProcessorInfos } from '../processor/processor-infos.js'
-import type { Queries } from '../query/queries.js'
+import type { ProcessorReports } from '../processor/processor-reports.js'
+import type { QueryRouter } from '../query/query-router.js'
 import { HandlerLinks } from './handler-links.js'
 import type { PeerOptions } from './peer-options.js'
 import { RemoteClients } from './remote-clients.js'
-import { USE_HANDLERS } from './remote-handlers.js'
+import { HANDLER_LINK_PATH } from './remote-handlers.js'
 import type { ServedContexts } from './served-contexts.js'
 
 export interface PeerMessagingPorts {
@@ -21,9 +21,9 @@ export interface PeerMessagingPorts {
   readonly admission: Admission
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   readonly platform: Platform
-  readonly processors: ProcessorInfos
+  readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number
 }
@@ -41,7 +41,7 @@ export class PeerMessaging implements NodeService {
   ) {
     const rpc = new RpcClient(ports.calls, ports.clock)
     this.rpc = rpc
-    this.links = new HandlerLinks({ ...ports, options, leaves: node => this.loads.leaves(node) })
+    this.links = new HandlerLinks({ ...ports, options, nodeLeaving: node => this.loads.markLeaving(node) })
     this.loads = new NodeLoads({ ...ports, rpc }, options.loadIntervalMs, options.loadDelayMs)
     this.clients = new RemoteClients({ ...ports, rpc })
   }
@@ -49,7 +49,12 @@ export class PeerMessaging implements NodeService {
   get methods(): NodeService['methods'] {
     const { admission, clients } = this.ports
     return [
-      { path: USE_HANDLERS, kind: 'bidiStream', anyContext: true, open: call => this.links.offer(call) },
+      {
+        path: HANDLER_LINK_PATH,
+        kind: 'bidiStream',
+        anyContext: true,
+        open: call => this.links.accept(call)
+      },
       rpcHandler(LOAD_RPC, () => ({ counts: countClients(clients), isLeaving: admission.isLeaving })),
       ...activityMethods(this.ports),
       ...this.clients.methods()

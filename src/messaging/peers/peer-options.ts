@@ -1,5 +1,5 @@
 import { defaultBoolean, defaultNumber } from '../../kernel/index.js'
-import type { PermitGrantOptions } from '../flow/permit-grant.js'
+import type { PermitGrantOptions } from '../flow/permit-granter.js'
 import type { BalancingOptions } from '../placement/client-balancer.js'
 
 /** Settings for routing messages between nodes and for balancing clients across them. */

@@ -2,7 +2,7 @@ import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import { encodeRecord, type RecordKind } from './link-records.js'
 
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 /**
  * The limit for query responses, as a multiple of the limit for updates. The connection is closed at twice that limit, so the remainder is
  * reserved for command responses.
@@ -28,7 +28,7 @@ export class RecordOutput {
   }
 
   /** Sends a record. Returns false to signal backpressure; the record is accepted either way. */
-  send(kind: RecordKind, handler = 0, body: Buffer = NOTHING): boolean {
+  send(kind: RecordKind, handler = 0, body: Buffer = EMPTY): boolean {
     return this.#output.write(encodeRecord(kind, handler, body))
   }
 
@@ -40,7 +40,7 @@ export class RecordOutput {
     this.sendText(kind, handler, JSON.stringify(value))
   }
 
-  caughtUp(): void {
-    this.#output.caughtUp()
+  drained(): void {
+    this.#output.drained()
   }
 }

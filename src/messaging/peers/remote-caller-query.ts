@@ -10,7 +10,7 @@ import { RunningQuery } from '../query/running-query.js'
 export interface RemoteQueryCaller {
   now(): number
   /** Forwards a `QueryResponse`. Returns false, without sending it, if the link has too many unsent bytes. */
-  answered(handler: QueryHandler, response: Buffer): boolean
+  responded(handler: QueryHandler, response: Buffer): boolean
   completed(handler: QueryHandler, queryId: string): void
   /** Called if the handler left before the query was delivered. */
   returned(handler: QueryHandler, queryId: string): void
@@ -22,7 +22,7 @@ export interface RemoteQueryCaller {
 
 /** A query from another node, tracked until the local handlers have completed it. */
 export class RemoteCallerQuery extends RunningQuery {
-  #hasAnswer = false
+  #hasResponse = false
   #isEnded = false
 
   constructor(
@@ -34,11 +34,11 @@ export class RemoteCallerQuery extends RunningQuery {
   }
 
   get hasSource(): boolean {
-    return this.isStreaming && this.#hasAnswer
+    return this.isStreaming && this.#hasResponse
   }
 
   /** Offers the query to a handler. Called once per handler, because several local components may handle the same query. */
-  give(handler: QueryHandler): void {
+  offer(handler: QueryHandler): void {
     const target = new HandlerTarget(new QueryRegistration(this.head.query, handler), this)
     this.targets = [...this.targets, target]
     if (target.offer()) return
@@ -59,8 +59,8 @@ export class RemoteCallerQuery extends RunningQuery {
   respond(handler: QueryHandler, response: Buffer): boolean {
     const target = this.#targetOf(handler)
     if (target === undefined) return false
-    this.#hasAnswer = true
-    if (!this.caller.answered(target.handler, response)) this.#cutOff(target)
+    this.#hasResponse = true
+    if (!this.caller.responded(target.handler, response)) this.#failCongested(target)
     return true
   }
 
@@ -94,7 +94,7 @@ export class RemoteCallerQuery extends RunningQuery {
   }
 
   /** Fails a target whose responses would otherwise overflow the connection, which all messages between the two nodes share. */
-  #cutOff(target: HandlerTarget): void {
+  #failCongested(target: HandlerTarget): void {
     target.cancel()
     this.targetFailed(target, linkCongested(this.head))
   }

@@ -2,27 +2,27 @@ import type { SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import type { ErrorCode } from '../../wire/index.js'
 import type { HandlerObserver } from '../handlers/router-context.js'
 import type { QueryHandler } from '../query/query-handler.js'
-import { unknownUnsubscribe } from '../subscription/provider-messages.js'
+import { encodeUnsubscribeById } from '../subscription/handler-messages.js'
 import type { RemoteSubscriptionCaller, Subscriptions } from '../subscription/subscriptions.js'
-import { type FailureText, RECORD_KINDS } from './link-records.js'
+import { type FailureJson, RECORD_KINDS } from './link-records.js'
 import type { OfferedStreams } from './offered-streams.js'
 
 /** Tracks the subscription queries that another node has forwarded to local handlers. */
 export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, HandlerObserver {
   /** The handlers to which each subscription query has been announced, by subscription id. */
-  readonly #told = new Map<string, Set<QueryHandler>>()
+  readonly #announced = new Map<string, Set<QueryHandler>>()
 
   constructor(
     private readonly subscriptions: Subscriptions,
-    private readonly handlers: OfferedStreams
+    private readonly streams: OfferedStreams
   ) {}
 
   /** Forwards a request from the other node to a handler. `message` is the `QueryProviderInbound` that contains the request. */
-  tell(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
+  forward(handler: QueryHandler, message: Buffer, { request }: SubscriptionQueryRequest): void {
     const id = request?.value.subscriptionIdentifier ?? ''
-    if (request?.$case === 'subscribe' && !this.#begin(id, handler)) return
+    if (request?.$case === 'subscribe' && !this.#track(id, handler)) return
     handler.write(message)
-    if (request?.$case === 'unsubscribe') this.#forget(id, handler)
+    if (request?.$case === 'unsubscribe') this.#untrack(id, handler)
   }
 
   /**
@@ -30,50 +30,50 @@ export class RemoteCallerSubscriptions implements RemoteSubscriptionCaller, Hand
    * subscriber may subscribe again.
    */
   responded(handler: QueryHandler, id: string, response: Buffer): void {
-    const { output } = this.handlers
+    const { output } = this.streams
     if (!output.isFull) {
-      output.send(RECORD_KINDS.subscriptionAnswered, this.handlers.numberOf(handler), response)
+      output.send(RECORD_KINDS.subscriptionResponse, this.streams.numberOf(handler), response)
       return
     }
     this.#end(id)
-    this.#refuse(id, 'AXONIQ-1900', 'The connection between two nodes cannot keep up with its updates.')
+    this.#reportEnded(id, 'AXONIQ-1900', 'The connection between two nodes cannot keep up with its updates.')
   }
 
   closed(handler: QueryHandler): void {
-    for (const id of [...this.#told.keys()]) this.#forget(id, handler)
+    for (const id of [...this.#announced.keys()]) this.#untrack(id, handler)
   }
 
   close(): void {
-    for (const id of [...this.#told.keys()]) this.#end(id)
+    for (const id of [...this.#announced.keys()]) this.#end(id)
   }
 
-  #begin(id: string, handler: QueryHandler): boolean {
-    const told = this.#told.get(id)
-    if (told === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
+  #track(id: string, handler: QueryHandler): boolean {
+    const announced = this.#announced.get(id)
+    if (announced === undefined && !this.subscriptions.addRemoteCaller(id, this)) {
       const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
-      this.#refuse(id, 'AXONIQ-5007', message)
+      this.#reportEnded(id, 'AXONIQ-5007', message)
       return false
     }
-    if (told === undefined) this.#told.set(id, new Set([handler]))
-    else told.add(handler)
+    if (announced === undefined) this.#announced.set(id, new Set([handler]))
+    else announced.add(handler)
     return true
   }
 
-  #refuse(id: string, code: ErrorCode, message: string): void {
-    this.handlers.output.sendJson<FailureText>(RECORD_KINDS.subscriptionEnded, 0, { id, code, message })
+  #reportEnded(id: string, code: ErrorCode, message: string): void {
+    this.streams.output.sendJson<FailureJson>(RECORD_KINDS.subscriptionEnded, 0, { id, code, message })
   }
 
-  #forget(id: string, handler: QueryHandler): void {
-    const told = this.#told.get(id)
-    if (told?.delete(handler) !== true || told.size > 0) return
-    this.#told.delete(id)
+  #untrack(id: string, handler: QueryHandler): void {
+    const announced = this.#announced.get(id)
+    if (announced?.delete(handler) !== true || announced.size > 0) return
+    this.#announced.delete(id)
     this.subscriptions.removeRemoteCaller(id)
   }
 
   #end(id: string): void {
-    for (const handler of [...(this.#told.get(id) ?? [])]) {
-      handler.write(unknownUnsubscribe(id))
-      this.#forget(id, handler)
+    for (const handler of [...(this.#announced.get(id) ?? [])]) {
+      handler.write(encodeUnsubscribeById(id))
+      this.#untrack(id, handler)
     }
   }
 }

@@ -6,31 +6,31 @@ import type { ConnectedClient } from '../clients/client-registry.js'
 import type { InstructionOutcome } from '../platform/instructions.js'
 import type { InstructionRequest } from '../platform/outbound-instruction.js'
 import type { Platform } from '../platform/platform.js'
-import type { OtherProcessors } from '../processor/event-processors.js'
-import type { ProcessorInfos, ReportedProcessor } from '../processor/processor-infos.js'
+import type { RemoteProcessors } from '../processor/event-processors.js'
+import type { ProcessorReports, ReportedProcessor } from '../processor/processor-reports.js'
 import type { ServedContexts } from './served-contexts.js'
 
 const BROADCAST = { timeoutMs: 500 }
 const ClientsRpc = {
-  processors: defineRpc<object, readonly ReportText[]>('/myelin.Clients/Processors', BROADCAST),
-  instruct: defineRpc<InstructText, InstructionOutcome>('/myelin.Clients/Instruct'),
-  reconnect: defineRpc<ReconnectText, boolean>('/myelin.Clients/Reconnect', BROADCAST)
+  processors: defineRpc<object, readonly ReportJson[]>('/myelin.Clients/Processors', BROADCAST),
+  instruct: defineRpc<InstructRequest, InstructionOutcome>('/myelin.Clients/Instruct'),
+  reconnect: defineRpc<ReconnectRequest, boolean>('/myelin.Clients/Reconnect', BROADCAST)
 }
 
-interface ReportText {
+interface ReportJson {
   readonly client: Omit<ConnectedClient, 'tags' | 'node'> & {
     readonly tags: Readonly<Record<string, string>>
   }
   readonly info: EventProcessorInfo
 }
 
-interface InstructText {
+interface InstructRequest {
   /** Ids of the target platform streams. */
   readonly streams: readonly string[]
   readonly request: InstructionRequest
 }
 
-interface ReconnectText {
+interface ReconnectRequest {
   readonly clientId: string
   readonly reason: string
   readonly context?: string | undefined
@@ -40,21 +40,21 @@ export interface RemoteClientsPorts {
   readonly rpc: RpcClient
   readonly served: ServedContexts
   readonly platform: Platform
-  readonly processors: ProcessorInfos
+  readonly processors: ProcessorReports
   /** Timeout for an instruction sent through another node. Must exceed the time that a client has to execute the instruction. */
   readonly instructMs: number
 }
 
 /** Collects event processor reports from clients on other nodes, and sends instructions to those clients. */
-export class RemoteClients implements OtherProcessors {
+export class RemoteClients implements RemoteProcessors {
   constructor(private readonly ports: RemoteClientsPorts) {}
 
   async reports(
     nodes = this.ports.served.otherNodes
   ): Promise<{ reports: ReportedProcessor[]; silent: readonly string[] }> {
     const { responses, failed } = await this.ports.rpc.broadcast(nodes, ClientsRpc.processors, {})
-    const reports = [...responses].flatMap(([node, texts]) =>
-      texts.map(({ client, info }) => ({
+    const reports = [...responses].flatMap(([node, nodeReports]) =>
+      nodeReports.map(({ client, info }) => ({
         client: { ...client, tags: new Map(Object.entries(client.tags)), node },
         info
       }))
@@ -86,7 +86,7 @@ export class RemoteClients implements OtherProcessors {
   methods(): readonly UnaryMethod[] {
     const { platform, processors } = this.ports
     return [
-      rpcHandler(ClientsRpc.processors, () => [...processors.all()].map(textOf)),
+      rpcHandler(ClientsRpc.processors, () => [...processors.all()].map(toReportJson)),
       rpcHandler(ClientsRpc.reconnect, ({ clientId, reason, context }) =>
         platform.requestReconnect(clientId, reason, context)
       ),
@@ -100,7 +100,7 @@ export class RemoteClients implements OtherProcessors {
   }
 }
 
-function textOf({ client, info }: ReportedProcessor): ReportText {
+function toReportJson({ client, info }: ReportedProcessor): ReportJson {
   const { clientId, componentName, version, context, streamId, tags } = client
   return {
     client: { clientId, componentName, version, context, streamId, tags: Object.fromEntries(tags) },

@@ -1,7 +1,7 @@
 import type { CommandContext } from '../command/command-context.js'
 import type { CommandHandler, PendingCommand } from '../command/pending-command.js'
 import { PermitQueue } from '../flow/permit-queue.js'
-import { type HandlerText, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
+import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
 /** Command responses from another node do not identify their handler stream. */
@@ -22,7 +22,7 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
   /** Processes a record. Returns false if it is not about a command or a command handler. */
   receive(record: LinkRecord): boolean {
     switch (record.kind) {
-      case RECORD_KINDS.commandAnswered:
+      case RECORD_KINDS.commandResponse:
         this.context.responded(UNKNOWN_STREAM, record.body)
         return true
       case RECORD_KINDS.commandReturned:
@@ -36,7 +36,7 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
     }
     const handler = this.handlers.get(record.handler)
     if (handler === undefined) return false
-    if (record.kind === RECORD_KINDS.gone) {
+    if (record.kind === RECORD_KINDS.handlerClosed) {
       // Commands in flight need no cleanup: the other node completes or returns each of them.
       this.detach(handler)
       this.handlers.delete(handler.number)
@@ -50,8 +50,8 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
     this.context.closeQueue(this.queue, reason)
   }
 
-  protected createHandler(number: number, text: HandlerText): RemoteCommandHandler {
-    return new RemoteCommandHandler(number, text, this)
+  protected createHandler(number: number, description: HandlerJson): RemoteCommandHandler {
+    return new RemoteCommandHandler(number, description, this)
   }
 
   #send(pending: PendingCommand): boolean {
@@ -63,7 +63,7 @@ export class RemoteCommandHandlers extends RemoteHandlerSet<RemoteCommandHandler
 class RemoteCommandHandler extends RemoteHandler<PendingCommand> implements CommandHandler {
   /** Always succeeds: the other node removes the command from its queue or discards the response. */
   cancel({ head }: PendingCommand): boolean {
-    this.set.link.output.sendText(RECORD_KINDS.commandDropped, 0, head.messageIdentifier)
+    this.set.link.output.sendText(RECORD_KINDS.commandAbandoned, 0, head.messageIdentifier)
     return true
   }
 }

@@ -1,7 +1,13 @@
 import type { PermitQueue } from '../flow/permit-queue.js'
 import { Handler, type HandlerOwner, type RegistrationRequest } from '../handlers/handler.js'
 import type { RouterContext } from '../handlers/router-context.js'
-import { type HandlerText, type LinkRecord, RECORD_KINDS, type RemovalText, textOf } from './link-records.js'
+import {
+  type HandlerJson,
+  type LinkRecord,
+  parseJsonBody,
+  RECORD_KINDS,
+  type RemovalJson
+} from './link-records.js'
 import type { RecordOutput } from './record-output.js'
 
 /** The outbound link to another node, which all handlers on that node share. */
@@ -27,7 +33,7 @@ export class RemoteHandler<Item> extends Handler {
   constructor(
     /** Identifies the handler in the records of its link. */
     readonly number: number,
-    { clientId, streamId, componentName, tags }: HandlerText,
+    { clientId, streamId, componentName, tags }: HandlerJson,
     protected readonly set: { link: RemoteLink; queue: PermitQueue<Item>; context: HandlerOwner<Handler> }
   ) {
     super()
@@ -48,10 +54,10 @@ export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
   protected readonly handlers = new Map<number, H>()
 
   /** Adds a new handler, or updates the tags of a known one. */
-  describe(number: number, text: HandlerText): void {
+  describe(number: number, description: HandlerJson): void {
     const { clients } = this.context.shared
     const existing = this.handlers.get(number)
-    const handler = this.createHandler(number, text)
+    const handler = this.createHandler(number, description)
     clients.countTags(handler, 1)
     if (existing === undefined) {
       this.handlers.set(number, handler)
@@ -62,13 +68,13 @@ export abstract class RemoteHandlerSet<H extends RemoteHandler<unknown>> {
     }
   }
 
-  protected abstract createHandler(number: number, text: HandlerText): H
+  protected abstract createHandler(number: number, description: HandlerJson): H
 
   /** Applies an `added` or `removed` record. Ignores all other kinds. */
   protected updateRegistrations(handler: H, record: LinkRecord): void {
-    if (record.kind === RECORD_KINDS.added) handler.register(textOf<RegistrationRequest>(record))
+    if (record.kind === RECORD_KINDS.added) handler.register(parseJsonBody<RegistrationRequest>(record))
     else if (record.kind === RECORD_KINDS.removed) {
-      const { name, isMoving } = textOf<RemovalText>(record)
+      const { name, isMoving } = parseJsonBody<RemovalJson>(record)
       handler.isMoving = isMoving
       handler.unsubscribe(name)
     }

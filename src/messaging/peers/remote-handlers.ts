@@ -1,14 +1,14 @@
 import { reasonOf } from '../../kernel/index.js'
 import type { NodeCallListener, NodeCalls, OutgoingCall } from '../../peers/index.js'
 import type { CommandRouter } from '../command/command-router.js'
-import type { Queries } from '../query/queries.js'
+import type { QueryRouter } from '../query/query-router.js'
 import {
   decodeRecord,
-  type HandlerText,
+  type HandlerJson,
   type LinkRecord,
-  type PermitsText,
-  RECORD_KINDS,
-  textOf
+  type PermitsJson,
+  parseJsonBody,
+  RECORD_KINDS
 } from './link-records.js'
 import type { PeerOptions } from './peer-options.js'
 import { RecordOutput } from './record-output.js'
@@ -16,15 +16,15 @@ import { RemoteCommandHandlers } from './remote-command-handlers.js'
 import { RemoteQueryHandlers } from './remote-query-handlers.js'
 
 /** The path of the rpc that opens a link. All commands and queries between nodes travel over it. */
-export const USE_HANDLERS = '/myelin.Handlers/Use'
+export const HANDLER_LINK_PATH = '/myelin.Handlers/Use'
 
-export interface RemoteHandlersParts {
+export interface RemoteHandlersPorts {
   readonly options: PeerOptions
   readonly calls: NodeCalls
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   /** Called when the other node announces that it is about to stop. */
-  leaves(node: string): void
+  nodeLeaving(node: string): void
   /** Called when the other node has reported all its handlers. */
   ready(): void
   /** Called when the link has closed and its handlers have been removed. */
@@ -42,10 +42,10 @@ export class RemoteHandlers implements NodeCallListener {
   constructor(
     readonly context: string,
     readonly node: string,
-    private readonly parts: RemoteHandlersParts
+    private readonly ports: RemoteHandlersPorts
   ) {
-    const { options, calls, commands, queries } = parts
-    const call = calls.open(node, { path: USE_HANDLERS, context }, this)
+    const { options, calls, commands, queries } = ports
+    const call = calls.open(node, { path: HANDLER_LINK_PATH, context }, this)
     this.#call = call
     const out = {
       write: (message: Buffer) => call.write(message),
@@ -86,7 +86,7 @@ export class RemoteHandlers implements NodeCallListener {
   }
 
   onDrain(): void {
-    this.#output.caughtUp()
+    this.#output.drained()
     this.#commands.queue.resume()
     this.#queries.queue.resume()
   }
@@ -101,29 +101,29 @@ export class RemoteHandlers implements NodeCallListener {
   #receive(record: LinkRecord): void {
     switch (record.kind) {
       case RECORD_KINDS.handler:
-        this.#describe(record.handler, textOf<HandlerText>(record))
+        this.#describe(record.handler, parseJsonBody<HandlerJson>(record))
         break
       case RECORD_KINDS.permits:
-        this.#grant(textOf<PermitsText>(record))
+        this.#grant(parseJsonBody<PermitsJson>(record))
         break
       case RECORD_KINDS.withdrawn:
-        this.#output.send(RECORD_KINDS.leftAlone)
-        this.parts.leaves(this.node)
+        this.#output.send(RECORD_KINDS.withdrawalAck)
+        this.ports.nodeLeaving(this.node)
         break
       case RECORD_KINDS.ready:
-        this.parts.ready()
+        this.ports.ready()
         break
       default:
         if (!this.#commands.receive(record)) this.#queries.receive(record)
     }
   }
 
-  #describe(number: number, text: HandlerText): void {
-    if (text.kind === 'command') this.#commands.describe(number, text)
-    else this.#queries.describe(number, text)
+  #describe(number: number, description: HandlerJson): void {
+    if (description.kind === 'command') this.#commands.describe(number, description)
+    else this.#queries.describe(number, description)
   }
 
-  #grant({ commands = 0, queries = 0 }: PermitsText): void {
+  #grant({ commands = 0, queries = 0 }: PermitsJson): void {
     this.#commands.queue.addPermits(commands)
     this.#queries.queue.addPermits(queries)
   }
@@ -134,6 +134,6 @@ export class RemoteHandlers implements NodeCallListener {
     const broken = `the connection to ${this.node} is broken: ${reason}`
     this.#commands.close(broken)
     this.#queries.close(broken)
-    this.parts.closed(this)
+    this.ports.closed(this)
   }
 }

@@ -2,7 +2,7 @@ import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerTarget } from '../query/handler-target.js'
 import type { QueryContext } from '../query/query-context.js'
 import type { HandlerTask, QueryHandler, QueuedInstruction } from '../query/query-handler.js'
-import { type HandlerText, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
+import { type HandlerJson, type LinkRecord, parseFailure, RECORD_KINDS } from './link-records.js'
 import { RemoteHandler, RemoteHandlerSet, type RemoteLink } from './remote-handler-set.js'
 
 /** Sends queries to the handlers on another node, and processes that node's records about them. */
@@ -46,14 +46,14 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
     }
   }
 
-  protected createHandler(number: number, text: HandlerText): RemoteQueryHandler {
-    return new RemoteQueryHandler(number, text, this)
+  protected createHandler(number: number, description: HandlerJson): RemoteQueryHandler {
+    return new RemoteQueryHandler(number, description, this)
   }
 
   #receiveFrom(handler: RemoteQueryHandler, record: LinkRecord): void {
     const { active, subscriptions } = this.context
     switch (record.kind) {
-      case RECORD_KINDS.queryAnswered:
+      case RECORD_KINDS.queryResponse:
         active.respond(handler, record.body)
         break
       case RECORD_KINDS.queryCompleted:
@@ -67,10 +67,10 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
         active.fail(handler, failure.id, failure, failure.isRefused === true)
         break
       }
-      case RECORD_KINDS.subscriptionAnswered:
+      case RECORD_KINDS.subscriptionResponse:
         subscriptions.respond(handler, record.body)
         break
-      case RECORD_KINDS.gone:
+      case RECORD_KINDS.handlerClosed:
         this.detach(handler)
         this.#closeHandler(handler, record.body.toString('utf8'))
         this.#pruneClosed()
@@ -82,7 +82,7 @@ export class RemoteQueryHandlers extends RemoteHandlerSet<RemoteQueryHandler> {
 
   #closeHandler(handler: RemoteQueryHandler, reason: string): void {
     handler.isClosed = true
-    this.context.subscriptions.providerClosed(handler, reason)
+    this.context.subscriptions.handlerClosed(handler, reason)
   }
 
   /** A closed handler keeps its number while it has queries in flight, because the other node still completes or returns each. */

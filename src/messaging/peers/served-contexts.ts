@@ -17,12 +17,12 @@ export class ServedContexts {
   /** Starts tracking the cluster's view, and notifies the listeners immediately. */
   follow(peers: MessagingPeers): void {
     this.#isInCluster = true
-    const look = () => {
-      this.#look(peers.contexts())
+    const refresh = () => {
+      this.#update(peers.contexts())
       for (const listener of this.#listeners) listener()
     }
-    peers.onChange(look)
-    look()
+    peers.onChange(refresh)
+    refresh()
   }
 
   onChange(listener: () => void): void {
@@ -89,7 +89,7 @@ export class ServedContexts {
     return [...names]
   }
 
-  #look(contexts: ReadonlyMap<string, readonly ClientNode[]>): void {
+  #update(contexts: ReadonlyMap<string, readonly ClientNode[]>): void {
     this.#contexts = contexts
     const served = [...contexts].filter(([, nodes]) => nodes.some(({ name }) => name === this.node))
     const othersOf = (nodes: readonly ClientNode[]) =>

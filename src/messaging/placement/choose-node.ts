@@ -1,5 +1,5 @@
 /** A node that a client may be assigned to. */
-export interface Candidate {
+export interface NodeCandidate {
   readonly name: string
   readonly tags: Readonly<Record<string, string>>
   /** Number of clients of the context that are connected to the node. */
@@ -8,7 +8,7 @@ export interface Candidate {
   readonly sameComponent: number
 }
 
-export interface PlacedClient {
+export interface TaggedClient {
   readonly tags: ReadonlyMap<string, string>
 }
 
@@ -16,14 +16,14 @@ export interface PlacedClient {
  * Returns the best node for a client, or undefined if there are no candidates. Ranks nodes by most matching tags, then fewest clients, then
  * most instances of the same component. A remaining tie goes to `current`, because the client is already connected there.
  */
-export function chooseNode<C extends Candidate>(
-  client: PlacedClient,
+export function chooseNode<C extends NodeCandidate>(
+  client: TaggedClient,
   candidates: readonly C[],
   current: string
 ): C | undefined {
   return [...candidates].sort(
     (one, other) =>
-      commonTags(client, other) - commonTags(client, one) ||
+      countMatchingTags(client, other) - countMatchingTags(client, one) ||
       one.clients - other.clients ||
       other.sameComponent - one.sameComponent ||
       Number(other.name === current) - Number(one.name === current)
@@ -31,7 +31,7 @@ export function chooseNode<C extends Candidate>(
 }
 
 /** Counts the client's tags that the node also has, with the same value. */
-export function commonTags({ tags }: PlacedClient, candidate: Pick<Candidate, 'tags'>): number {
+export function countMatchingTags({ tags }: TaggedClient, candidate: Pick<NodeCandidate, 'tags'>): number {
   let count = 0
   for (const [name, value] of tags) if (candidate.tags[name] === value) count++
   return count

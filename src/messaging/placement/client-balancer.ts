@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { chooseNode, commonTags } from './choose-node.js'
-import type { ClientMoves } from './client-moves.js'
-import type { ClientPlacement, NodeWithClients } from './client-placement.js'
+import { chooseNode, countMatchingTags } from './choose-node.js'
+import type { ClientMover } from './client-mover.js'
+import type { ClientPlacement, NodeWithLoad } from './client-placement.js'
 
 /** Settings for the automatic rebalancing of clients across nodes. */
 export interface BalancingOptions {
@@ -22,11 +22,11 @@ export interface ClientBalancerPorts {
   readonly clients: ClientRegistry
   readonly served: ServedContexts
   readonly placement: ClientPlacement
-  readonly moves: ClientMoves
+  readonly moves: ClientMover
 }
 
 /** Fraction of a node's surplus over the average client count that is moved in one round. */
-const SHARE_OF_SURPLUS = 1 / 4
+const SURPLUS_FRACTION = 1 / 4
 
 /** Periodically moves some local clients to nodes that have fewer clients or match their tags better. */
 export class ClientBalancer {
@@ -42,8 +42,8 @@ export class ClientBalancer {
     if (!options.enabled) return
     const { clock } = ports
     this.#timer = clock.after(options.delayMs, () => {
-      this.#timer = clock.every(options.intervalMs, () => this.#look())
-      this.#look()
+      this.#timer = clock.every(options.intervalMs, () => this.#rebalance())
+      this.#rebalance()
     })
   }
 
@@ -51,12 +51,12 @@ export class ClientBalancer {
     this.#timer?.cancel()
   }
 
-  #look(): void {
+  #rebalance(): void {
     const { clock, served } = this.ports
     if (clock.monotonicMs() - this.#movedAtMs < this.options.rateMs) return
-    for (const [context, here] of this.#clientsByContext()) {
+    for (const [context, local] of this.#clientsByContext()) {
       if (!served.peers.get(context)?.length) continue
-      for (const client of this.#toMove(context, here)) {
+      for (const client of this.#selectClients(context, local)) {
         this.#movedAtMs = clock.monotonicMs()
         this.moved++
         this.ports.moves.move(client.clientId, 'another node has fewer clients', context)
@@ -74,17 +74,17 @@ export class ClientBalancer {
   }
 
   /** Selects the clients to move. The longest-connected clients go first, so that no client is moved twice in a row. */
-  #toMove(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
+  #selectClients(context: string, connected: readonly ConnectedClient[]): ConnectedClient[] {
     const { clients, node, placement } = this.ports
-    const here = connected.filter(client => !clients.isMoving(client.clientId))
+    const local = connected.filter(client => !clients.isMoving(client.clientId))
     const moving: ConnectedClient[] = []
     const candidates = placement.candidates(context, '').map(candidate => ({ ...candidate }))
     const current = candidates.find(({ name }) => name === node)
     if (current === undefined) return moving
     const max = movesMax(candidates, current)
-    for (const client of here) {
+    for (const client of local) {
       const best = chooseNode(client, candidates, node)
-      if (best === undefined || !isWorthIt(client, current, best)) continue
+      if (best === undefined || !isImprovement(client, current, best)) continue
       moving.push(client)
       best.clients++
       current.clients--
@@ -95,12 +95,12 @@ export class ClientBalancer {
 }
 
 /** A move must improve the tag match or strictly improve the balance; otherwise the client would be moved back. */
-function isWorthIt(client: ConnectedClient, current: NodeWithClients, best: NodeWithClients): boolean {
-  if (commonTags(client, best) > commonTags(client, current)) return true
+function isImprovement(client: ConnectedClient, current: NodeWithLoad, best: NodeWithLoad): boolean {
+  if (countMatchingTags(client, best) > countMatchingTags(client, current)) return true
   return best.name !== current.name && best.clients + 1 < current.clients
 }
 
-function movesMax(candidates: readonly NodeWithClients[], current: NodeWithClients): number {
+function movesMax(candidates: readonly NodeWithLoad[], current: NodeWithLoad): number {
   const average = candidates.reduce((sum, { clients }) => sum + clients, 0) / candidates.length
-  return Math.max(1, Math.ceil((current.clients - average) * SHARE_OF_SURPLUS))
+  return Math.max(1, Math.ceil((current.clients - average) * SURPLUS_FRACTION))
 }

@@ -1,9 +1,9 @@
 import { ServerError } from '../../wire/index.js'
-import { type Admission, nodeStops } from '../admission.js'
+import { type Admission, nodeStoppingError } from '../admission.js'
 import type { ClientDescription, ClientRegistry } from '../clients/client-registry.js'
 import type { ClientNode } from '../peers/messaging-peers.js'
 import type { ServedContexts } from '../peers/served-contexts.js'
-import { type Candidate, chooseNode } from './choose-node.js'
+import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 
 export interface ClientPlacementPorts {
@@ -17,7 +17,7 @@ export interface ClientPlacementPorts {
 }
 
 /** A node that can accept a client, with its address and current load. */
-export type NodeWithClients = ClientNode & Candidate
+export type NodeWithLoad = ClientNode & NodeCandidate
 
 /** Decides which node a client should connect to. */
 export class ClientPlacement {
@@ -30,15 +30,18 @@ export class ClientPlacement {
    * Returns the node that a client should connect to, or undefined if this node is not in a cluster and so accepts every client itself.
    * Throws AXONIQ-1302 if the context does not exist, and AXONIQ-1400 if no node is available.
    */
-  place(context: string, client: Pick<ClientDescription, 'tags' | 'componentName'>): ClientNode | undefined {
+  assignNode(
+    context: string,
+    client: Pick<ClientDescription, 'tags' | 'componentName'>
+  ): ClientNode | undefined {
     const { admission, loads, node, served } = this.ports
     if (!served.isInCluster) {
-      admission.check(context)
+      admission.checkHandlerStream(context)
       return undefined
     }
     const best = chooseNode(client, this.candidates(context, client.componentName), node)
     if (best === undefined) {
-      if (admission.isLeaving) throw nodeStops()
+      if (admission.isLeaving) throw nodeStoppingError()
       const message = `No node that serves clients of context ${context} is reachable from ${node}. Connect to another node, or retry later.`
       throw new ServerError('AXONIQ-1400', message)
     }
@@ -47,7 +50,7 @@ export class ClientPlacement {
   }
 
   /** Returns the nodes that accept clients of the context, with their client counts. Throws AXONIQ-1302 for an unknown context. */
-  candidates(context: string, component: string): NodeWithClients[] {
+  candidates(context: string, component: string): NodeWithLoad[] {
     const { admission, clients, loads, node, served } = this.ports
     const nodes = served.nodesOf(context)
     if (nodes === undefined) {
@@ -55,10 +58,10 @@ export class ClientPlacement {
       throw new ServerError('AXONIQ-1302', message)
     }
     const others = nodes.filter(({ name }) => name !== node)
-    const ready = others.filter(({ name }) => loads?.takesClients(name) === true)
-    const here = admission.isLeaving ? [] : nodes.filter(({ name }) => name === node)
+    const ready = others.filter(({ name }) => loads?.acceptsClients(name) === true)
+    const local = admission.isLeaving ? [] : nodes.filter(({ name }) => name === node)
     // If no node is known to be ready, consider all other nodes: this one may have just started and not polled them yet.
-    const candidates = here.length + ready.length > 0 ? [...here, ...ready] : others
+    const candidates = local.length + ready.length > 0 ? [...local, ...ready] : others
     return candidates.map(candidate => {
       const counts = candidate.name === node ? countClients(clients) : (loads?.countsOf(candidate.name) ?? [])
       const inContext = counts.filter(count => count.context === context)

@@ -45,20 +45,20 @@ export class NodeLoads {
     private readonly intervalMs: number,
     delayMs: number
   ) {
-    ports.served.onChange(() => this.#forgetLost())
+    ports.served.onChange(() => this.#removeDisconnected())
     this.#timer = ports.clock.after(delayMs, () => {
-      this.#timer = ports.clock.every(intervalMs, () => void this.#ask())
-      void this.#ask()
+      this.#timer = ports.clock.every(intervalMs, () => void this.#poll())
+      void this.#poll()
     })
   }
 
   /** Returns true if the node has reported its load and is not about to stop. */
-  takesClients(node: string): boolean {
+  acceptsClients(node: string): boolean {
     return this.#loads.get(node)?.isLeaving === false
   }
 
   /** Records that a node is about to stop. */
-  leaves(node: string): void {
+  markLeaving(node: string): void {
     this.#loads.set(node, { counts: [], isLeaving: true })
   }
 
@@ -92,18 +92,18 @@ export class NodeLoads {
   }
 
   /** Discards the loads of disconnected nodes, so that a returning node must report again before it receives clients. */
-  #forgetLost(): void {
+  #removeDisconnected(): void {
     const connected = new Set(this.ports.served.otherNodes)
     for (const node of this.#loads.keys()) if (!connected.has(node)) this.#loads.delete(node)
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     const { rpc, served } = this.ports
-    const known = new Map(this.#loads)
+    const before = new Map(this.#loads)
     const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {
       // Ignore a stale response: while the broadcast waited for slower nodes, its sender may have announced its shutdown or disconnected.
-      if (this.#loads.get(node) === known.get(node)) this.#loads.set(node, load)
+      if (this.#loads.get(node) === before.get(node)) this.#loads.set(node, load)
     }
   }
 }

@@ -3,14 +3,14 @@ import type { InstructionAck, InstructionResult } from '../../wire/generated/com
 import type { EventProcessorInfo } from '../../wire/generated/control.js'
 import type { ClientDescription, ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { ProcessorInfos } from '../processor/processor-infos.js'
+import type { ProcessorReports } from '../processor/processor-reports.js'
 import type { Instructions } from './instructions.js'
 import type { Topology } from './topology.js'
 
-export interface ClientSessionParts {
+export interface ClientSessionPorts {
   readonly clock: Clock
   readonly clients: ClientRegistry
-  readonly processors: ProcessorInfos
+  readonly processors: ProcessorReports
   readonly instructions: Instructions
   readonly topology: Topology
   closed(session: ClientSession): void
@@ -20,13 +20,13 @@ export interface ClientSessionParts {
 export class ClientSession {
   #client: ConnectedClient | undefined
   #lastHeartbeatMs: number | undefined
-  #isBehind = false
+  #hasBackpressure = false
   #isClosed = false
 
   constructor(
     readonly context: string,
     private readonly out: OutboundStream,
-    private readonly parts: ClientSessionParts
+    private readonly ports: ClientSessionPorts
   ) {}
 
   /** The registered client, or undefined before registration. */
@@ -48,38 +48,38 @@ export class ClientSession {
   }
 
   /** Whether the transport has signalled backpressure and not drained since. */
-  get isBehind(): boolean {
-    return this.#isBehind
+  get hasBackpressure(): boolean {
+    return this.#hasBackpressure
   }
 
   /** Registers the client. Repeated registrations are ignored. */
   register(description: ClientDescription): void {
     if (this.#isClosed || this.#client !== undefined) return
-    this.#client = this.parts.clients.connect(this.context, description)
+    this.#client = this.ports.clients.connect(this.context, description)
   }
 
   processorInfo(info: EventProcessorInfo): void {
-    if (this.#client !== undefined) this.parts.processors.put(this.#client, info)
+    if (this.#client !== undefined) this.ports.processors.put(this.#client, info)
   }
 
   heartbeat(): void {
-    if (this.#client !== undefined) this.#lastHeartbeatMs = this.parts.clock.monotonicMs()
+    if (this.#client !== undefined) this.#lastHeartbeatMs = this.ports.clock.monotonicMs()
   }
 
   ack(ack: InstructionAck): void {
-    if (this.#client !== undefined) this.parts.instructions.ack(this, ack)
+    if (this.#client !== undefined) this.ports.instructions.ack(this, ack)
   }
 
   result(result: InstructionResult): void {
-    if (this.#client !== undefined) this.parts.instructions.result(this, result)
+    if (this.#client !== undefined) this.ports.instructions.result(this, result)
   }
 
   subscribeTopology(): void {
-    if (this.#client !== undefined) this.parts.topology.subscribe(this)
+    if (this.#client !== undefined) this.ports.topology.subscribe(this)
   }
 
   unsubscribeTopology(): void {
-    this.parts.topology.unsubscribe(this)
+    this.ports.topology.unsubscribe(this)
   }
 
   send(message: Buffer): void {
@@ -89,27 +89,27 @@ export class ClientSession {
   /** Sends a message. Returns false on backpressure, or if the session is closed. */
   write(message: Buffer): boolean {
     if (this.#isClosed) return false
-    const isFlowing = this.out.write(message)
-    if (!isFlowing) this.#isBehind = true
-    return isFlowing
+    const isWritable = this.out.write(message)
+    if (!isWritable) this.#hasBackpressure = true
+    return isWritable
   }
 
   /** Resumes sending after the transport has drained. */
   resume(): void {
-    this.#isBehind = false
-    if (!this.#isClosed) this.parts.topology.resume(this)
+    this.#hasBackpressure = false
+    if (!this.#isClosed) this.ports.topology.resume(this)
   }
 
   /** Cleans up after the call has ended, and unregisters the client. */
   close(reason: string): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.parts.topology.unsubscribe(this)
-    this.parts.closed(this)
+    this.ports.topology.unsubscribe(this)
+    this.ports.closed(this)
     if (this.#client === undefined) return
-    this.parts.processors.drop(this.#client)
-    this.parts.clients.disconnect(this.#client, reason)
-    this.parts.instructions.disconnected(this)
+    this.ports.processors.drop(this.#client)
+    this.ports.clients.disconnect(this.#client, reason)
+    this.ports.instructions.disconnected(this)
   }
 
   /** Closes the session and ends the call, with `error` if one is given. */

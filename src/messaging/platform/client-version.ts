@@ -4,7 +4,7 @@ const HEARTBEAT_VERSIONS = ['4.2.1', '4.3', '5']
 const RESULT_VERSIONS = ['4.6', '5']
 
 /** Returns whether a client library of this version responds to heartbeats. */
-export function answersHeartbeats(version: string): boolean {
+export function supportsHeartbeats(version: string): boolean {
   return matchesAny(version, HEARTBEAT_VERSIONS)
 }
 
@@ -18,14 +18,14 @@ function matchesAny(version: string, requirements: readonly string[]): boolean {
   const actual = parse(version)
   if (actual === undefined) return false
   return requirements.some(requirement => {
-    const parts = requirement.split('.').map(Number)
-    return parts.every((part, index) =>
-      index === parts.length - 1 ? (actual[index] ?? 0) >= part : actual[index] === part
+    const required = requirement.split('.').map(Number)
+    return required.every((number, index) =>
+      index === required.length - 1 ? (actual[index] ?? 0) >= number : actual[index] === number
     )
   })
 }
 
 function parse(version: string): readonly number[] | undefined {
   const numbers = /^(\d+)(?:\.(\d+))?(?:\.(\d+))?/.exec(version)
-  return numbers?.slice(1).map(part => Number(part ?? 0))
+  return numbers?.slice(1).map(number => Number(number ?? 0))
 }

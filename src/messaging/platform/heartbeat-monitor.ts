@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { ClientSession } from './client-session.js'
-import { answersHeartbeats } from './client-version.js'
-import { outboundInstruction } from './outbound-instruction.js'
+import { supportsHeartbeats } from './client-version.js'
+import { encodeInstruction } from './outbound-instruction.js'
 
 export interface HeartbeatOptions {
   readonly enabled: boolean
@@ -13,7 +13,7 @@ export interface HeartbeatOptions {
   readonly timeoutMs: number
 }
 
-const BEAT = outboundInstruction({ $case: 'heartbeat', value: {} })
+const BEAT = encodeInstruction({ $case: 'heartbeat', value: {} })
 
 /** Sends heartbeats to the clients that support them, and detects clients that have stopped responding. Does nothing unless enabled. */
 export class HeartbeatMonitor {
@@ -24,7 +24,7 @@ export class HeartbeatMonitor {
     private readonly options: HeartbeatOptions,
     private readonly clock: Clock,
     private readonly sessions: () => Iterable<ClientSession>,
-    private readonly onSilent: (session: ClientSession) => void
+    private readonly onTimeout: (session: ClientSession) => void
   ) {
     if (!options.enabled) return
     this.#start(options.sendInitialDelayMs, options.sendIntervalMs, () => this.#send())
@@ -46,7 +46,7 @@ export class HeartbeatMonitor {
 
   #send(): void {
     for (const session of this.sessions()) {
-      if (!session.isBehind && answersHeartbeats(session.version)) session.send(BEAT)
+      if (!session.hasBackpressure && supportsHeartbeats(session.version)) session.send(BEAT)
     }
   }
 
@@ -57,10 +57,9 @@ export class HeartbeatMonitor {
       this.#checkedAtMs !== undefined && nowMs - this.#checkedAtMs > 2 * this.options.checkIntervalMs
     this.#checkedAtMs = nowMs
     if (isLate) return
-    const heardUntilMs = nowMs - this.options.timeoutMs
+    const cutoffMs = nowMs - this.options.timeoutMs
     for (const session of [...this.sessions()]) {
-      if (session.lastHeartbeatMs !== undefined && session.lastHeartbeatMs < heardUntilMs)
-        this.onSilent(session)
+      if (session.lastHeartbeatMs !== undefined && session.lastHeartbeatMs < cutoffMs) this.onTimeout(session)
     }
   }
 }

@@ -2,7 +2,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
 import { isErrorCode, ServerError } from '../../wire/index.js'
 import { reportsResults } from './client-version.js'
-import { type InstructionRequest, outboundInstruction } from './outbound-instruction.js'
+import { encodeInstruction, type InstructionRequest } from './outbound-instruction.js'
 
 /** The outcome of an instruction. `accepted` means that an older client has received it but cannot report the result. */
 export type InstructionOutcome = 'success' | 'accepted'
@@ -46,7 +46,7 @@ export class Instructions {
     private readonly clock: Clock,
     private readonly randomId: () => string
   ) {
-    this.#scan = clock.every(options.scanIntervalMs, () => this.#giveUpOld())
+    this.#scan = clock.every(options.scanIntervalMs, () => this.#expire())
   }
 
   /** Number of outstanding client responses. */
@@ -73,14 +73,14 @@ export class Instructions {
       }
       this.#pending.set(pending.id, pending)
       this.#awaited += pending.waitingFor.size
-      const message = outboundInstruction(request, pending.id)
+      const message = encodeInstruction(request, pending.id)
       for (const target of pending.waitingFor) target.send(message)
     })
   }
 
   result(target: InstructionTarget, { instructionId, success, error }: InstructionResult): void {
-    const failure = success ? undefined : failureOf(target, error?.errorCode, error?.message)
-    this.#answered(instructionId, target, 'success', failure)
+    const failure = success ? undefined : toServerError(target, error?.errorCode, error?.message)
+    this.#recordResponse(instructionId, target, 'success', failure)
   }
 
   /**
@@ -88,15 +88,21 @@ export class Instructions {
    */
   ack(target: InstructionTarget, { instructionId, success, error }: InstructionAck): void {
     if (!success)
-      this.#answered(instructionId, target, 'success', failureOf(target, error?.errorCode, error?.message))
-    else if (!reportsResults(target.version)) this.#answered(instructionId, target, 'accepted', undefined)
+      this.#recordResponse(
+        instructionId,
+        target,
+        'success',
+        toServerError(target, error?.errorCode, error?.message)
+      )
+    else if (!reportsResults(target.version))
+      this.#recordResponse(instructionId, target, 'accepted', undefined)
   }
 
   disconnected(target: InstructionTarget): void {
     for (const pending of [...this.#pending.values()]) {
       if (!pending.waitingFor.has(target)) continue
       const message = `${target.clientId} disconnected before it responded to ${pending.name}. Retry when the client has reconnected.`
-      this.#answered(pending.id, target, 'success', new ServerError('AXONIQ-6001', message))
+      this.#recordResponse(pending.id, target, 'success', new ServerError('AXONIQ-6001', message))
     }
   }
 
@@ -104,7 +110,7 @@ export class Instructions {
     this.#scan.cancel()
   }
 
-  #answered(
+  #recordResponse(
     id: string,
     target: InstructionTarget,
     outcome: InstructionOutcome,
@@ -124,12 +130,12 @@ export class Instructions {
     else pending.reject(pending.failure)
   }
 
-  #giveUpOld(): void {
-    const sentUntilMs = this.clock.monotonicMs() - this.options.timeoutMs
+  #expire(): void {
+    const cutoffMs = this.clock.monotonicMs() - this.options.timeoutMs
     for (const pending of [...this.#pending.values()]) {
-      if (pending.sentAtMs > sentUntilMs) continue
-      const silent = [...pending.waitingFor].map(({ clientId }) => clientId).join(', ')
-      const message = `No response to ${pending.name} from ${silent} within ${this.options.timeoutMs} ms. Check whether the client is overloaded or hung.`
+      if (pending.sentAtMs > cutoffMs) continue
+      const unresponsive = [...pending.waitingFor].map(({ clientId }) => clientId).join(', ')
+      const message = `No response to ${pending.name} from ${unresponsive} within ${this.options.timeoutMs} ms. Check whether the client is overloaded or hung.`
       pending.failure ??= new ServerError('AXONIQ-11000', message)
       this.#awaited -= pending.waitingFor.size
       pending.waitingFor.clear()
@@ -138,10 +144,10 @@ export class Instructions {
   }
 }
 
-function failureOf({ clientId }: InstructionTarget, code = '', reason = ''): ServerError {
-  const known = isErrorCode(code) ? code : 'AXONIQ-1004'
+function toServerError({ clientId }: InstructionTarget, code = '', reason = ''): ServerError {
+  const errorCode = isErrorCode(code) ? code : 'AXONIQ-1004'
   return new ServerError(
-    known,
+    errorCode,
     `${clientId} failed to execute the instruction: ${reason === '' ? code : reason}`
   )
 }

@@ -4,6 +4,6 @@ import { encodeMessage } from '../../wire/index.js'
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
 
 /** Encodes a `PlatformOutboundInstruction`. Pass an id if the client is expected to respond. */
-export function outboundInstruction(request: InstructionRequest, instructionId = ''): Buffer {
+export function encodeInstruction(request: InstructionRequest, instructionId = ''): Buffer {
   return encodeMessage(PlatformOutboundInstruction, { request, instructionId })
 }

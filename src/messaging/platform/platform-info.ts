@@ -9,7 +9,7 @@ export interface AdvertisedNode {
 }
 
 /** Encodes the response to `GetPlatformServer`. `sameConnection` means that `node` is the one that the client has called. */
-export function platformInfo(node: AdvertisedNode, sameConnection: boolean): Buffer {
+export function encodePlatformInfo(node: AdvertisedNode, sameConnection: boolean): Buffer {
   const { name, hostName, grpcPort, httpPort } = node
   return encodeMessage(PlatformInfo, {
     primary: { nodeName: name, hostName, grpcPort, httpPort, version: 0 },

@@ -1,25 +1,25 @@
 import type { Clock } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import { type Admission, nodeStops } from '../admission.js'
+import { type Admission, nodeStoppingError } from '../admission.js'
 import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
-import type { ProcessorInfos } from '../processor/processor-infos.js'
+import type { ProcessorReports } from '../processor/processor-reports.js'
 import { ClientSession } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
 import type { InstructionOutcome, Instructions } from './instructions.js'
-import { type InstructionRequest, outboundInstruction } from './outbound-instruction.js'
+import { encodeInstruction, type InstructionRequest } from './outbound-instruction.js'
 import type { Topology } from './topology.js'
 
 /** Receives the client events that are logged for operators. */
 export interface PlatformListener {
-  clientSilent?(client: ConnectedClient, timeoutMs: number): void
+  clientTimedOut?(client: ConnectedClient, timeoutMs: number): void
   reconnectRequested?(client: ConnectedClient, reason: string): void
 }
 
 export interface PlatformPorts {
   readonly clock: Clock
   readonly clients: ClientRegistry
-  readonly processors: ProcessorInfos
+  readonly processors: ProcessorReports
   readonly instructions: Instructions
   readonly topology: Topology
   readonly admission: Admission
@@ -27,7 +27,7 @@ export interface PlatformPorts {
   closeHandlers(context: string, clientId: string, reason: string, error: unknown): void
 }
 
-const RECONNECT = outboundInstruction({ $case: 'requestReconnect', value: {} })
+const RECONNECT = encodeInstruction({ $case: 'requestReconnect', value: {} })
 
 /** Manages the platform streams of all local clients, and sends instructions to them. */
 export class Platform {
@@ -43,7 +43,7 @@ export class Platform {
       heartbeat,
       ports.clock,
       () => this.#sessions,
-      session => this.#silent(session)
+      session => this.#heartbeatTimedOut(session)
     )
   }
 
@@ -94,7 +94,7 @@ export class Platform {
     for (const session of this.#sessions) {
       if (session.client?.clientId !== clientId || (context ?? session.context) !== session.context) continue
       isConnected = true
-      this.ports.clients.moves(clientId)
+      this.ports.clients.markMoving(clientId)
       session.send(RECONNECT)
       for (const listener of this.#listeners) listener.reconnectRequested?.(session.client, reason)
     }
@@ -110,20 +110,20 @@ export class Platform {
   stop(): void {
     this.#heartbeats.stop()
     this.ports.instructions.stop()
-    for (const session of [...this.#sessions]) session.terminate('server stopped', nodeStops())
+    for (const session of [...this.#sessions]) session.terminate('server stopped', nodeStoppingError())
   }
 
   /**
    * Disconnects a client whose heartbeat has timed out, including its handler streams. If the client has reconnected in the meantime, its
    * handler streams are left open, because they may belong to the new connection; the old ones end with their transport.
    */
-  #silent(session: ClientSession): void {
+  #heartbeatTimedOut(session: ClientSession): void {
     const { client } = session
     if (client === undefined) return
     const { timeoutMs } = this.heartbeat
     const message = `The server closed the connection, because ${client.clientId} sent no heartbeat within ${timeoutMs} ms.`
     const error = new ServerError('AXONIQ-0001', message)
-    for (const listener of this.#listeners) listener.clientSilent?.(client, timeoutMs)
+    for (const listener of this.#listeners) listener.clientTimedOut?.(client, timeoutMs)
     session.terminate('inactivity timeout', error)
     if (this.ports.clients.streams(client.context, client.clientId).size > 0) return
     this.ports.closeHandlers(client.context, client.clientId, 'inactivity timeout', error)

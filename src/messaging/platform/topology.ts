@@ -1,6 +1,6 @@
 import { UpdateType } from '../../wire/generated/control.js'
 import type { HandlerDirectory, HandlerListener, HandlerRegistration } from '../handlers/handler.js'
-import { outboundInstruction } from './outbound-instruction.js'
+import { encodeInstruction } from './outbound-instruction.js'
 
 /** A client that subscribes to the handler topology of its context. */
 export interface TopologySubscriber {
@@ -29,7 +29,7 @@ export class Topology implements HandlerListener {
   }
 
   subscribe(subscriber: TopologySubscriber): void {
-    if (!this.#subscribers.has(subscriber)) this.#tellEverything(subscriber)
+    if (!this.#subscribers.has(subscriber)) this.#sendFullList(subscriber)
   }
 
   unsubscribe(subscriber: TopologySubscriber): void {
@@ -41,27 +41,27 @@ export class Topology implements HandlerListener {
   resume(subscriber: TopologySubscriber): void {
     if (!this.#subscribers.has(subscriber)) return
     this.#subscribers.set(subscriber, false)
-    if (this.#outdated.delete(subscriber)) this.#tellEverything(subscriber)
+    if (this.#outdated.delete(subscriber)) this.#sendFullList(subscriber)
   }
 
   handlerAdded(registration: HandlerRegistration): void {
     const type =
       registration.kind === 'command' ? UpdateType.ADD_COMMAND_HANDLER : UpdateType.ADD_QUERY_HANDLER
-    this.#tell(registration, type)
+    this.#publishChange(registration, type)
   }
 
   handlerRemoved(registration: HandlerRegistration): void {
     const type =
       registration.kind === 'command' ? UpdateType.REMOVE_COMMAND_HANDLER : UpdateType.REMOVE_QUERY_HANDLER
-    this.#tell(registration, type)
+    this.#publishChange(registration, type)
   }
 
-  #tell(registration: HandlerRegistration, type: UpdateType): void {
+  #publishChange(registration: HandlerRegistration, type: UpdateType): void {
     if (this.#subscribers.size === 0) return
     let message: Buffer | undefined
-    for (const [subscriber, isBehind] of this.#subscribers) {
+    for (const [subscriber, hasBackpressure] of this.#subscribers) {
       if (subscriber.context !== registration.context) continue
-      if (isBehind) {
+      if (hasBackpressure) {
         this.#outdated.add(subscriber)
         continue
       }
@@ -70,22 +70,22 @@ export class Topology implements HandlerListener {
     }
   }
 
-  #tellEverything(subscriber: TopologySubscriber): void {
-    let isBehind = !subscriber.write(resetAll(subscriber.context))
+  #sendFullList(subscriber: TopologySubscriber): void {
+    let hasBackpressure = !subscriber.write(resetAll(subscriber.context))
     for (const directory of this.#directories) {
       for (const registration of directory.registrations(subscriber.context)) {
         const type =
           registration.kind === 'command' ? UpdateType.ADD_COMMAND_HANDLER : UpdateType.ADD_QUERY_HANDLER
-        if (!subscriber.write(change(registration, type))) isBehind = true
+        if (!subscriber.write(change(registration, type))) hasBackpressure = true
       }
     }
-    this.#subscribers.set(subscriber, isBehind)
+    this.#subscribers.set(subscriber, hasBackpressure)
   }
 }
 
 function change(registration: HandlerRegistration, updateType: UpdateType): Buffer {
   const { kind, context, name, clientId, clientStreamId, componentName, loadFactor } = registration
-  return outboundInstruction({
+  return encodeInstruction({
     $case: 'topologyChange',
     value: {
       updateType,
@@ -102,7 +102,7 @@ function change(registration: HandlerRegistration, updateType: UpdateType): Buff
 }
 
 function resetAll(context: string): Buffer {
-  return outboundInstruction({
+  return encodeInstruction({
     $case: 'topologyChange',
     value: {
       updateType: UpdateType.RESET_ALL,

@@ -2,15 +2,15 @@ import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
 import type { InstructionOutcome } from '../platform/instructions.js'
 import type { InstructionRequest } from '../platform/outbound-instruction.js'
-import type { ProcessorInfos, ReportedProcessor } from './processor-infos.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
+import type { ProcessorReports, ReportedProcessor } from './processor-reports.js'
 import {
   isSameProcessor,
   type ProcessorIdentity,
   type ProcessorStatus,
   processorStatuses
 } from './processor-status.js'
-import { movesOf } from './thread-number-balance.js'
+import { planSegmentMoves } from './thread-number-balance.js'
 
 /** Sends an instruction to local clients and waits for all of them to respond. */
 export interface ClientInstructor {
@@ -18,7 +18,7 @@ export interface ClientInstructor {
 }
 
 /** Provides access to the event processors of clients on other nodes. */
-export interface OtherProcessors {
+export interface RemoteProcessors {
   /** Collects the reports from all other nodes. `silent` lists the nodes that did not respond. */
   reports(): Promise<{ reports: readonly ReportedProcessor[]; silent: readonly string[] }>
   instruct(
@@ -48,10 +48,10 @@ export const BALANCING_STRATEGIES: readonly BalancingStrategy[] = [
  */
 export class EventProcessors {
   constructor(
-    private readonly infos: ProcessorInfos,
+    private readonly infos: ProcessorReports,
     private readonly instructor: ClientInstructor,
     /** Undefined if this node has no peer transport. */
-    private readonly others?: OtherProcessors
+    private readonly others?: RemoteProcessors
   ) {}
 
   /** Returns the event processors of all contexts and all nodes. */
@@ -76,11 +76,11 @@ export class EventProcessors {
   }
 
   pause(processor: ProcessorIdentity): Promise<InstructionOutcome> {
-    return this.#tellAll(processor, 'pauseEventProcessor')
+    return this.#instructAll(processor, 'pauseEventProcessor')
   }
 
   start(processor: ProcessorIdentity): Promise<InstructionOutcome> {
-    return this.#tellAll(processor, 'startEventProcessor')
+    return this.#instructAll(processor, 'startEventProcessor')
   }
 
   /** Splits the largest segment. Ties go to the highest segment id. */
@@ -97,8 +97,8 @@ export class EventProcessors {
   async merge(processor: ProcessorIdentity): Promise<InstructionOutcome> {
     const status = await this.#get(processor)
     const segment = this.#pick(status, (one, other) => one.onePartOf > other.onePartOf)
-    const otherHalf = segment.segmentId ^ (segment.onePartOf >>> 1)
-    const released = await this.#release(status, otherHalf, segment.clientId)
+    const sibling = segment.segmentId ^ (segment.onePartOf >>> 1)
+    const released = await this.#release(status, sibling, segment.clientId)
     const merged = await this.#instruct(clientsOf(status, segment.clientId), {
       $case: 'mergeEventProcessorSegment',
       value: { processorName: status.name, segmentIdentifier: segment.segmentId }
@@ -132,12 +132,12 @@ export class EventProcessors {
   /** Rebalances the segments now, one move at a time. Does nothing unless the strategy is `threadNumber`. */
   async balance(processor: ProcessorIdentity, strategy: string): Promise<void> {
     if (strategy !== THREAD_NUMBER) return
-    for (const { segmentId, targetClientId } of movesOf(await this.#get(processor))) {
+    for (const { segmentId, targetClientId } of planSegmentMoves(await this.#get(processor))) {
       await this.move(processor, segmentId, targetClientId)
     }
   }
 
-  async #tellAll(
+  async #instructAll(
     processor: ProcessorIdentity,
     $case: 'pauseEventProcessor' | 'startEventProcessor'
   ): Promise<InstructionOutcome> {
@@ -146,8 +146,14 @@ export class EventProcessors {
     return this.#instruct(clients, { $case, value: { processorName: status.name } })
   }
 
-  #release(status: ProcessorStatus, segmentIdentifier: number, keeper: string): Promise<InstructionOutcome> {
-    const others = status.instances.map(({ client }) => client).filter(({ clientId }) => clientId !== keeper)
+  #release(
+    status: ProcessorStatus,
+    segmentIdentifier: number,
+    newOwner: string
+  ): Promise<InstructionOutcome> {
+    const others = status.instances
+      .map(({ client }) => client)
+      .filter(({ clientId }) => clientId !== newOwner)
     return this.#instruct(others, {
       $case: 'releaseSegment',
       value: { processorName: status.name, segmentIdentifier }
@@ -159,17 +165,17 @@ export class EventProcessors {
     clients: readonly ConnectedClient[],
     request: InstructionRequest
   ): Promise<InstructionOutcome> {
-    const here = clients.filter(({ node }) => node === undefined)
-    const told = here.length === 0 ? [] : [this.instructor.instruct(here, request)]
+    const local = clients.filter(({ node }) => node === undefined)
+    const results = local.length === 0 ? [] : [this.instructor.instruct(local, request)]
     for (const node of new Set(clients.map(client => client.node))) {
       if (node === undefined || this.others === undefined) continue
-      const there = clients.filter(client => client.node === node)
-      told.push(this.others.instruct(node, there, request))
+      const onNode = clients.filter(client => client.node === node)
+      results.push(this.others.instruct(node, onNode, request))
     }
-    const outcomes = await Promise.allSettled(told)
+    const outcomes = await Promise.allSettled(results)
     const failure = outcomes.find(outcome => outcome.status === 'rejected')
     if (failure !== undefined) throw failure.reason
-    return (await Promise.all(told)).includes('accepted') ? 'accepted' : 'success'
+    return (await Promise.all(results)).includes('accepted') ? 'accepted' : 'success'
   }
 
   /** Returns the status of an event processor. Throws if any node did not respond, because its clients may own some of the segments. */

@@ -3,13 +3,13 @@ import { ServerError } from '../../wire/index.js'
 import { type EventProcessors, THREAD_NUMBER } from './event-processors.js'
 import { processorOverview } from './processor-overview.js'
 import { isSameProcessor, type ProcessorIdentity, type ProcessorStatus } from './processor-status.js'
-import { movesOf } from './thread-number-balance.js'
+import { planSegmentMoves } from './thread-number-balance.js'
 
 /** The set of event processors that are balanced automatically. It is stored in the cluster metadata. */
 export interface BalancingPlan {
   includes(processor: ProcessorIdentity): boolean
   /** Returns the event processors that this node is responsible for balancing. Each is assigned to exactly one node. */
-  ofThisNode(): readonly ProcessorIdentity[]
+  assignedToThisNode(): readonly ProcessorIdentity[]
   set(processor: ProcessorIdentity, isBalanced: boolean): Promise<void>
 }
 
@@ -41,7 +41,7 @@ export class ProcessorBalancer {
     private readonly ports: { readonly clock: Clock; readonly log: Logger }
   ) {
     this.#nextRound = new DelayedTask(ports.clock, async () => {
-      await this.#round(this.#plan!.ofThisNode())
+      await this.#round(this.#plan!.assignedToThisNode())
       this.#nextRound.schedule(ROUND_MS)
     })
   }
@@ -78,12 +78,12 @@ export class ProcessorBalancer {
     this.#nextRound.stop()
   }
 
-  async #round(wanted: readonly ProcessorIdentity[]): Promise<void> {
-    const statuses = wanted.length === 0 ? [] : await this.processors.list()
+  async #round(assigned: readonly ProcessorIdentity[]): Promise<void> {
+    const statuses = assigned.length === 0 ? [] : await this.processors.list()
     const before = this.#imbalances
     this.#imbalances = new Map()
     const due = statuses.filter(
-      status => wanted.some(one => isSameProcessor(one, status)) && this.#observe(status, before)
+      status => assigned.some(one => isSameProcessor(one, status)) && this.#observe(status, before)
     )
     await Promise.all(due.map(status => this.#balance(status)))
   }
@@ -91,18 +91,18 @@ export class ProcessorBalancer {
   /** Records the current imbalance of an event processor. Returns true if it should be rebalanced in this round. */
   #observe(status: ProcessorStatus, before: ReadonlyMap<string, Imbalance>): boolean {
     const key = JSON.stringify([status.context, status.name, status.tokenStoreIdentifier])
-    const known = before.get(key)
+    const previous = before.get(key)
     // The reports are unreliable while segments are changing owners or a node is not responding.
     if (processorOverview(status).warnings.length > 0) {
-      if (known !== undefined) this.#imbalances.set(key, known)
+      if (previous !== undefined) this.#imbalances.set(key, previous)
       return false
     }
-    if (movesOf(status).length === 0) return false
+    if (planSegmentMoves(status).length === 0) return false
     const shares = status.instances
       .map(({ client, segments }) => `${client.clientId} ${segments.length}`)
       .sort()
       .join()
-    const rounds = known?.shares === shares ? known.rounds + 1 : 1
+    const rounds = previous?.shares === shares ? previous.rounds + 1 : 1
     this.#imbalances.set(key, { shares, rounds })
     return rounds > 1 && (Number.isInteger(Math.log2(rounds)) || rounds % ROUNDS_BETWEEN_MAX === 0)
   }

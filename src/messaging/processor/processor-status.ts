@@ -1,6 +1,6 @@
 import type { EventProcessorInfo, EventProcessorInfo_SegmentStatus } from '../../wire/generated/control.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { ReportedProcessor } from './processor-infos.js'
+import type { ReportedProcessor } from './processor-reports.js'
 
 /** Identifies an event processor by its context, name and token store. */
 export interface ProcessorIdentity {

@@ -20,7 +20,7 @@ interface Share {
 }
 
 /** Returns the moves that balance an event processor. Skips clients on which it is paused, because they would not claim anything. */
-export function movesOf({ instances }: ProcessorStatus): SegmentMove[] {
+export function planSegmentMoves({ instances }: ProcessorStatus): SegmentMove[] {
   return threadNumberMoves(
     instances
       .filter(({ isRunning }) => isRunning)
@@ -57,6 +57,6 @@ function nextMove(shares: Share[]): SegmentMove | undefined {
 }
 
 function isBetter(source: Share, target: Share): boolean {
-  const hasRoom = target.capacity > target.segmentIds.length
-  return hasRoom && target.segmentIds.length + 1 <= source.segmentIds.length - 1
+  const hasCapacity = target.capacity > target.segmentIds.length
+  return hasCapacity && target.segmentIds.length + 1 <= source.segmentIds.length - 1
 }

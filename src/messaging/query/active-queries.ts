@@ -14,8 +14,8 @@ import { ActiveQuery, type QueryOwner } from './active-query.js'
 import type { HandlerTarget } from './handler-target.js'
 import { noHandler } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
-import type { QueryHandlers } from './query-handlers.js'
 import type { QueryRegistration } from './query-registration.js'
+import type { QueryRoutes } from './query-routes.js'
 import type { RunningQuery } from './running-query.js'
 import type { SharedQueryState } from './shared-query-state.js'
 
@@ -25,7 +25,7 @@ export class ActiveQueries implements QueryOwner {
 
   constructor(
     private readonly context: string,
-    private readonly handlers: QueryHandlers,
+    private readonly routes: QueryRoutes,
     private readonly shared: SharedQueryState,
     private readonly awaited: Pick<AwaitedHandlers<ActiveQuery>, 'canHold' | 'hold' | 'remove' | 'waiting'>
   ) {}
@@ -42,9 +42,9 @@ export class ActiveQueries implements QueryOwner {
     this.shared.stats.received(this.context)
     const registrations = this.#select(head, request)
     const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
-    const refusal = isHandled ? this.#lackOfRoom(head, request) : noHandler(head)
-    if (refusal !== undefined) {
-      this.#refuse(head, caller, refusal)
+    const failure = isHandled ? this.#checkAdmission(head, request) : noHandler(head)
+    if (failure !== undefined) {
+      this.#reject(head, caller, failure)
       return undefined
     }
     const { unsentBytesMax, waitMs } = this.shared.options
@@ -58,10 +58,10 @@ export class ActiveQueries implements QueryOwner {
   }
 
   /** Admits a query that another node has sent to local handlers. Returns the failure if the query is rejected. */
-  take(query: RunningQuery): Failure | undefined {
-    const refusal = this.#lackOfRoom(query.head, query.request)
-    if (refusal === undefined) this.#add(query)
-    return refusal
+  accept(query: RunningQuery): Failure | undefined {
+    const failure = this.#checkAdmission(query.head, query.request)
+    if (failure === undefined) this.#add(query)
+    return failure
   }
 
   get(messageId: string): RunningQuery | undefined {
@@ -79,8 +79,8 @@ export class ActiveQueries implements QueryOwner {
   /** Passes a handler's `QueryResponse` to its query. */
   respond(stream: QueryHandler, response: Buffer): void {
     const { requestIdentifier, isError } = scanResponse(response)
-    const isWanted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
-    if (isWanted !== true) this.shared.stats.lateResponses++
+    const isAccepted = this.#queries.get(requestIdentifier)?.respond(stream, response, isError)
+    if (isAccepted !== true) this.shared.stats.lateResponses++
   }
 
   complete(stream: QueryHandler, requestId: string): void {
@@ -97,16 +97,16 @@ export class ActiveQueries implements QueryOwner {
   fail(handler: QueryHandler, requestId: string, failure: Failure, isRefused: boolean): void {
     const query = this.#queries.get(requestId)
     if (!(query instanceof ActiveQuery)) return
-    if (isRefused) query.refuse(failure)
+    if (isRefused) query.reject(failure)
     else query.fail(handler, failure)
   }
 
   /** Fails the queries that have timed out. A streaming query has no time limit once it has been delivered. */
-  giveUpOld(): void {
+  expire(): void {
     const { timeoutMs } = this.shared.options
-    const receivedUntilMs = this.now() - timeoutMs
+    const cutoffMs = this.now() - timeoutMs
     for (const query of [...this.#queries.values()]) {
-      if (!query.isStreaming && query.receivedAtMs <= receivedUntilMs) query.timeOut(timeoutMs)
+      if (!query.isStreaming && query.receivedAtMs <= cutoffMs) query.timeOut(timeoutMs)
       else query.expireWaiting()
     }
   }
@@ -123,7 +123,11 @@ export class ActiveQueries implements QueryOwner {
     return this.shared.randomId()
   }
 
-  answered({ head }: ActiveQuery, { registration, hasFailed }: HandlerTarget, durationMs: number): void {
+  handlerCompleted(
+    { head }: ActiveQuery,
+    { registration, hasFailed }: HandlerTarget,
+    durationMs: number
+  ): void {
     registration.recordDuration(durationMs)
     const timer = this.shared.stats.timers.record(
       this.context,
@@ -137,14 +141,18 @@ export class ActiveQueries implements QueryOwner {
 
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer {
     this.shared.stats.handlerErrors++
-    const { held } = this.shared
-    held.release(query)
-    held.hold(query, query.request.length)
-    const kept = held.hasRoom(response.length)
+    const { budget } = this.shared
+    budget.release(query)
+    budget.hold(query, query.request.length)
+    const retained = budget.fits(response.length)
       ? retainableSlice(response)
-      : encodeErrorResponse(this.randomId(), query.id, limitExceeded(held.refusal(query.head.query)))
-    held.hold(query, kept.length)
-    return kept
+      : encodeErrorResponse(
+          this.randomId(),
+          query.id,
+          limitExceeded(budget.rejectionMessage(query.head.query))
+        )
+    budget.hold(query, retained.length)
+    return retained
   }
 
   failed(code: ErrorCode): void {
@@ -152,7 +160,7 @@ export class ActiveQueries implements QueryOwner {
   }
 
   substitute({ head, request }: ActiveQuery, { stream }: QueryRegistration): QueryRegistration | undefined {
-    return this.handlers
+    return this.routes
       .select(head.query, request)
       .find(registration => registration.stream.componentName === stream.componentName)
   }
@@ -169,17 +177,17 @@ export class ActiveQueries implements QueryOwner {
 
   /** Tries again to route a query that had no handler. If `isLate`, the query has waited too long and fails. */
   retry(query: ActiveQuery, isLate: boolean): void {
-    const registrations = isLate ? [] : this.handlers.select(query.head.query, query.request)
+    const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
     if (registrations.length > 0) query.dispatch(registrations)
-    else if (isLate || !this.awaited.hold(query.head.query, query)) query.refuse(noHandler(query.head))
+    else if (isLate || !this.awaited.hold(query.head.query, query)) query.reject(noHandler(query.head))
   }
 
   #select(head: QueryRequestHead, request: Buffer): QueryRegistration[] {
-    const registrations = this.handlers.select(head.query, request)
+    const registrations = this.routes.select(head.query, request)
     const { admission } = this.shared
     if (registrations.length > 0 || !admission.isLeaving) return registrations
     return admission.isNeeded(head.clientId, () => scanRequestMetaData(request))
-      ? this.handlers.retired(head.query)
+      ? this.routes.retired(head.query)
       : registrations
   }
 
@@ -188,7 +196,7 @@ export class ActiveQueries implements QueryOwner {
     this.shared.acquire(query, query.request.length)
   }
 
-  #lackOfRoom({ query, messageIdentifier }: QueryRequestHead, request: Buffer): Failure | undefined {
+  #checkAdmission({ query, messageIdentifier }: QueryRequestHead, request: Buffer): Failure | undefined {
     if (this.#queries.has(messageIdentifier)) {
       const message = `A query with id ${messageIdentifier} is already in progress. Use a unique id for each query.`
       return { code: 'AXONIQ-5007', message }
@@ -196,7 +204,7 @@ export class ActiveQueries implements QueryOwner {
     return this.shared.checkLimits(query, request.length, this.context, this.#queries.size)
   }
 
-  #refuse(head: QueryRequestHead, caller: OutboundStream, failure: Failure): void {
+  #reject(head: QueryRequestHead, caller: OutboundStream, failure: Failure): void {
     this.failed(failure.code)
     caller.write(encodeErrorResponse(this.randomId(), head.messageIdentifier, failure))
     caller.end()

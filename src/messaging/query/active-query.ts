@@ -1,7 +1,7 @@
 import { type ErrorCode, type QueryRequestHead, ServerError } from '../../wire/index.js'
 import type { BoundedOutput } from '../flow/bounded-output.js'
 import { encodeErrorResponse, type Failure, queueFull } from '../handlers/error-response.js'
-import { FIRST_GRANT, LATER_GRANT } from './handler-instructions.js'
+import { INITIAL_PERMITS, RENEWAL_PERMITS } from './handler-instructions.js'
 import { HandlerTarget } from './handler-target.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryRegistration } from './query-registration.js'
@@ -12,7 +12,7 @@ export interface QueryOwner {
   now(): number
   randomId(): string
   /** Called when a handler has completed the query. */
-  answered(query: ActiveQuery, target: HandlerTarget, durationMs: number): void
+  handlerCompleted(query: ActiveQuery, target: HandlerTarget, durationMs: number): void
   /** Called when a handler has responded with an error. Returns the response that the query may retain for its caller. */
   handlerFailed(query: ActiveQuery, response: Buffer): Buffer
   /** Called when the server has generated an error response. */
@@ -42,9 +42,9 @@ export class ActiveQuery extends RunningQuery {
   #unfinished = 0
   #hasSource = false
   /** The latest error response from a handler. The caller receives it only if no successful response follows. */
-  #heldError: Buffer | undefined
+  #deferredError: Buffer | undefined
   /** Number of forwarded responses for which the handlers have not been granted new permits yet. */
-  #passedOn = 0
+  #forwarded = 0
   #isEnded = false
 
   constructor({ head, request, output, owner, waitMs }: ActiveQueryOptions) {
@@ -72,12 +72,12 @@ export class ActiveQuery extends RunningQuery {
     if (isError) {
       const target = this.#targetOf(stream)
       if (target !== undefined) target.hasFailed = true
-      this.#heldError = this.#owner.handlerFailed(this, response)
+      this.#deferredError = this.#owner.handlerFailed(this, response)
       return true
     }
-    this.#heldError = undefined
+    this.#deferredError = undefined
     this.#forward(response)
-    this.#passedOn++
+    this.#forwarded++
     this.#grantMore()
     return true
   }
@@ -86,7 +86,7 @@ export class ActiveQuery extends RunningQuery {
     const target = this.#targetOf(stream)
     if (target === undefined || target.isFinished) return
     target.finish()
-    this.#owner.answered(this, target, this.#owner.now() - this.receivedAtMs)
+    this.#owner.handlerCompleted(this, target, this.#owner.now() - this.receivedAtMs)
     this.#targetFinished()
   }
 
@@ -102,17 +102,17 @@ export class ActiveQuery extends RunningQuery {
   /** Resumes granting permits after the caller's transport has drained. */
   resume(): void {
     if (this.#isEnded) return
-    this.#output.caughtUp()
+    this.#output.drained()
     this.#grantMore()
   }
 
   timeOut(limitMs: number): void {
-    this.refuse({ code: 'AXONIQ-5006', message: `Query ${this.head.query} timed out after ${limitMs} ms.` })
+    this.reject({ code: 'AXONIQ-5006', message: `Query ${this.head.query} timed out after ${limitMs} ms.` })
   }
 
   /** Sends an error response to the caller and ends the query for all handlers. */
-  refuse(failure: Failure): void {
-    this.#answerError(failure)
+  reject(failure: Failure): void {
+    this.#sendError(failure)
     this.#end()
   }
 
@@ -145,14 +145,14 @@ export class ActiveQuery extends RunningQuery {
   }
 
   protected targetFailed(_target: HandlerTarget, failure: Failure): void {
-    this.#answerError(failure)
+    this.#sendError(failure)
     this.#targetFinished()
   }
 
   /** Offers the query to a handler. If the handler's queue is full, the whole query fails immediately. */
   #offer(target: HandlerTarget): void {
-    target.grant(FIRST_GRANT)
-    if (!target.offer()) this.refuse(queueFull(this.head.query, target.handler))
+    target.grant(INITIAL_PERMITS)
+    if (!target.offer()) this.reject(queueFull(this.head.query, target.handler))
   }
 
   /** The first handler to respond successfully becomes the only source of a streaming query; the others are cancelled. */
@@ -171,43 +171,43 @@ export class ActiveQuery extends RunningQuery {
 
   /** Falls back to matching by client id, because a reconnecting client may respond on its other stream. */
   #targetOf(stream: QueryHandler): HandlerTarget | undefined {
-    let ofClient: HandlerTarget | undefined
+    let sameClient: HandlerTarget | undefined
     for (const target of this.targets) {
       const handler = target.registration.stream
       if (handler === stream) return target
-      if (handler.clientId === stream.clientId && !target.isFinished) ofClient ??= target
+      if (handler.clientId === stream.clientId && !target.isFinished) sameClient ??= target
     }
-    return ofClient
+    return sameClient
   }
 
   #targetFinished(): void {
     this.#unfinished--
     if (this.#unfinished > 0 || this.#isEnded) return
-    if (this.#heldError !== undefined) this.#forward(this.#heldError)
+    if (this.#deferredError !== undefined) this.#forward(this.#deferredError)
     this.#end()
   }
 
   #forward(response: Buffer): void {
     if (this.#isEnded) return
-    if (this.#output.isFull) this.#cutOff()
+    if (this.#output.isFull) this.#terminateSlowCaller()
     else this.#output.write(response)
   }
 
   /** Propagates backpressure: handlers receive new permits only as fast as the caller reads responses. */
   #grantMore(): void {
-    while (this.#passedOn >= LATER_GRANT && !this.#output.isBehind && !this.#isEnded) {
-      this.#passedOn -= LATER_GRANT
-      for (const target of this.targets) target.grant(LATER_GRANT)
+    while (this.#forwarded >= RENEWAL_PERMITS && !this.#output.hasBackpressure && !this.#isEnded) {
+      this.#forwarded -= RENEWAL_PERMITS
+      for (const target of this.targets) target.grant(RENEWAL_PERMITS)
     }
   }
 
-  #answerError(failure: Failure): void {
+  #sendError(failure: Failure): void {
     if (this.#isEnded) return
     this.#owner.failed(failure.code)
     this.#forward(encodeErrorResponse(this.#owner.randomId(), this.id, failure))
   }
 
-  #cutOff(): void {
+  #terminateSlowCaller(): void {
     const message = `Query ${this.head.query} was cancelled, because the caller is not reading the responses.`
     this.#owner.failed('AXONIQ-1900')
     this.terminate(new ServerError('AXONIQ-1900', message))

@@ -15,12 +15,16 @@ const QUERY_REFERENCE_FIELD = 1
 export const INSTRUCTION_PRIORITY = Number.POSITIVE_INFINITY
 
 /** Number of responses that each handler may send initially. */
-export const FIRST_GRANT = 32
+export const INITIAL_PERMITS = 32
 /** Number of further responses that a handler is granted each time that many have been forwarded. */
-export const LATER_GRANT = 24
+export const RENEWAL_PERMITS = 24
 
 /** Encodes the `QueryProviderInbound` that delivers a query to a handler, with the timeout set to the remaining time. */
-export function queryMessage(request: Buffer, remainingMs: number, serverSupportsStreaming: boolean): Buffer {
+export function encodeQueryForHandler(
+  request: Buffer,
+  remainingMs: number,
+  serverSupportsStreaming: boolean
+): Buffer {
   const timeoutMs = Math.max(1, Math.round(remainingMs))
   return wrapMessage(
     FIELDS.query,
@@ -79,7 +83,9 @@ function reference(requestId: string): Buffer {
 }
 
 /** Pre-encoded, because almost every query needs only these two values. */
-const ENCODED_PERMITS = new Map([FIRST_GRANT, LATER_GRANT].map(permits => [permits, encodePermits(permits)]))
+const ENCODED_PERMITS = new Map(
+  [INITIAL_PERMITS, RENEWAL_PERMITS].map(permits => [permits, encodePermits(permits)])
+)
 
 function permitsOnly(permits: number): Buffer {
   return ENCODED_PERMITS.get(permits) ?? encodePermits(permits)

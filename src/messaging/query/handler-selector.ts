@@ -15,21 +15,21 @@ const SLACK_MS = 1
 
 /** Prefers the instances that are likely to respond first: those with low latency and few outstanding queries. */
 export class MetricsSelector implements HandlerSelector {
-  readonly #turns = new RoundRobin()
+  readonly #roundRobin = new RoundRobin()
   #count = 0
 
   constructor(private readonly requestsMin: number) {}
 
   next(candidates: readonly QueryRegistration[]): QueryRegistration | undefined {
     this.#count = (this.#count + 1) % MEASURE_EVERY
-    if (this.#count === 0 || candidates.some(({ answered }) => answered < this.requestsMin)) {
-      return this.#turns.next(candidates)
+    if (this.#count === 0 || candidates.some(({ completed }) => completed < this.requestsMin)) {
+      return this.#roundRobin.next(candidates)
     }
-    return this.#turns.next(fast(candidates))
+    return this.#roundRobin.next(fastest(candidates))
   }
 }
 
-function fast(candidates: readonly QueryRegistration[]): readonly QueryRegistration[] {
+function fastest(candidates: readonly QueryRegistration[]): readonly QueryRegistration[] {
   const limitMs = Math.min(...candidates.map(expectedMs)) * SLACK_FACTOR + SLACK_MS
   return candidates.filter(candidate => expectedMs(candidate) <= limitMs)
 }

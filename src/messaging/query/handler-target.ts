@@ -54,7 +54,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     this.#isOffering = true
     const outcome = queue.offer(this, this.query.priority)
     this.#isOffering = false
-    if (outcome === 'refused') {
+    if (outcome === 'rejected') {
       this.finish()
       return false
     }
@@ -86,7 +86,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     const { stream } = this.registration
     if (!wasDelivered) stream.queue.remove(this)
     else if (
-      stream.queue.offer(new CancelInstruction(stream, this.query.id), INSTRUCTION_PRIORITY) === 'refused'
+      stream.queue.offer(new CancelInstruction(stream, this.query.id), INSTRUCTION_PRIORITY) === 'rejected'
     ) {
       stream.droppedCancellations++
     }
@@ -126,7 +126,7 @@ export class HandlerTarget implements QueuedInstruction, HandlerTask {
     if (this.#state !== 'delivered' || instruction.permits === 0 || instruction.isWaiting) return
     instruction.isWaiting = true
     const outcome = this.registration.stream.queue.offer(instruction, INSTRUCTION_PRIORITY)
-    if (outcome !== 'refused') return
+    if (outcome !== 'rejected') return
     instruction.isWaiting = false
     this.cancel()
     this.query.targetOverrun(this)

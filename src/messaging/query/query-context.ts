@@ -10,7 +10,7 @@ import type { ActiveQuery } from './active-query.js'
 import { MetricsSelector } from './handler-selector.js'
 import type { QueryHandler } from './query-handler.js'
 import { QueryHandlerStream, type QueryStreamOwner } from './query-handler-stream.js'
-import { QueryHandlers } from './query-handlers.js'
+import { QueryRoutes } from './query-routes.js'
 import type { SharedQueryState } from './shared-query-state.js'
 
 /** The query handlers, queries and subscription queries of one context. */
@@ -18,7 +18,7 @@ export class QueryContext
   extends RouterContext<QueryHandler, QueryHandlerStream>
   implements QueryStreamOwner
 {
-  readonly routes: QueryHandlers
+  readonly routes: QueryRoutes
   readonly active: ActiveQueries
   readonly subscriptions: Subscriptions
   /** Queries and initial-result requests that are waiting for a handler to register. */
@@ -32,7 +32,7 @@ export class QueryContext
     const { selector, selectorRequestsMin } = shared.options
     const createSelector = () =>
       selector === 'metrics' ? new MetricsSelector(selectorRequestsMin) : new RoundRobin()
-    this.routes = new QueryHandlers(name, shared.clients, createSelector)
+    this.routes = new QueryRoutes(name, shared.clients, createSelector)
     this.awaited = new AwaitedHandlers(shared.clock, (query, isLate) => {
       if (query instanceof SubscriptionQuery) this.subscriptions.retry(query, isLate)
       else this.active.retry(query, isLate)
@@ -54,7 +54,7 @@ export class QueryContext
   }
 
   expire(): void {
-    this.active.giveUpOld()
+    this.active.expire()
   }
 
   override close(reason: string, error: unknown): void {
@@ -73,7 +73,7 @@ export class QueryContext
     if (!this.routes.add(name, resultName, handler)) return
     this.shared.handlers.handlerAdded(registration)
     this.subscriptions.replay(handler, name)
-    this.awaited.arrived(name)
+    this.awaited.handlerRegistered(name)
   }
 
   protected rerouteQueued({ tasks }: QueryHandler): void {
@@ -88,6 +88,6 @@ export class QueryContext
       if (task.isWaiting && stream.isMoving) task.returned()
       else task.handlerLost(reason)
     }
-    this.subscriptions.providerClosed(stream, reason)
+    this.subscriptions.handlerClosed(stream, reason)
   }
 }

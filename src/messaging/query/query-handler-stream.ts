@@ -51,7 +51,7 @@ export class QueryHandlerStream extends HandlerStream implements QueryHandler {
   }
 
   override resume(): void {
-    this.#output.caughtUp()
+    this.#output.drained()
     super.resume()
   }
 

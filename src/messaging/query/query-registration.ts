@@ -8,7 +8,7 @@ const WEIGHT = 0.1
 export class QueryRegistration {
   readonly resultNames = new Set<string>()
   /** Number of completed queries. */
-  answered = 0
+  completed = 0
   /** Exponential moving average of the latency. */
   averageMs = 0
 
@@ -24,7 +24,7 @@ export class QueryRegistration {
 
   recordDuration(durationMs: number): void {
     this.averageMs =
-      this.answered === 0 ? durationMs : this.averageMs + WEIGHT * (durationMs - this.averageMs)
-    this.answered++
+      this.completed === 0 ? durationMs : this.averageMs + WEIGHT * (durationMs - this.averageMs)
+    this.completed++
   }
 }

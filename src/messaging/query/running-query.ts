@@ -1,6 +1,6 @@
 import type { QueryRequestHead } from '../../wire/index.js'
 import { type Failure, queueFull } from '../handlers/error-response.js'
-import { queryMessage } from './handler-instructions.js'
+import { encodeQueryForHandler } from './handler-instructions.js'
 import type { HandlerTarget, TargetQuery } from './handler-target.js'
 import { connectionLost, expiredInQueue } from './query-failure.js'
 import type { QueryHandler } from './query-handler.js'
@@ -57,7 +57,7 @@ export abstract class RunningQuery implements TargetQuery {
   }
 
   toMessage(): Buffer {
-    return queryMessage(this.request, this.#expiresAtMs - this.clock.now(), this.isStreaming)
+    return encodeQueryForHandler(this.request, this.#expiresAtMs - this.clock.now(), this.isStreaming)
   }
 
   targetExpired(target: HandlerTarget): void {

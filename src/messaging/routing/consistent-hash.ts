@@ -5,7 +5,7 @@ interface VirtualNode<M> {
   readonly member: M
 }
 
-interface Share {
+interface Membership {
   readonly id: string
   readonly virtualNodes: number
 }
@@ -22,35 +22,35 @@ export const VIRTUAL_NODES_MAX = 10_000
  * of names at once.
  */
 export class HashRing<M> {
-  readonly #shares = new Map<M, Share>()
+  readonly #members = new Map<M, Membership>()
   /** Sorted by hash. */
   #ring: VirtualNode<M>[] = []
   readonly #added = new Set<M>()
   readonly #removed = new Set<M>()
 
   get size(): number {
-    return this.#shares.size
+    return this.#members.size
   }
 
   has(member: M): boolean {
-    return this.#shares.has(member)
+    return this.#members.has(member)
   }
 
   members(): IterableIterator<M> {
-    return this.#shares.keys()
+    return this.#members.keys()
   }
 
   /** Adds a member or changes its weight. A member with a weight of 0 or less owns no keys. */
   set(member: M, id: string, weight: number): void {
     const virtualNodes = Math.max(0, Math.min(weight, VIRTUAL_NODES_MAX))
-    if (this.#shares.get(member)?.virtualNodes === virtualNodes) return
+    if (this.#members.get(member)?.virtualNodes === virtualNodes) return
     this.delete(member)
-    this.#shares.set(member, { id, virtualNodes })
+    this.#members.set(member, { id, virtualNodes })
     this.#added.add(member)
   }
 
   delete(member: M): boolean {
-    if (!this.#shares.delete(member)) return false
+    if (!this.#members.delete(member)) return false
     if (!this.#added.delete(member)) this.#removed.add(member)
     return true
   }
@@ -70,16 +70,16 @@ export class HashRing<M> {
   }
 
   #rebuild(): void {
-    const kept =
+    const retained =
       this.#removed.size === 0 ? this.#ring : this.#ring.filter(node => !this.#removed.has(node.member))
-    const fresh: VirtualNode<M>[] = []
+    const added: VirtualNode<M>[] = []
     for (const member of this.#added) {
-      const { id, virtualNodes } = this.#shares.get(member)!
+      const { id, virtualNodes } = this.#members.get(member)!
       for (let number = 0; number < virtualNodes; number++)
-        fresh.push({ hash: hashOf(`${id} #${number}`), member })
+        added.push({ hash: hashOf(`${id} #${number}`), member })
     }
-    fresh.sort((one, other) => (one.hash < other.hash ? -1 : 1))
-    this.#ring = merge(fresh, kept)
+    added.sort((one, other) => (one.hash < other.hash ? -1 : 1))
+    this.#ring = merge(added, retained)
     this.#added.clear()
     this.#removed.clear()
   }

@@ -13,7 +13,7 @@ export function preferredByTags<C>(
   let best = Number.NEGATIVE_INFINITY
   let preferred: C[] = []
   for (const candidate of candidates) {
-    const score = scoreOf(tagsOf(candidate), metaData)
+    const score = scoreTags(tagsOf(candidate), metaData)
     if (score < best) continue
     if (score > best) preferred = []
     best = score
@@ -22,7 +22,7 @@ export function preferredByTags<C>(
   return preferred
 }
 
-function scoreOf(tags: ReadonlyMap<string, string>, metaData: MetaDataText): number {
+function scoreTags(tags: ReadonlyMap<string, string>, metaData: MetaDataText): number {
   let score = 0
   for (const [key, value] of tags) {
     if (metaData.has(key)) score += metaData.get(key) === value ? 1 : -1

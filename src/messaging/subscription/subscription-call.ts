@@ -25,9 +25,9 @@ export interface SubscriptionHost {
   open(description: SubscriptionDescription): SubscriptionQuery
   close(subscription: SubscriptionQuery): void
   /** Sends a `SubscriptionQueryRequest` for the initial result to one instance of every component. */
-  askInitialResult(subscription: SubscriptionQuery, request: Buffer): void
+  requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void
   /** Called when the call has ended. */
-  left(call: SubscriptionCall): void
+  callEnded(call: SubscriptionCall): void
 }
 
 /** A subscriber's `Subscription` call. Each response uses up one of the permits that the subscriber has granted. */
@@ -52,31 +52,33 @@ export class SubscriptionCall implements Subscriber {
     try {
       this.#receive(request)
     } catch (error) {
-      this.terminated(error)
+      this.terminate(error)
     }
   }
 
   onHalfClose(): void {
-    if (this.#leave()) this.output.end()
+    if (this.#finish()) this.output.end()
   }
 
   onCancel(): void {
-    this.#leave()
+    this.#finish()
   }
 
   onDrain(): void {
-    this.output.caughtUp()
+    this.output.drained()
   }
 
   /** Forwards a response. Ends the call and returns false if the subscriber has run out of permits or is not reading. */
   deliver(response: Buffer): boolean {
     if (this.#isEnded) return false
     if (this.#permits === 0) {
-      this.#cutOff('it has run out of permits. Grant more permits, or consume updates faster.')
+      this.#terminateSlowSubscriber(
+        'it has run out of permits. Grant more permits, or consume updates faster.'
+      )
       return false
     }
     if (this.output.isFull) {
-      this.#cutOff('it is not reading its responses.')
+      this.#terminateSlowSubscriber('it is not reading its responses.')
       return false
     }
     this.#permits--
@@ -97,8 +99,8 @@ export class SubscriptionCall implements Subscriber {
     )
   }
 
-  terminated(error: unknown): void {
-    if (this.#leave()) this.output.fail(error)
+  terminate(error: unknown): void {
+    if (this.#finish()) this.output.fail(error)
   }
 
   #receive(request: Buffer): void {
@@ -112,7 +114,7 @@ export class SubscriptionCall implements Subscriber {
         this.#subscribe(request, start, end)
         break
       case FIELDS.getInitialResult:
-        this.#askInitialResult(request)
+        this.#requestInitialResult(request)
         break
       case FIELDS.unsubscribe:
         this.#unsubscribe()
@@ -144,13 +146,13 @@ export class SubscriptionCall implements Subscriber {
     else this.#subscription = subscription
   }
 
-  #askInitialResult(request: Buffer): void {
+  #requestInitialResult(request: Buffer): void {
     checkRequest(request)
     if (this.#subscription === undefined) {
       const message = 'The initial result was requested before subscribing. Send a subscribe request first.'
       throw new ServerError('AXONIQ-0001', message)
     }
-    this.host.askInitialResult(this.#subscription, request)
+    this.host.requestInitialResult(this.#subscription, request)
   }
 
   #unsubscribe(): void {
@@ -163,18 +165,18 @@ export class SubscriptionCall implements Subscriber {
     if (permits > 0) this.#permits = Math.min(this.#permits + permits, Number.MAX_SAFE_INTEGER)
   }
 
-  #cutOff(reason: string): void {
+  #terminateSlowSubscriber(reason: string): void {
     const query = this.#subscription?.query ?? ''
     const message = `Subscription query ${query} was cancelled, because the subscriber is too slow: ${reason}`
-    this.terminated(new ServerError('AXONIQ-0001', message, { status: GrpcStatus.CANCELLED }))
+    this.terminate(new ServerError('AXONIQ-0001', message, { status: GrpcStatus.CANCELLED }))
   }
 
   /** Unsubscribes and marks the call as ended. Returns false if it had already ended. */
-  #leave(): boolean {
+  #finish(): boolean {
     if (this.#isEnded) return false
     this.#isEnded = true
     this.#unsubscribe()
-    this.host.left(this)
+    this.host.callEnded(this)
     return true
   }
 }

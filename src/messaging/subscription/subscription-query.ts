@@ -6,7 +6,7 @@ import type { SubscriptionCounts } from './subscription-stats.js'
 export interface Subscriber {
   /** Forwards a `SubscriptionQueryResponse`. Returns false if the subscriber's call has ended. */
   deliver(response: Buffer): boolean
-  terminated(error: unknown): void
+  terminate(error: unknown): void
   /** Reports that no handler will send the initial result. Updates may still arrive. */
   initialResultFailed(code: ErrorCode, message: string): void
 }
@@ -33,11 +33,11 @@ export class SubscriptionQuery {
   readonly subscriptionQuery: Buffer
   readonly subscriber: Subscriber
   /** The open handlers to which this subscription query has been announced. */
-  readonly providers = new Set<QueryHandler>()
+  readonly handlers = new Set<QueryHandler>()
   /** The request for the initial result, while it is waiting for a handler. */
   waitingRequest: Buffer | undefined
   /** The handlers from which the initial result is still outstanding. */
-  readonly #asked = new Set<QueryHandler>()
+  readonly #initialResultOwedBy = new Set<QueryHandler>()
 
   constructor(
     description: SubscriptionDescription,
@@ -56,25 +56,25 @@ export class SubscriptionQuery {
     }
   }
 
-  tell(provider: QueryHandler): void {
-    this.providers.add(provider)
-    provider.write(this.subscribeMessage)
+  announce(handler: QueryHandler): void {
+    this.handlers.add(handler)
+    handler.write(this.subscribeMessage)
   }
 
-  askInitialResult(provider: QueryHandler, message: Buffer): void {
-    this.#asked.add(provider)
-    provider.write(message)
+  requestInitialResult(handler: QueryHandler, message: Buffer): void {
+    this.#initialResultOwedBy.add(handler)
+    handler.write(message)
   }
 
   deliver(kind: SubscriptionQueryResponseKind | undefined, response: Buffer): void {
-    if (kind === 'initialResult') this.#asked.clear()
+    if (kind === 'initialResult') this.#initialResultOwedBy.clear()
     const isDelivered = this.subscriber.deliver(response)
     if (kind === 'update' && isDelivered) for (const counted of this.counts) counted.updates++
   }
 
-  providerClosed(provider: QueryHandler, reason: string): void {
-    this.providers.delete(provider)
-    if (!this.#asked.delete(provider) || this.#asked.size > 0) return
+  handlerClosed(handler: QueryHandler, reason: string): void {
+    this.handlers.delete(handler)
+    if (!this.#initialResultOwedBy.delete(handler) || this.#initialResultOwedBy.size > 0) return
     const message = `The connection to the handler was lost (${reason}) before it sent the initial result.`
     this.subscriber.initialResultFailed('AXONIQ-4001', message)
   }

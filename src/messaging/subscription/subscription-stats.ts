@@ -20,9 +20,9 @@ export class SubscriptionCountTable {
   constructor(private readonly max = KEYS_MAX) {}
 
   get(key: string): SubscriptionCounts {
-    const found = this.#counts.get(key)
-    if (found !== undefined) return found
-    const created = noSubscriptions()
+    const existing = this.#counts.get(key)
+    if (existing !== undefined) return existing
+    const created = emptySubscriptionCounts()
     if (key.length > KEY_CHARACTERS_MAX) return created
     if (this.#counts.size < this.max || this.#evictOldest()) this.#counts.set(key, created)
     return created
@@ -30,7 +30,7 @@ export class SubscriptionCountTable {
 
   /** Returns the counters for a key without creating an entry. They are all zero for an unknown key. */
   read(key: string): Readonly<SubscriptionCounts> {
-    return this.#counts.get(key) ?? noSubscriptions()
+    return this.#counts.get(key) ?? emptySubscriptionCounts()
   }
 
   entries(): IterableIterator<[string, Readonly<SubscriptionCounts>]> {
@@ -43,6 +43,6 @@ export class SubscriptionCountTable {
   }
 }
 
-export function noSubscriptions(): SubscriptionCounts {
+export function emptySubscriptionCounts(): SubscriptionCounts {
   return { total: 0, active: 0, updates: 0 }
 }

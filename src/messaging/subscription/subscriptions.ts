@@ -10,9 +10,14 @@ import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
 import type { QueryHandler } from '../query/query-handler.js'
-import type { QueryHandlers } from '../query/query-handlers.js'
+import type { QueryRoutes } from '../query/query-routes.js'
 import type { SharedQueryState } from '../query/shared-query-state.js'
-import { providerRequest, providerUnsubscribe, queryOf, unknownUnsubscribe } from './provider-messages.js'
+import {
+  encodeUnsubscribe,
+  encodeUnsubscribeById,
+  extractQueryRequest,
+  wrapSubscriptionRequest
+} from './handler-messages.js'
 import { SubscriptionCall, type SubscriptionHost } from './subscription-call.js'
 import { type SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 import { SubscriptionCountTable } from './subscription-stats.js'
@@ -25,7 +30,7 @@ const REQUEST_COPIES = 3
 /** Another node that has forwarded subscription queries to local handlers. */
 export interface RemoteSubscriptionCaller {
   /** Forwards a `SubscriptionQueryResponse` to that node. */
-  responded(provider: QueryHandler, subscriptionId: string, response: Buffer): void
+  responded(handler: QueryHandler, subscriptionId: string, response: Buffer): void
 }
 
 /** Manages the subscription queries of one context: announces them to handlers, and forwards the responses to subscribers. */
@@ -36,12 +41,12 @@ export class Subscriptions implements SubscriptionHost {
   readonly #subscriptions = new Map<string, SubscriptionQuery>()
   /** The node that each forwarded subscription query came from, by subscription id. */
   readonly #remoteCallers = new Map<string, RemoteSubscriptionCaller>()
-  readonly #ofQuery = new Map<string, Set<SubscriptionQuery>>()
-  readonly #ofProvider = new Map<QueryHandler, Set<SubscriptionQuery>>()
+  readonly #byQueryName = new Map<string, Set<SubscriptionQuery>>()
+  readonly #byHandler = new Map<QueryHandler, Set<SubscriptionQuery>>()
 
   constructor(
     private readonly context: string,
-    private readonly handlers: QueryHandlers,
+    private readonly routes: QueryRoutes,
     private readonly shared: SharedQueryState,
     private readonly awaited: Pick<AwaitedHandlers<SubscriptionQuery>, 'canHold' | 'hold' | 'remove'>
   ) {}
@@ -53,8 +58,8 @@ export class Subscriptions implements SubscriptionHost {
   /** Number of (handler, subscription query) pairs, summed over both indexes. Tests use it to detect leaks. */
   get entries(): number {
     let entries = 0
-    for (const { providers } of this.#subscriptions.values()) entries += providers.size
-    for (const subscriptions of this.#ofProvider.values()) entries += subscriptions.size
+    for (const { handlers } of this.#subscriptions.values()) entries += handlers.size
+    for (const subscriptions of this.#byHandler.values()) entries += subscriptions.size
     return entries
   }
 
@@ -72,12 +77,12 @@ export class Subscriptions implements SubscriptionHost {
   open(description: SubscriptionDescription): SubscriptionQuery {
     const { clientId, subscriptionQuery } = description
     this.shared.admission.checkMessage(this.context, clientId, () =>
-      scanRequestMetaData(queryOf(subscriptionQuery))
+      scanRequestMetaData(extractQueryRequest(subscriptionQuery))
     )
-    const providers = [...this.handlers.registrations(description.query)]
-    this.#check(description, providers.length)
+    const handlers = [...this.routes.registrations(description.query)]
+    this.#check(description, handlers.length)
     const subscription = this.#add(description)
-    for (const { stream } of providers) this.#tell(subscription, stream)
+    for (const { stream } of handlers) this.#announce(subscription, stream)
     return subscription
   }
 
@@ -86,26 +91,26 @@ export class Subscriptions implements SubscriptionHost {
     if (this.#subscriptions.get(subscription.id) !== subscription) return
     this.#subscriptions.delete(subscription.id)
     this.awaited.remove(subscription)
-    take(this.#ofQuery, subscription.query, subscription)
-    this.shared.heldBySubscriptions.release(subscription)
+    removeFromIndex(this.#byQueryName, subscription.query, subscription)
+    this.shared.subscriptionBudget.release(subscription)
     subscription.ended()
-    const message = providerUnsubscribe(subscription.subscriptionQuery)
-    for (const provider of [...subscription.providers]) {
-      take(this.#ofProvider, provider, subscription)
-      provider.write(message)
+    const message = encodeUnsubscribe(subscription.subscriptionQuery)
+    for (const handler of [...subscription.handlers]) {
+      removeFromIndex(this.#byHandler, handler, subscription)
+      handler.write(message)
     }
   }
 
-  askInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
+  requestInitialResult(subscription: SubscriptionQuery, request: Buffer): void {
     this.awaited.remove(subscription)
-    if (this.#ask(subscription, request)) return
-    const held = this.shared.heldBySubscriptions
+    if (this.#sendInitialResultRequest(subscription, request)) return
+    const budget = this.shared.subscriptionBudget
     const moreBytes = Math.max(0, request.length - subscription.subscribeMessage.length)
-    if (!held.hasRoom(moreBytes)) {
-      subscription.subscriber.initialResultFailed('AXONIQ-1900', held.refusal(subscription.query))
+    if (!budget.fits(moreBytes)) {
+      subscription.subscriber.initialResultFailed('AXONIQ-1900', budget.rejectionMessage(subscription.query))
       return
     }
-    held.hold(subscription, moreBytes)
+    budget.hold(subscription, moreBytes)
     subscription.waitingRequest = retainableSlice(request)
     if (!this.awaited.hold(subscription.query, subscription)) this.retry(subscription, true)
   }
@@ -115,12 +120,12 @@ export class Subscriptions implements SubscriptionHost {
     const { query, subscriber, waitingRequest } = subscription
     if (waitingRequest === undefined) return
     subscription.waitingRequest = undefined
-    if (!isLate) this.askInitialResult(subscription, waitingRequest)
+    if (!isLate) this.requestInitialResult(subscription, waitingRequest)
     else subscriber.initialResultFailed('AXONIQ-5000', `No handler for query: ${query}`)
   }
 
   /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, unsubscribes it at the handler. */
-  respond(provider: QueryHandler, response: Buffer): void {
+  respond(handler: QueryHandler, response: Buffer): void {
     const { subscriptionIdentifier, kind } = scanSubscriptionQueryResponse(response)
     const subscription = this.#subscriptions.get(subscriptionIdentifier)
     if (subscription !== undefined) {
@@ -128,8 +133,8 @@ export class Subscriptions implements SubscriptionHost {
       return
     }
     const remoteCaller = this.#remoteCallers.get(subscriptionIdentifier)
-    if (remoteCaller === undefined) provider.write(unknownUnsubscribe(subscriptionIdentifier))
-    else remoteCaller.responded(provider, subscriptionIdentifier, response)
+    if (remoteCaller === undefined) handler.write(encodeUnsubscribeById(subscriptionIdentifier))
+    else remoteCaller.responded(handler, subscriptionIdentifier, response)
   }
 
   /** Registers a subscription query from another node. Returns false if the id is already in use. */
@@ -147,30 +152,31 @@ export class Subscriptions implements SubscriptionHost {
   end(id: string, code: ErrorCode, reason: string): void {
     const subscription = this.#subscriptions.get(id)
     const message = `Subscription query ${subscription?.query} was cancelled: ${reason}`
-    subscription?.subscriber.terminated(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
+    subscription?.subscriber.terminate(new ServerError(code, message, { status: GrpcStatus.CANCELLED }))
   }
 
   /** Announces the active subscription queries of one name to a new handler. */
-  replay(provider: QueryHandler, query: string): void {
-    for (const subscription of [...(this.#ofQuery.get(query) ?? [])]) this.#tell(subscription, provider)
+  replay(handler: QueryHandler, query: string): void {
+    for (const subscription of [...(this.#byQueryName.get(query) ?? [])])
+      this.#announce(subscription, handler)
   }
 
   /**
    * Removes a closed handler. Updates continue from other handlers, or from this one once it reconnects, so a subscriber receives an error
    * only if its initial result is lost.
    */
-  providerClosed(provider: QueryHandler, reason: string): void {
-    const subscriptions = this.#ofProvider.get(provider)
-    this.#ofProvider.delete(provider)
-    for (const subscription of [...(subscriptions ?? [])]) subscription.providerClosed(provider, reason)
+  handlerClosed(handler: QueryHandler, reason: string): void {
+    const subscriptions = this.#byHandler.get(handler)
+    this.#byHandler.delete(handler)
+    for (const subscription of [...(subscriptions ?? [])]) subscription.handlerClosed(handler, reason)
   }
 
-  left(call: SubscriptionCall): void {
+  callEnded(call: SubscriptionCall): void {
     this.#calls.delete(call)
   }
 
   terminateAll(error: unknown): void {
-    for (const call of [...this.#calls]) call.terminated(error)
+    for (const call of [...this.#calls]) call.terminate(error)
   }
 
   randomId(): string {
@@ -178,20 +184,23 @@ export class Subscriptions implements SubscriptionHost {
   }
 
   /** Requests the initial result from one instance of every component. Returns false if there is no handler. */
-  #ask(subscription: SubscriptionQuery, request: Buffer): boolean {
-    const chosen = this.handlers.select(subscription.query, queryOf(subscription.subscriptionQuery))
-    const message = providerRequest(request)
-    for (const { stream } of chosen) {
+  #sendInitialResultRequest(subscription: SubscriptionQuery, request: Buffer): boolean {
+    const selected = this.routes.select(
+      subscription.query,
+      extractQueryRequest(subscription.subscriptionQuery)
+    )
+    const message = wrapSubscriptionRequest(request)
+    for (const { stream } of selected) {
       // Announce the subscription query first, so that the handler is also notified when it ends.
-      this.#tell(subscription, stream)
-      subscription.askInitialResult(stream, message)
+      this.#announce(subscription, stream)
+      subscription.requestInitialResult(stream, message)
     }
-    return chosen.length > 0
+    return selected.length > 0
   }
 
-  #check({ id, query, request }: SubscriptionDescription, providers: number): void {
+  #check({ id, query, request }: SubscriptionDescription, handlers: number): void {
     const { subscriptionsMax } = this.shared.options
-    if (providers === 0 && !this.awaited.canHold(query)) {
+    if (handlers === 0 && !this.awaited.canHold(query)) {
       // Clients recognize this error by its description and by the status CANCELLED, which is not the usual status for this code.
       throw new ServerError('AXONIQ-5000', `No handler for query: ${query}`, {
         status: GrpcStatus.CANCELLED,
@@ -202,9 +211,9 @@ export class Subscriptions implements SubscriptionHost {
       const message = `A subscription query with id ${id} is already active. Use a unique id for each subscription query.`
       throw new ServerError('AXONIQ-5007', message)
     }
-    const held = this.shared.heldBySubscriptions
-    if (!held.hasRoom(request.length * REQUEST_COPIES))
-      throw new ServerError('AXONIQ-1900', held.refusal(query))
+    const budget = this.shared.subscriptionBudget
+    if (!budget.fits(request.length * REQUEST_COPIES))
+      throw new ServerError('AXONIQ-1900', budget.rejectionMessage(query))
     if (this.shared.subscriptions.active >= subscriptionsMax) {
       const message = `Too many subscription queries are in progress on this server (the limit is ${subscriptionsMax}). Retry ${query} later.`
       throw new ServerError('AXONIQ-1900', message)
@@ -214,28 +223,28 @@ export class Subscriptions implements SubscriptionHost {
   #add(description: SubscriptionDescription): SubscriptionQuery {
     const { id, query, componentName, request } = description
     const counts = [this.shared.subscriptions, this.byQuery.get(query), this.byComponent.get(componentName)]
-    const subscription = new SubscriptionQuery(description, providerRequest(request), counts)
+    const subscription = new SubscriptionQuery(description, wrapSubscriptionRequest(request), counts)
     this.#subscriptions.set(id, subscription)
-    this.shared.heldBySubscriptions.hold(subscription, request.length * REQUEST_COPIES)
-    put(this.#ofQuery, query, subscription)
+    this.shared.subscriptionBudget.hold(subscription, request.length * REQUEST_COPIES)
+    addToIndex(this.#byQueryName, query, subscription)
     return subscription
   }
 
   /** Announces a subscription query to a handler, at most once. */
-  #tell(subscription: SubscriptionQuery, provider: QueryHandler): void {
-    if (provider.isClosed || subscription.providers.has(provider)) return
-    put(this.#ofProvider, provider, subscription)
-    subscription.tell(provider)
+  #announce(subscription: SubscriptionQuery, handler: QueryHandler): void {
+    if (handler.isClosed || subscription.handlers.has(handler)) return
+    addToIndex(this.#byHandler, handler, subscription)
+    subscription.announce(handler)
   }
 }
 
-function put<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
+function addToIndex<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
   const set = sets.get(key)
   if (set === undefined) sets.set(key, new Set([value]))
   else set.add(value)
 }
 
-function take<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
+function removeFromIndex<K, V>(sets: Map<K, Set<V>>, key: K, value: V): void {
   const set = sets.get(key)
   set?.delete(value)
   if (set?.size === 0) sets.delete(key)

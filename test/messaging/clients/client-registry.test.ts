@@ -47,16 +47,16 @@ t.test('a context has tags only while a connected client has some', async t => {
 
 t.test('listeners are notified once of each connect and disconnect', async t => {
   const { clients, clock } = registry()
-  const heard: string[] = []
+  const notifications: string[] = []
   clients.addListener({
-    clientConnected: ({ streamId }) => heard.push(`+ ${streamId}`),
-    clientDisconnected: ({ streamId }, reason) => heard.push(`- ${streamId} ${reason}`)
+    clientConnected: ({ streamId }) => notifications.push(`+ ${streamId}`),
+    clientDisconnected: ({ streamId }, reason) => notifications.push(`- ${streamId} ${reason}`)
   })
   const one = clients.connect('default', client('a'))
   clock.advance(1500)
   clients.disconnect(one, 'connection lost')
   clients.disconnect(one, 'connection lost')
-  t.same(heard, ['+ a.uuid-1', '- a.uuid-1 connection lost'])
+  t.same(notifications, ['+ a.uuid-1', '- a.uuid-1 connection lost'])
   t.same(clients.stats, { connects: 1, disconnects: 1, connectedMs: 1500, longestMs: 1500 })
   t.same([...clients.all()], [])
 })

@@ -2,46 +2,46 @@ import t from 'tap'
 import { Command, CommandProviderInbound } from '../../../src/wire/generated/command.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { dispatchMany, handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse, messagingWith } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, messagingWith } from '../fixtures.js'
 
 t.test('delivery of commands and responses', async t => {
   t.test('a command reaches its handler unchanged, including unknown fields', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands)
-    const answers = new Answers()
+    const responses = new CommandResponses()
     const sent = Buffer.concat([command({ id: 'c1' }), Buffer.from([0xa2, 0x06, 3, 1, 2, 3])])
-    messaging.commands.dispatch('default', sent, answers.reply)
+    messaging.commands.dispatch('default', sent, responses.reply)
     const [received] = out.written
     t.ok(received?.includes(sent), 'the bytes are copied, not re-encoded')
     const envelope = decodeMessage(CommandProviderInbound, received!)
     t.equal(envelope.instructionId, '', 'the envelope has no instruction id')
-    t.same(answers.bytes, [])
+    t.same(responses.bytes, [])
     const response = commandResponse('c1')
     stream.respond(response)
-    t.equal(answers.bytes[0], response, 'the response is forwarded unchanged')
+    t.equal(responses.bytes[0], response, 'the response is forwarded unchanged')
     t.equal(messaging.commands.inProgress, 0)
   })
 
   t.test("a handler's error response reaches the caller unchanged", async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
-    const answers = new Answers()
-    messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+    const responses = new CommandResponses()
+    messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
     const response = commandResponse('c1', 'AXONIQ-4002')
     stream.respond(response)
-    t.equal(answers.bytes[0], response)
+    t.equal(responses.bytes[0], response)
     t.equal(messaging.commands.stats.handlerErrors, 1)
   })
 
   t.test('a response to an unknown or completed command is dropped', async t => {
     const { messaging } = messagingWith()
     const { stream } = handler(messaging.commands)
-    const answers = new Answers()
-    messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+    const responses = new CommandResponses()
+    messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
     stream.respond(commandResponse('unknown'))
     stream.respond(commandResponse('c1'))
     stream.respond(commandResponse('c1'))
-    t.equal(answers.bytes.length, 1)
+    t.equal(responses.bytes.length, 1)
     t.equal(messaging.commands.stats.lateResponses, 2)
   })
 
@@ -52,19 +52,19 @@ t.test('delivery of commands and responses', async t => {
       handler(messaging.commands)
       const foreign = handler(messaging.commands, { context: 'other' })
       const second = handler(messaging.commands, { names: ['something else'] })
-      const answers = new Answers()
-      messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+      const responses = new CommandResponses()
+      messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
       foreign.stream.respond(commandResponse('c1'))
-      t.equal(answers.bytes.length, 0)
+      t.equal(responses.bytes.length, 0)
       second.stream.respond(commandResponse('c1'))
-      t.equal(answers.bytes.length, 1)
+      t.equal(responses.bytes.length, 1)
     }
   )
 
   t.test('a command is delivered only once there are permits, and permits accumulate', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands, { permits: 0 })
-    dispatchMany(messaging.commands, 5, new Answers())
+    dispatchMany(messaging.commands, 5, new CommandResponses())
     t.equal(out.written.length, 0)
     stream.addPermits('handler', 2)
     t.equal(out.written.length, 2)
@@ -101,7 +101,7 @@ t.test('delivery of commands and responses', async t => {
     const { messaging } = messagingWith()
     const { out, stream } = handler(messaging.commands)
     out.flowingMax = 3
-    dispatchMany(messaging.commands, 10, new Answers())
+    dispatchMany(messaging.commands, 10, new CommandResponses())
     t.equal(out.written.length, 3)
     t.equal(stream.queue.waiting, 7)
     out.flowingMax = Number.POSITIVE_INFINITY
@@ -113,9 +113,9 @@ t.test('delivery of commands and responses', async t => {
 t.test('abandons the commands of a caller that disconnects', async t => {
   const { messaging } = messagingWith()
   const { out, stream } = handler(messaging.commands, { permits: 1 })
-  const answers = new Answers()
-  const delivered = messaging.commands.dispatch('default', command({ id: 'delivered' }), answers.reply)
-  const waiting = messaging.commands.dispatch('default', command({ id: 'waiting' }), answers.reply)
+  const responses = new CommandResponses()
+  const delivered = messaging.commands.dispatch('default', command({ id: 'delivered' }), responses.reply)
+  const waiting = messaging.commands.dispatch('default', command({ id: 'waiting' }), responses.reply)
   messaging.commands.abandon(delivered!)
   messaging.commands.abandon(waiting!)
   t.equal(messaging.commands.inProgress, 1, 'the delivered command is still being handled')
@@ -123,7 +123,7 @@ t.test('abandons the commands of a caller that disconnects', async t => {
   t.same(out.commandIds(), ['delivered'], 'the waiting command is removed')
   stream.respond(commandResponse('delivered'))
   t.equal(messaging.commands.inProgress, 0)
-  t.same(answers.bytes, [], 'the caller receives no response')
+  t.same(responses.bytes, [], 'the caller receives no response')
 })
 
 t.test('removing a context fails its commands and ends its streams', async t => {
@@ -131,29 +131,29 @@ t.test('removing a context fails its commands and ends its streams', async t => 
   const one = handler(messaging.commands, { permits: 1 })
   const two = handler(messaging.commands, { clientId: 'two', permits: 0 })
   const other = handler(messaging.commands, { context: 'other' })
-  const answers = new Answers()
-  dispatchMany(messaging.commands, 20, answers)
+  const responses = new CommandResponses()
+  dispatchMany(messaging.commands, 20, responses)
   messaging.closeContext('default')
-  t.equal(answers.bytes.length, 20, 'every pending command receives a response')
-  t.same(new Set(answers.codes), new Set(['AXONIQ-4000', 'AXONIQ-4001']))
+  t.equal(responses.bytes.length, 20, 'every pending command receives a response')
+  t.same(new Set(responses.codes), new Set(['AXONIQ-4000', 'AXONIQ-4001']))
   t.equal(one.out.written.length, 1, 'nothing is sent to a stream that is about to end')
   t.equal(two.out.written.length, 0)
   t.same([one.out.ended, two.out.ended, other.out.ended], ['ended', 'ended', 'open'])
   t.equal(messaging.commands.inProgress, 0)
   handler(messaging.commands)
-  dispatchMany(messaging.commands, 1, answers)
-  t.equal(answers.bytes.length, 20, 'a new context with the same name has no old commands')
+  dispatchMany(messaging.commands, 1, responses)
+  t.equal(responses.bytes.length, 20, 'a new context with the same name has no old commands')
 })
 
 t.test('a stopped node ends all streams and accepts no more commands', async t => {
   const { messaging } = messagingWith()
   const { out } = handler(messaging.commands)
-  const answers = new Answers()
-  dispatchMany(messaging.commands, 1, answers)
+  const responses = new CommandResponses()
+  dispatchMany(messaging.commands, 1, responses)
   messaging.stop()
   t.equal(out.ended, 'ended')
-  t.throws(() => dispatchMany(messaging.commands, 1, answers), { code: 'AXONIQ-1400' })
-  t.same(answers.codes, ['AXONIQ-4001'])
+  t.throws(() => dispatchMany(messaging.commands, 1, responses), { code: 'AXONIQ-1400' })
+  t.same(responses.codes, ['AXONIQ-4001'])
   t.equal(messaging.commands.inProgress, 0)
 })
 

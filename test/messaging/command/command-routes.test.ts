@@ -1,6 +1,6 @@
 import t from 'tap'
 import { dispatchMany, handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse, messagingWith } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, messagingWith } from '../fixtures.js'
 
 t.test('command handler selection', async t => {
   t.test(
@@ -28,9 +28,9 @@ t.test('command handler selection', async t => {
   t.test('without a routing key, the message id determines the handler', async t => {
     const { messaging } = messagingWith()
     const handlers = ['one', 'two'].map(clientId => handler(messaging.commands, { clientId }))
-    const answers = new Answers()
+    const responses = new CommandResponses()
     for (let round = 0; round < 3; round++) {
-      messaging.commands.dispatch('default', command({ id: 'fixed' }), answers.reply)
+      messaging.commands.dispatch('default', command({ id: 'fixed' }), responses.reply)
       for (const { stream } of handlers) stream.respond(commandResponse('fixed'))
     }
     t.same(handlers.map(({ out }) => out.written.length).sort(), [0, 3])
@@ -57,7 +57,7 @@ t.test('command handler selection', async t => {
     ])
     connect('untagged', [['region', 'eu']], 'other')
     const send = (metaData: Parameters<typeof command>[0] = {}) =>
-      dispatchMany(messaging.commands, 20, new Answers(), metaData)
+      dispatchMany(messaging.commands, 20, new CommandResponses(), metaData)
     send({ metaData: { region: { data: { $case: 'textValue', value: 'eu' } } } })
     t.same(
       [eu, us, untagged].map(({ out }) => out.written.length),

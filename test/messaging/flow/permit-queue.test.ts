@@ -4,15 +4,15 @@ import { PermitQueue } from '../../../src/messaging/flow/permit-queue.js'
 
 function queueOf(waitingMax = 10_000) {
   const sent: string[] = []
-  let isFlowing = true
+  let isWritable = true
   const queue = new PermitQueue<string>({
     waitingMax,
     send: item => {
       sent.push(item)
-      return isFlowing
+      return isWritable
     }
   })
-  return { queue, sent, flow: (flowing: boolean) => (isFlowing = flowing) }
+  return { queue, sent, flow: (flowing: boolean) => (isWritable = flowing) }
 }
 
 t.test('nothing is sent without permits, and each item costs one permit', async t => {
@@ -45,12 +45,12 @@ t.test('items are sent by priority, and then in arrival order', async t => {
 t.test('the queue accepts 10,000 items, or 11,000 if they have a positive priority', async t => {
   const { queue } = queueOf()
   for (let item = 0; item < 10_000; item++) t.equal(queue.offer(`${item}`), 'queued') || t.bailout()
-  t.equal(queue.offer('soft', 0), 'refused')
-  t.equal(queue.offer('soft', -5), 'refused')
+  t.equal(queue.offer('soft', 0), 'rejected')
+  t.equal(queue.offer('soft', -5), 'rejected')
   for (let item = 0; item < 1000; item++) t.equal(queue.offer(`high ${item}`, 1), 'queued') || t.bailout()
-  t.equal(queue.offer('hard', 100), 'refused')
+  t.equal(queue.offer('hard', 100), 'rejected')
   t.equal(queue.waiting, 11_000)
-  t.equal(queue.refused, 3)
+  t.equal(queue.rejected, 3)
   queue.addPermits(1001)
   t.equal(queue.waiting, 9999)
   t.equal(queue.offer('again', 0), 'queued')
@@ -59,7 +59,7 @@ t.test('the queue accepts 10,000 items, or 11,000 if they have a positive priori
 t.test('the hard limit is rounded up', async t => {
   const { queue } = queueOf(5)
   for (let item = 0; item < 6; item++) t.equal(queue.offer(`${item}`, 1), 'queued')
-  t.equal(queue.offer('one too many', 1), 'refused')
+  t.equal(queue.offer('one too many', 1), 'rejected')
 })
 
 t.test('permits accumulate without overflow, even with the largest 64-bit integer', async t => {
@@ -177,7 +177,7 @@ t.test('the queue matches a sorted-list model after any sequence of operations',
         if (kind === 'offer') {
           const outcome = queue.offer(`${number}`, value)
           const isFull = model.waiting.length >= (value > 0 ? 9 : 8)
-          if ((outcome === 'refused') !== isFull) return false
+          if ((outcome === 'rejected') !== isFull) return false
           if (isFull) continue
           model.waiting.push({ item: `${number}`, priority: value })
           model.waiting.sort((one, other) => other.priority - one.priority)

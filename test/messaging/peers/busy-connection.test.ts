@@ -1,7 +1,7 @@
 import t from 'tap'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler as commandHandler } from '../command-fixtures.js'
-import { Answers, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
@@ -32,15 +32,15 @@ t.test('a query whose responses congest a link fails, and other messages are una
   const { stream } = commandHandler(cluster.get('a').commands)
   cluster.network.settle()
   const caller = new Caller()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   cluster.get('b').queries.query('default', queryRequest({ id: 'q1' }), caller)
-  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), responses.reply)
   cluster.network.settle()
   Object.assign(cluster.network, { windowMax: 1, unsentBytesMax: 2000 })
-  for (let n = 0; n < 30; n++) asked.answer('q1', 'x'.repeat(100))
+  for (let n = 0; n < 30; n++) asked.respond('q1', 'x'.repeat(100))
   stream.respond(commandResponse('c1'))
   cluster.network.settle()
-  t.same(answers.codes, [''], 'the command succeeds')
+  t.same(responses.codes, [''], 'the command succeeds')
   t.equal(caller.results.at(-1), 'AXONIQ-1900')
   t.equal(caller.outcome, 'ended')
   t.equal(asked.calls.at(-1), 'cancel q1')

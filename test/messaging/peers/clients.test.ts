@@ -21,12 +21,12 @@ t.test('event processors', async t => {
       ]
     )
     t.equal(await cluster.finish(processors.pause(processorIdentity)), 'success')
-    t.same([a.told, b.told], [['pauseEventProcessor'], ['pauseEventProcessor']])
+    t.same([a.instructions, b.instructions], [['pauseEventProcessor'], ['pauseEventProcessor']])
     await cluster.finish(processors.merge(processorIdentity))
-    t.same(a.told.slice(1), ['releaseSegment 0'])
-    t.same(b.told.slice(1), ['mergeEventProcessorSegment 1'])
+    t.same(a.instructions.slice(1), ['releaseSegment 0'])
+    t.same(b.instructions.slice(1), ['mergeEventProcessorSegment 1'])
     await cluster.finish(processors.move(processorIdentity, 0, 'on b'))
-    t.same(a.told.slice(2), ['releaseSegment 0'])
+    t.same(a.instructions.slice(2), ['releaseSegment 0'])
   })
 
   t.test('reject operations while a node is unresponsive, and the list names that node', async t => {
@@ -42,12 +42,12 @@ t.test('event processors', async t => {
       code: 'AXONIQ-1500',
       message: /No response from a,/
     })
-    t.same(b.told, [])
+    t.same(b.instructions, [])
   })
 
   t.test("report a client's error to the requesting node", async t => {
     const cluster = new TestCluster(['a', 'b'])
-    connectProcessor(cluster.get('a'), 'on a').answer('failure')
+    connectProcessor(cluster.get('a'), 'on a').respondWith('failure')
     const pausing = cluster.get('b').processors.pause(processorIdentity)
     await t.rejects(cluster.finish(pausing), { code: 'AXONIQ-1004' })
   })
@@ -55,9 +55,9 @@ t.test('event processors', async t => {
 
 t.test('any node can ask a client to reconnect', async t => {
   const cluster = new TestCluster(['a', 'b'])
-  const { told } = connectProcessor(cluster.get('a'), 'on a')
+  const { instructions } = connectProcessor(cluster.get('a'), 'on a')
   t.equal(await cluster.finish(cluster.get('b').requestReconnect('on a', 'test')), true)
-  t.same(told, ['requestReconnect'])
+  t.same(instructions, ['requestReconnect'])
   t.equal(await cluster.finish(cluster.get('b').requestReconnect('nobody', 'test')), false)
 })
 

@@ -63,7 +63,7 @@ export class TestCluster {
       isOver = true
     }
     promise.then(end, end)
-    for (let turn = 0; turn < 1000 && !isOver; turn++) {
+    for (let tick = 0; tick < 1000 && !isOver; tick++) {
       this.network.settle()
       await new Promise(setImmediate)
     }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { peerMetrics } from '../../../plugins/messaging/peer-metrics.js'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { TestCluster } from './cluster.js'
 
@@ -10,14 +10,14 @@ t.test('a command reaches its handler on another node, and the caller receives t
   const cluster = new TestCluster(['a', 'b'])
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()
-  const answers = new Answers()
-  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), answers.reply)
+  const responses = new CommandResponses()
+  cluster.get('b').commands.dispatch('default', command({ id: 'c1' }), responses.reply)
   cluster.network.settle()
   t.same(out.commandIds(), ['c1'])
   const response = commandResponse('c1')
   stream.respond(response)
   cluster.network.settle()
-  t.same(answers.bytes, [response], 'the response is forwarded unchanged')
+  t.same(responses.bytes, [response], 'the response is forwarded unchanged')
   t.equal(cluster.get('a').commands.inProgress + cluster.get('b').commands.inProgress, 0)
 })
 
@@ -98,22 +98,26 @@ t.test('callers on another node get the same error codes as callers on the same 
   })
   const { stream } = handler(cluster.get('a').commands, { permits: 1 })
   cluster.network.settle()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const send = (id?: string) => {
-    cluster.get('b').commands.dispatch('default', command(id === undefined ? {} : { id }), answers.reply)
+    cluster.get('b').commands.dispatch('default', command(id === undefined ? {} : { id }), responses.reply)
     cluster.network.settle()
-    return answers.codes.at(-1)
+    return responses.codes.at(-1)
   }
   cluster.get('a').commands.dispatch('default', command({ id: 'twice' }), () => {})
   t.equal(send('twice'), 'AXONIQ-4005')
   t.equal(send(), 'AXONIQ-4005', 'waits')
   t.equal(send(), 'AXONIQ-4005', 'waits')
   t.equal(send(), 'AXONIQ-1900', 'the queue of the handler is full')
-  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), answers.reply)
-  t.equal(answers.codes.at(-1), 'AXONIQ-4000')
+  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  t.equal(responses.codes.at(-1), 'AXONIQ-4000')
   stream.close('left')
   cluster.network.settle()
-  t.same(answers.codes.slice(3), ['AXONIQ-4000', 'AXONIQ-4000'], 'the queued commands have no other handler')
+  t.same(
+    responses.codes.slice(3),
+    ['AXONIQ-4000', 'AXONIQ-4000'],
+    'the queued commands have no other handler'
+  )
   t.equal(cluster.get('b').commands.inProgress, 0)
 })
 
@@ -123,16 +127,16 @@ t.test('commands for a slow node are queued up to a limit and do not delay other
   const near = handler(cluster.get('b').commands, { clientId: 'near', names: ['other'] })
   cluster.network.settle()
   cluster.network.windowMax = 1
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const send = (options: Parameters<typeof command>[0]) =>
-    cluster.get('b').commands.dispatch('default', command(options), answers.reply)
+    cluster.get('b').commands.dispatch('default', command(options), responses.reply)
   for (const id of ['given', 'waits', 'waits too', 'refused']) send({ id })
-  t.same(answers.codes, ['AXONIQ-1900'])
+  t.same(responses.codes, ['AXONIQ-1900'])
   send({ name: 'other' })
   t.equal(near.out.written.length, 1, 'other handlers get their commands')
-  const figures = [...peerMetrics(cluster.get('b')).measurements()]
+  const stats = [...peerMetrics(cluster.get('b')).measurements()]
   t.match(
-    figures.find(({ name }) => name === 'myelin.messages.waiting.for.node'),
+    stats.find(({ name }) => name === 'myelin.messages.waiting.for.node'),
     { value: 2, tags: { context: 'default', node: 'a' } }
   )
   cluster.network.settle()
@@ -141,20 +145,20 @@ t.test('commands for a slow node are queued up to a limit and do not delay other
 
 t.test('when a handler leaves, delivered commands fail and the others go to another handler', async t => {
   const cluster = new TestCluster(['a', 'b'])
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const first = handler(cluster.get('a').commands, { clientId: 'first', permits: 1 })
   cluster.network.settle()
   for (const id of ['delivered', 'waits']) {
-    cluster.get('b').commands.dispatch('default', command({ id }), answers.reply)
+    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
   }
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'under way' }), answers.reply)
+  cluster.get('b').commands.dispatch('default', command({ id: 'under way' }), responses.reply)
   const second = handler(cluster.get('b').commands, { clientId: 'second' })
   first.stream.close('left')
   cluster.network.settle()
   t.same(first.out.commandIds(), ['delivered'])
-  t.same(answers.codes, ['AXONIQ-4001'], 'the delivered command may have been handled')
-  t.match(answers.all[0]?.errorMessage?.message, 'The connection to handler first was lost (left)')
+  t.same(responses.codes, ['AXONIQ-4001'], 'the delivered command may have been handled')
+  t.match(responses.all[0]?.errorMessage?.message, 'The connection to handler first was lost (left)')
   t.same(
     second.out.commandIds(),
     ['waits', 'under way'],
@@ -164,23 +168,23 @@ t.test('when a handler leaves, delivered commands fail and the others go to anot
 
 t.test('when a link breaks, sent commands fail and queued ones are rerouted', async t => {
   const cluster = new TestCluster(['a', 'b'])
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const { out } = handler(cluster.get('a').commands, { permits: 1 })
   cluster.network.settle()
   cluster.network.windowMax = 1
   for (const id of ['given', 'waits']) {
-    cluster.get('b').commands.dispatch('default', command({ id }), answers.reply)
+    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
   }
   const other = handler(cluster.get('b').commands, { clientId: 'other' })
   cluster.network.break('a', 'b')
   cluster.network.settle()
-  t.same(answers.codes, ['AXONIQ-4001'])
+  t.same(responses.codes, ['AXONIQ-4001'])
   t.same(other.out.commandIds(), ['waits'])
   cluster.network.windowMax = 1000
   other.stream.close('left')
   cluster.clock.advance(250)
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'again' }), answers.reply)
+  cluster.get('b').commands.dispatch('default', command({ id: 'again' }), responses.reply)
   cluster.network.settle()
   t.same(out.commandIds(), ['again'], 'the link is reopened')
 })
@@ -189,9 +193,9 @@ t.test('commands of a caller that disconnects are no longer delivered', async t 
   const cluster = new TestCluster(['a', 'b'])
   const { out, stream } = handler(cluster.get('a').commands, { permits: 1 })
   cluster.network.settle()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const [delivered, waiting] = ['delivered', 'waiting'].map(id =>
-    cluster.get('b').commands.dispatch('default', command({ id }), answers.reply)
+    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
   )
   cluster.network.settle()
   cluster.get('b').commands.abandon(delivered!)
@@ -201,7 +205,7 @@ t.test('commands of a caller that disconnects are no longer delivered', async t 
   t.same(out.commandIds(), ['delivered'], 'the waiting command is not delivered')
   stream.respond(commandResponse('delivered'))
   cluster.network.settle()
-  t.same(answers.codes, [])
+  t.same(responses.codes, [])
   t.equal(cluster.get('a').commands.inProgress + cluster.get('b').commands.inProgress, 0)
 })
 
@@ -214,16 +218,16 @@ t.test('a command waits while its only handler moves to another node', async t =
   stream.close('left')
   session.close('left')
   cluster.network.settle()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const send = (node: string, id: string) =>
-    cluster.get(node).commands.dispatch('default', command({ id }), answers.reply)
+    cluster.get(node).commands.dispatch('default', command({ id }), responses.reply)
   send('a', 'c1')
   send('b', 'c2')
   cluster.clock.advance(4000)
   const { out } = handler(cluster.get('b').commands, { clientId: 'mover' })
   cluster.network.settle()
   t.same(out.commandIds(), ['c2', 'c1'])
-  t.same(answers.codes, [])
+  t.same(responses.codes, [])
 })
 
 t.test('a node that has just started waits a limited time for the handlers of other nodes', async t => {
@@ -231,33 +235,33 @@ t.test('a node that has just started waits a limited time for the handlers of ot
   const { out } = handler(cluster.get('a').commands)
   cluster.network.settle()
   const { messaging } = cluster.start('c')
-  const answers = new Answers()
-  messaging.commands.dispatch('default', command({ id: 'c1' }), answers.reply)
-  messaging.commands.dispatch('default', command({ name: 'unknown' }), answers.reply)
-  t.same(answers.codes, [])
+  const responses = new CommandResponses()
+  messaging.commands.dispatch('default', command({ id: 'c1' }), responses.reply)
+  messaging.commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  t.same(responses.codes, [])
   cluster.network.settle()
-  t.same([out.commandIds(), answers.codes], [['c1'], ['AXONIQ-4000']])
-  messaging.commands.dispatch('default', command({ name: 'unknown' }), answers.reply)
-  t.equal(answers.codes.length, 2, 'afterwards, a missing handler is reported immediately')
+  t.same([out.commandIds(), responses.codes], [['c1'], ['AXONIQ-4000']])
+  messaging.commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
+  t.equal(responses.codes.length, 2, 'afterwards, a missing handler is reported immediately')
 })
 
 t.test('the links of a context close when it is removed, and reopen when it is recreated', async t => {
   const cluster = new TestCluster(['a', 'b'])
   const { out, stream } = handler(cluster.get('a').commands)
   cluster.network.settle()
-  const answers = new Answers()
-  cluster.get('b').commands.dispatch('default', command(), answers.reply)
+  const responses = new CommandResponses()
+  cluster.get('b').commands.dispatch('default', command(), responses.reply)
   cluster.network.settle()
   for (const name of ['a', 'b']) cluster.get(name).closeContext('default')
   cluster.network.settle()
-  t.same([answers.codes, stream.isClosed], [['AXONIQ-4001'], true])
+  t.same([responses.codes, stream.isClosed], [['AXONIQ-4001'], true])
   cluster.clock.advance(6000)
   cluster.network.settle()
   const again = handler(cluster.get('a').commands)
   cluster.network.settle()
-  cluster.get('b').commands.dispatch('default', command({ id: 'c2' }), answers.reply)
-  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), answers.reply)
+  cluster.get('b').commands.dispatch('default', command({ id: 'c2' }), responses.reply)
+  cluster.get('b').commands.dispatch('default', command({ name: 'unknown' }), responses.reply)
   cluster.network.settle()
   t.same([out.written.length, again.out.commandIds()], [1, ['c2']])
-  t.same(answers.codes.slice(1), ['AXONIQ-4000'])
+  t.same(responses.codes.slice(1), ['AXONIQ-4000'])
 })

@@ -3,7 +3,13 @@ import t from 'tap'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { Subscriber } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
-import { commands, queries, type Sent, type Side, type Worker } from './interleaving-sides.js'
+import {
+  commands,
+  type MessageKindFixture,
+  queries,
+  type Sent,
+  type Worker
+} from './interleaving-fixtures.js'
 
 const names = ['a', 'b', 'c'] as const
 const node = fc.constantFrom(...names)
@@ -21,7 +27,7 @@ const action = fc.oneof(
   },
   { weight: 8, arbitrary: fc.record({ kind: fc.constant('send'), node }) },
   { weight: 12, arbitrary: fc.record({ kind: fc.constant('arrive'), index: fc.nat(), count: index }) },
-  ofWorker('answer', 6),
+  ofWorker('respond', 6),
   ofWorker('permit', 3),
   ofWorker('unsubscribe', 1),
   ofWorker('subscribe', 1),
@@ -47,7 +53,7 @@ const permits = { initial: 1, renewal: 1, threshold: 0 }
 const narrow = { commandPermits: permits, queryPermits: permits }
 
 /** Runs the script, delivers all messages, and returns a description of the first violation, if any. */
-function play(side: Side, script: readonly Action[], isNarrow: boolean): string | undefined {
+function play(side: MessageKindFixture, script: readonly Action[], isNarrow: boolean): string | undefined {
   const cluster = new TestCluster(names, {
     peers: { ...DEFAULT_PEER_OPTIONS, ...(isNarrow ? narrow : {}), loadIntervalMs: 1_000_000 }
   })
@@ -68,7 +74,7 @@ function play(side: Side, script: readonly Action[], isNarrow: boolean): string 
     } else if (kind === 'send') send(node)
     else if (kind === 'arrive') {
       for (let step = 0; step <= count; step++) cluster.network.step(ready => (index + step * 7) % ready)
-    } else if (kind === 'answer') answerNext(worker)
+    } else if (kind === 'respond') respondToNext(worker)
     else if (kind === 'permit') permit(worker, 2)
     else if (kind === 'unsubscribe') worker?.unsubscribe()
     else if (kind === 'subscribe') worker?.subscribe()
@@ -94,7 +100,7 @@ function play(side: Side, script: readonly Action[], isNarrow: boolean): string 
     cluster.clock.advance(1000)
     for (const worker of workers) {
       permit(worker, 100)
-      while (answerNext(worker));
+      while (respondToNext(worker));
     }
   }
   const problem = problemOf(side, workers, sent)
@@ -113,11 +119,11 @@ function permit(worker: Worker | undefined, count: number): void {
 }
 
 /** Responds to the handler's next message. Returns false if there is none. */
-function answerNext(worker: Worker | undefined): boolean {
-  const id = worker?.got()[worker.answered]
+function respondToNext(worker: Worker | undefined): boolean {
+  const id = worker?.got()[worker.responded]
   if (worker === undefined || id === undefined) return false
-  worker.answered++
-  worker.answer(id)
+  worker.responded++
+  worker.respond(id)
   return true
 }
 
@@ -125,16 +131,20 @@ function subscriberOf(cluster: TestCluster, node: string, id: string): Subscribe
   const subscriber = new Subscriber(cluster.get(node).queries)
   subscriber.permits(100)
   subscriber.subscribe(id)
-  subscriber.askInitialResult(id)
+  subscriber.requestInitialResult(id)
   return subscriber
 }
 
-function problemOf(side: Side, workers: readonly Worker[], sent: readonly Sent[]): string | undefined {
+function problemOf(
+  side: MessageKindFixture,
+  workers: readonly Worker[],
+  sent: readonly Sent[]
+): string | undefined {
   const delivered = workers.flatMap(worker => worker.got().map(id => `${id} ${worker.component}`))
   if (new Set(delivered).size < delivered.length) return `delivered twice: ${delivered}`
-  for (const { id, answers, isOver, isAbandoned } of sent) {
+  for (const { id, responses, isOver, isAbandoned } of sent) {
     if (isAbandoned) continue
-    const got = answers()
+    const got = responses()
     // A query may receive one response per component.
     if (!isOver() || got.length === 0 || (got.length > 1 && side === commands))
       return `${id} received ${got.length} responses: ${got}`

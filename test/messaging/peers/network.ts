@@ -4,16 +4,16 @@ import { ALL_RIGHTS, ServerError } from '../../../src/wire/index.js'
 
 /** One direction of a call, with its messages in flight. */
 class Lane {
-  readonly events: { readonly tell: () => void; readonly bytes: number }[] = []
-  #isBehind = false
+  readonly events: { readonly deliver: () => void; readonly bytes: number }[] = []
+  #hasBackpressure = false
 
   constructor(private readonly network: Network) {}
 
   /** Enqueues a message. Returns false if the messages in flight fill the window. */
-  send(tell: () => void, bytes = 0): boolean {
-    this.events.push({ tell, bytes })
-    if (this.events.length >= this.network.windowMax) this.#isBehind = true
-    return !this.#isBehind
+  send(deliver: () => void, bytes = 0): boolean {
+    this.events.push({ deliver, bytes })
+    if (this.events.length >= this.network.windowMax) this.#hasBackpressure = true
+    return !this.#hasBackpressure
   }
 
   get unsentBytes(): number {
@@ -22,8 +22,8 @@ class Lane {
 
   /** Records an arrival. Returns true if the writer was blocked and may now continue. */
   arrived(): boolean {
-    const hasCaughtUp = this.#isBehind && this.events.length === 0
-    if (hasCaughtUp) this.#isBehind = false
+    const hasCaughtUp = this.#hasBackpressure && this.events.length === 0
+    if (hasCaughtUp) this.#hasBackpressure = false
     return hasCaughtUp
   }
 }
@@ -79,7 +79,7 @@ class Call implements OutgoingCall {
   }
 
   deliver(lane: Lane): void {
-    lane.events.shift()?.tell()
+    lane.events.shift()?.deliver()
     if (this.#isCut || !lane.arrived()) return
     if (lane === this.toServer) this.listener.onDrain?.()
     else this.#server?.onDrain?.()
@@ -90,9 +90,9 @@ class Call implements OutgoingCall {
     const { context = 'default', path } = this.request
     const reply = (message: Buffer) => {
       if (this.#isCut) return false
-      const isFlowing = this.toCaller.send(() => this.listener.onMessage(message), message.length)
+      const isWritable = this.toCaller.send(() => this.listener.onMessage(message), message.length)
       if (this.toCaller.unsentBytes > this.network.unsentBytesMax) this.break()
-      return isFlowing
+      return isWritable
     }
     const end = () => {
       if (!this.#isCut) this.toCaller.send(() => this.#finish(() => this.listener.onEnd()))
@@ -113,12 +113,12 @@ class Call implements OutgoingCall {
     }
     if (method === undefined) fail(new ServerError('AXONIQ-1500', `${this.to} is down`))
     else if (method.kind === 'unary') {
-      const answer = (message: Buffer) => {
+      const respond = (message: Buffer) => {
         reply(message)
         end()
       }
       const handle = (request: Buffer) =>
-        method.handle(request, { ...base, reply: answer, onCancel: () => {} })
+        method.handle(request, { ...base, reply: respond, onCancel: () => {} })
       this.#server = { onMessage: handle, onHalfClose: () => {}, onCancel: () => {} }
     } else {
       const { toCaller } = this
@@ -136,10 +136,10 @@ class Call implements OutgoingCall {
     }
   }
 
-  #finish(tell: () => void): void {
+  #finish(deliver: () => void): void {
     if (this.isOver) return
     this.isOver = true
-    tell()
+    deliver()
   }
 }
 

@@ -46,7 +46,7 @@ t.test(
 async function passMs(cluster: TestCluster, ms: number): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1000) {
     cluster.clock.advance(1000)
-    for (let turn = 0; turn < 3; turn++) await cluster.finish(new Promise(setImmediate))
+    for (let tick = 0; tick < 3; tick++) await cluster.finish(new Promise(setImmediate))
   }
 }
 
@@ -55,47 +55,47 @@ t.test('every node directs a client to the node with the fewest clients', async 
   for (const id of ['1', '2']) connect(cluster.get('a'), { clientId: id })
   connect(cluster.get('b'), { clientId: '3' })
   await passMs(cluster, 1000)
-  const place = (node: string) => cluster.get(node).placement.place('default', client())?.name
-  t.equal(place('a'), 'c')
+  const assign = (node: string) => cluster.get(node).placement.assignNode('default', client())?.name
+  t.equal(assign('a'), 'c')
   t.same(
-    [place('a'), place('a'), place('a')].sort(),
+    [assign('a'), assign('a'), assign('a')].sort(),
     ['a', 'b', 'c'],
     'clients that have not connected yet are counted'
   )
-  t.throws(() => cluster.get('a').placement.place('unknown', client()), { code: 'AXONIQ-1302' })
+  t.throws(() => cluster.get('a').placement.assignNode('unknown', client()), { code: 'AXONIQ-1302' })
   await passMs(cluster, 4000)
   void cluster.get('c').leave(5000)
   cluster.network.settle()
-  t.equal(place('c'), 'b', 'a stopping node gets no clients')
-  t.equal(place('a'), 'b')
+  t.equal(assign('c'), 'b', 'a stopping node gets no clients')
+  t.equal(assign('a'), 'b')
 })
 
 t.test('no client is directed to a stopping node, even if a stale load report arrives late', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
   await passMs(cluster, 2000)
   connect(cluster.get('a'))
-  const turn = () => new Promise(setImmediate)
+  const tick = () => new Promise(setImmediate)
   cluster.clock.advance(1000)
   for (const node of ['a', 'b']) cluster.network.arrive(node)
-  await turn()
+  await tick()
   void cluster.get('b').leave(5000)
   for (const node of ['b', 'a']) cluster.network.arrive(node)
-  const place = () =>
+  const assign = () =>
     cluster
       .get('a')
       .placement.candidates('default', '')
       .map(({ name }) => name)
-  t.same(place(), ['a', 'c'])
+  t.same(assign(), ['a', 'c'])
   cluster.network.arrive('c')
-  await turn()
-  t.same(place(), ['a', 'c'], 'the late response predates the shutdown announcement')
+  await tick()
+  t.same(assign(), ['a', 'c'], 'the late response predates the shutdown announcement')
 })
 
 t.test('a client that a node directs to itself is counted once', async t => {
   const cluster = new TestCluster(['a', 'b'])
   await passMs(cluster, 1000)
   const { placement } = cluster.get('a')
-  t.equal(placement.place('default', client())?.name, 'a')
+  t.equal(placement.assignNode('default', client())?.name, 'a')
   connect(cluster.get('a'), { clientId: '1' })
   t.same(
     placement.candidates('default', 'orders').map(({ clients }) => clients),
@@ -114,7 +114,7 @@ t.test('clients are rebalanced a few at a time, and no client moves twice', asyn
       moves.set(clientId, (moves.get(clientId) ?? 0) + 1)
       queueMicrotask(() => {
         session.close('left')
-        join(clientId, cluster.get('b').placement.place('default', client())!.name)
+        join(clientId, cluster.get('b').placement.assignNode('default', client())!.name)
       })
     }
   }

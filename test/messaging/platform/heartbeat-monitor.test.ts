@@ -49,9 +49,9 @@ t.test('heartbeats', async t => {
         return { cancel: () => {} }
       }
     }
-    const heard = { lastHeartbeatMs: 0, isBehind: false, version: '', send: () => {} }
+    const monitored = { lastHeartbeatMs: 0, hasBackpressure: false, version: '', send: () => {} }
     const silent: unknown[] = []
-    const sessions = [heard as unknown as ClientSession]
+    const sessions = [monitored as unknown as ClientSession]
     new HeartbeatMonitor(
       defaultOptions.heartbeat,
       clock,
@@ -64,7 +64,7 @@ t.test('heartbeats', async t => {
     t.same(silent, [], 'no client is reported after a minute in which the process was paused')
     nowMs += 1000
     check()
-    t.same(silent, [heard], 'the client has had time to respond')
+    t.same(silent, [monitored], 'the client has had time to respond')
     t.end()
   })
 
@@ -87,7 +87,7 @@ t.test('heartbeats', async t => {
   t.test('a client that is silent for 5 s is disconnected, with its handlers in that context', async t => {
     const { messaging, clock } = messagingWith()
     const silent: string[] = []
-    messaging.platform.addListener({ clientSilent: ({ clientId }) => silent.push(clientId) })
+    messaging.platform.addListener({ clientTimedOut: ({ clientId }) => silent.push(clientId) })
     const client = connect(messaging)
     const alive = connect(messaging, { clientId: 'alive' })
     const handlerOf = (context: string, clientId: string) => {

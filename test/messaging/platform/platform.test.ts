@@ -1,13 +1,20 @@
 import t from 'tap'
-import { platformInfo } from '../../../src/messaging/index.js'
-import { answersHeartbeats, reportsResults } from '../../../src/messaging/platform/client-version.js'
+import { encodePlatformInfo } from '../../../src/messaging/index.js'
+import { reportsResults, supportsHeartbeats } from '../../../src/messaging/platform/client-version.js'
 import { PlatformInfo } from '../../../src/wire/generated/control.js'
 import { decodeMessage } from '../../../src/wire/index.js'
-import { Answers, command, commandResponse, FakeStream, messagingWith, testNode } from '../fixtures.js'
+import {
+  CommandResponses,
+  command,
+  commandResponse,
+  FakeStream,
+  messagingWith,
+  testNode
+} from '../fixtures.js'
 import { ack, connect, info, processor } from '../platform-fixtures.js'
 
 t.test('the node returns its own address and tells the client to keep its connection', async t => {
-  t.same(decodeMessage(PlatformInfo, platformInfo(testNode, true)), {
+  t.same(decodeMessage(PlatformInfo, encodePlatformInfo(testNode, true)), {
     primary: {
       nodeName: 'node-1',
       hostName: 'host-1.example.com',
@@ -31,10 +38,10 @@ t.test("a client's version determines whether it supports heartbeats and reports
     '6.1',
     '2025.2.1'
   ]) {
-    t.equal(answersHeartbeats(version), true, `${version} supports heartbeats`)
+    t.equal(supportsHeartbeats(version), true, `${version} supports heartbeats`)
   }
   for (const version of ['', 'unknown', '4.2', '4.2.0', '4.1.9', '3.9', '4']) {
-    t.equal(answersHeartbeats(version), false, `${version} does not support heartbeats`)
+    t.equal(supportsHeartbeats(version), false, `${version} does not support heartbeats`)
   }
   for (const version of ['4.6', '4.6.0', '4.7', '5.0', '2025.2.1'])
     t.equal(reportsResults(version), true, version)
@@ -122,11 +129,11 @@ t.test('a reconnect request is sent on every stream of the client', async t => {
   })
   const one = connect(messaging)
   const two = connect(messaging, { context: 'other' })
-  const stranger = connect(messaging, { clientId: 'stranger' })
+  const unknownClient = connect(messaging, { clientId: 'stranger' })
   t.equal(messaging.platform.requestReconnect('client', 'operator'), true)
   t.match(one.out.instructions(), [{ request: { $case: 'requestReconnect' } }])
   t.equal(two.out.written.length, 1)
-  t.equal(stranger.out.written.length, 0)
+  t.equal(unknownClient.out.written.length, 0)
   t.equal(messaging.platform.requestReconnect('nobody', 'operator'), false)
   t.same(asked, ['default operator', 'other operator'])
 })
@@ -137,7 +144,7 @@ t.test("a client's timers are removed when its last stream closes", async t => {
   const stream = messaging.commands.openHandlerStream('default', new FakeStream())
   stream.subscribe({ name: 'order', clientId: 'handler', componentName: 'orders', loadFactor: 0 })
   stream.addPermits('handler', 5)
-  messaging.commands.dispatch('default', command({ id: 'c1' }), new Answers().reply)
+  messaging.commands.dispatch('default', command({ id: 'c1' }), new CommandResponses().reply)
   stream.respond(commandResponse('c1'))
   t.equal(messaging.commands.stats.timers.size, 1)
   client.session.close('gone')

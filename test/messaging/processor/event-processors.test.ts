@@ -18,18 +18,21 @@ t.test('pause and start are sent to every client that runs the processor, with o
   const b = connectProcessor(messaging, 'b', { running: false })
   const c = connectProcessor(messaging, 'c', { processorName: 'another' })
   t.equal(await messaging.processors.pause(processorIdentity), 'success')
-  t.same([a.told, b.told, c.told], [['pauseEventProcessor'], ['pauseEventProcessor'], []])
+  t.same(
+    [a.instructions, b.instructions, c.instructions],
+    [['pauseEventProcessor'], ['pauseEventProcessor'], []]
+  )
   t.equal(a.id(), b.id())
   t.equal(await messaging.processors.start(processorIdentity), 'success')
-  t.same(a.told, ['pauseEventProcessor', 'startEventProcessor'])
+  t.same(a.instructions, ['pauseEventProcessor', 'startEventProcessor'])
 })
 
 t.test('an operation completes when all clients have responded, and fails if any of them failed', async t => {
   const { messaging, clock } = messagingWith()
   const a = connectProcessor(messaging, 'a')
   const b = connectProcessor(messaging, 'b')
-  a.answer('failure')
-  b.answer('nothing')
+  a.respondWith('failure')
+  b.respondWith('nothing')
   const pausing = messaging.processors.pause(processorIdentity)
   let isOver = false
   pausing.catch(() => (isOver = true))
@@ -77,39 +80,42 @@ t.test('split chooses the largest segment, and the last one if several are equal
   const a = connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 2)] })
   const b = connectProcessor(messaging, 'b', { segmentStatus: [processorSegment(1, 2)] })
   await messaging.processors.split(processorIdentity)
-  t.same([a.told, b.told], [[], ['splitEventProcessorSegment 1']])
+  t.same([a.instructions, b.instructions], [[], ['splitEventProcessorSegment 1']])
   b.session.processorInfo(processorInfo({ segmentStatus: [processorSegment(1, 4), processorSegment(3, 4)] }))
   await messaging.processors.split(processorIdentity)
-  t.same([a.told, b.told], [['splitEventProcessorSegment 0'], ['splitEventProcessorSegment 1']])
+  t.same(
+    [a.instructions, b.instructions],
+    [['splitEventProcessorSegment 0'], ['splitEventProcessorSegment 1']]
+  )
 })
 
 t.test('merge chooses the smallest segment, after other clients have released its sibling', async t => {
   const { messaging } = messagingWith()
   const a = connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 2)] })
   const b = connectProcessor(messaging, 'b', { segmentStatus: [processorSegment(1, 2)] })
-  a.answer('nothing')
+  a.respondWith('nothing')
   const merging = messaging.processors.merge(processorIdentity)
   await new Promise(setImmediate)
-  t.same([a.told, b.told], [['releaseSegment 0'], []], 'the merge waits for the release')
+  t.same([a.instructions, b.instructions], [['releaseSegment 0'], []], 'the merge waits for the release')
   a.session.result({ instructionId: a.id()!, success: true, error: undefined })
   await merging
-  t.same(b.told, ['mergeEventProcessorSegment 1'])
+  t.same(b.instructions, ['mergeEventProcessorSegment 1'])
 
-  a.answer('success')
+  a.respondWith('success')
   a.session.processorInfo(processorInfo({ segmentStatus: [processorSegment(0, 2)] }))
   b.session.processorInfo(processorInfo({ segmentStatus: [processorSegment(1, 4), processorSegment(3, 4)] }))
   await messaging.processors.merge(processorIdentity)
-  t.same(a.told.at(-1), 'releaseSegment 1')
-  t.same(b.told.at(-1), 'mergeEventProcessorSegment 3')
+  t.same(a.instructions.at(-1), 'releaseSegment 1')
+  t.same(b.instructions.at(-1), 'mergeEventProcessorSegment 3')
 })
 
 t.test('a merge stops when a release fails', async t => {
   const { messaging } = messagingWith()
   const a = connectProcessor(messaging, 'a', { segmentStatus: [processorSegment(0, 2)] })
   const b = connectProcessor(messaging, 'b', { segmentStatus: [processorSegment(1, 2)] })
-  a.answer('failure')
+  a.respondWith('failure')
   await t.rejects(messaging.processors.merge(processorIdentity), { code: 'AXONIQ-1004' })
-  t.same(b.told, [])
+  t.same(b.instructions, [])
 })
 
 t.test('a move asks all other clients to release the segment', async t => {
@@ -120,13 +126,13 @@ t.test('a move asks all other clients to release the segment', async t => {
   const b = connectProcessor(messaging, 'b')
   const c = connectProcessor(messaging, 'c', { availableThreads: 0 })
   t.equal(await messaging.processors.move(processorIdentity, 0, 'b'), 'success')
-  t.same([a.told, b.told, c.told], [['releaseSegment 0'], [], ['releaseSegment 0']])
+  t.same([a.instructions, b.instructions, c.instructions], [['releaseSegment 0'], [], ['releaseSegment 0']])
   t.equal(
     await messaging.processors.move(processorIdentity, 0, 'a'),
     'success',
     'the client already owns this segment'
   )
-  t.equal(a.told.length, 1)
+  t.equal(a.instructions.length, 1)
   await t.rejects(messaging.processors.move(processorIdentity, 0, 'c'), { code: 'AXONIQ-2802' })
   await t.rejects(messaging.processors.move(processorIdentity, 0, 'nobody'), { code: 'AXONIQ-2801' })
 })
@@ -192,9 +198,9 @@ t.test('balancing', async t => {
     })
     const b = connectProcessor(messaging, 'b')
     await messaging.processors.balance(processorIdentity, 'threadNumber')
-    t.same([a.told, b.told], [['releaseSegment 3', 'releaseSegment 2'], []])
+    t.same([a.instructions, b.instructions], [['releaseSegment 3', 'releaseSegment 2'], []])
     for (const strategy of ['default', 'disabled', 'whatever'])
       await messaging.processors.balance(processorIdentity, strategy)
-    t.equal(a.told.length, 2)
+    t.equal(a.instructions.length, 2)
   })
 })

@@ -19,7 +19,7 @@ async function roundsWithMoves(
   t.teardown(() => messaging.stop())
   messaging.processorBalancer.follow({
     includes: () => true,
-    ofThisNode: () => (isPlanned ? [processorIdentity] : []),
+    assignedToThisNode: () => (isPlanned ? [processorIdentity] : []),
     set: async () => {}
   })
   const busy = connectProcessor(messaging, 'busy')
@@ -30,7 +30,7 @@ async function roundsWithMoves(
     idle.session.processorInfo(processorInfo({ running }))
     clock.advance(5000)
     await new Promise(setImmediate)
-    if (busy.told.splice(0).includes('releaseSegment 1')) rounds.push(round)
+    if (busy.instructions.splice(0).includes('releaseSegment 1')) rounds.push(round)
   }
   return rounds
 }

@@ -5,9 +5,9 @@ import {
   DEFAULT_QUERY_OPTIONS,
   type HandlerRegistration,
   type OutboundStream,
-  Queries,
   type QueryHandlerStream,
-  type QueryOptions
+  type QueryOptions,
+  QueryRouter
 } from '../../../src/messaging/index.js'
 import type { MetaDataValue, ProcessingInstruction } from '../../../src/wire/generated/common.js'
 import {
@@ -23,13 +23,13 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 export class FakeStream implements OutboundStream {
   readonly written: Buffer[] = []
   /** Whether writes signal backpressure. */
-  isBehind = false
+  hasBackpressure = false
   outcome: 'open' | 'ended' | 'failed' = 'open'
   error: unknown
 
   write(message: Buffer): boolean {
     this.written.push(message)
-    return !this.isBehind
+    return !this.hasBackpressure
   }
 
   end(): void {
@@ -48,11 +48,11 @@ export function queriesWith(changes: Partial<QueryOptions> = {}) {
   const randomId = () => `id-${++ids}`
   const clients = new ClientRegistry(randomId, clock)
   const topology: string[] = []
-  const told = (change: string) => (registration: HandlerRegistration) => {
+  const record = (change: string) => (registration: HandlerRegistration) => {
     topology.push(`${change}${registration.name}@${registration.clientId}`)
   }
-  const handlers = { handlerAdded: told('+'), handlerRemoved: told('-') }
-  const queries = new Queries(
+  const handlers = { handlerAdded: record('+'), handlerRemoved: record('-') }
+  const queries = new QueryRouter(
     { ...DEFAULT_QUERY_OPTIONS, ...changes },
     { clock, log: silentLogger, randomId, clients, handlers, admission: new Admission() }
   )
@@ -72,7 +72,7 @@ export class Handler {
   readonly out = new FakeStream()
   readonly stream: QueryHandlerStream
 
-  constructor(queries: Queries, options: HandlerOptions = {}) {
+  constructor(queries: QueryRouter, options: HandlerOptions = {}) {
     const { clientId = 'handler', component = 'answers', query = 'find' } = options
     const { permits = 1_000_000, context = 'default' } = options
     this.stream = queries.openHandlerStream(context, this.out)
@@ -103,7 +103,7 @@ export class Handler {
     return this.inbound.flatMap(request => (request.$case === 'query' ? [request.value] : []))
   }
 
-  answer(requestId: string, data = 'answer'): Buffer {
+  respond(requestId: string, data = 'answer'): Buffer {
     const response = queryResponse(requestId, { data })
     this.stream.respond(response)
     return response
@@ -163,7 +163,7 @@ export class Caller extends FakeStream {
 export class Subscriber extends FakeStream {
   readonly call
 
-  constructor(queries: Queries, context = 'default') {
+  constructor(queries: QueryRouter, context = 'default') {
     super()
     this.call = queries.openSubscription(context, this)
   }
@@ -191,7 +191,7 @@ export class Subscriber extends FakeStream {
     return request
   }
 
-  askInitialResult(id: string, options: SubscribeOptions = {}): void {
+  requestInitialResult(id: string, options: SubscribeOptions = {}): void {
     this.call.onMessage(subscriptionRequest('getInitialResult', { id, ...options }))
   }
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { contextRemoved } from '../../../src/messaging/context-end.js'
+import { contextRemoved } from '../../../src/messaging/context-close-reason.js'
 import { REGISTRATIONS_MAX } from '../../../src/messaging/handlers/handler-stream.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from './fixtures.js'
@@ -91,11 +91,11 @@ t.test("a query handler's queue", async t => {
   t.test('sends nothing during backpressure', async t => {
     const { queries } = queriesWith()
     const handler = new Handler(queries)
-    handler.out.isBehind = true
+    handler.out.hasBackpressure = true
     for (const id of ['q1', 'q2', 'q3']) queries.query('default', queryRequest({ id }), new Caller())
     t.same(handler.log, ['query q1'])
     t.equal(handler.stream.queue.waiting, 3, 'two queries and the flow control message of the first')
-    handler.out.isBehind = false
+    handler.out.hasBackpressure = false
     handler.stream.resume()
     t.same(handler.calls, ['query q1', 'query q2', 'query q3'])
     t.same(handler.log.slice(0, 2), ['query q1', 'flow q1 32'])
@@ -143,7 +143,7 @@ t.test('query handler registrations', async t => {
     const caller = new Caller()
     queries.query('default', queryRequest({ id: 'q1' }), caller)
     handler.stream.unsubscribe('find')
-    handler.answer('q1')
+    handler.respond('q1')
     handler.complete('q1')
     t.same(caller.results, ['answer'])
     handler.subscribe('find', 'Item')
@@ -204,7 +204,7 @@ t.test('closing a query handler stream', async t => {
     t.match(callers[2]!.responses[0]!.errorMessage!.message, /a1/)
     for (const caller of callers) t.equal(caller.outcome, 'open')
     for (const id of ['q0', 'q1', 'q2']) {
-      b.answer(id)
+      b.respond(id)
       b.complete(id)
     }
     t.same(callers[2]!.results, ['AXONIQ-4001', 'answer'])
@@ -226,7 +226,7 @@ t.test('closing a query handler stream', async t => {
     )
     const caller = new Caller()
     queries.query('default', queryRequest({ id: 'q1', timeoutMs: 3_600_000 }), caller)
-    for (const name of ['one', 'two']) clients.moves(name)
+    for (const name of ['one', 'two']) clients.markMoving(name)
     for (const { stream } of handlers) stream.close('left')
     t.equal(caller.outcome, 'open', 'the query waits for the clients to reconnect')
     clock.advance(20_000)
@@ -255,7 +255,7 @@ t.test('closing a query handler stream', async t => {
     }
     old.stream.unsubscribe('find')
     const young = new Handler(queries)
-    for (const n of callers.keys()) old.answer(`q${n}`)
+    for (const n of callers.keys()) old.respond(`q${n}`)
     for (const n of callers.keys()) old.complete(`q${n}`)
     old.stream.terminate('closed by the client')
     for (const caller of callers) {
@@ -274,7 +274,7 @@ t.test('closing a query handler stream', async t => {
     handler.subscribe('find', 'Item')
     handler.stream.addPermits('handler', 1)
     handler.stream.write(Buffer.alloc(1))
-    handler.answer('q1')
+    handler.respond('q1')
     handler.complete('q1')
     handler.update('s1')
     handler.stream.resume()
@@ -286,7 +286,7 @@ t.test('closing a query handler stream', async t => {
 t.test('is forced on a handler that does not read, so that its buffer stays bounded', async t => {
   const { queries } = queriesWith({ unsentBytesMax: 1000 })
   const handler = new Handler(queries)
-  handler.out.isBehind = true
+  handler.out.hasBackpressure = true
   for (let n = 0; n < 100; n++) {
     const subscriber = new Subscriber(queries)
     subscriber.permits(10)

@@ -150,13 +150,13 @@ t.test(
 )
 
 t.test('round-robin keeps rotating when candidates come and go', async t => {
-  const turns = new RoundRobin()
+  const selected = new RoundRobin()
   const counts = new Map<string, number>()
-  for (let turn = 0; turn < 9; turn++) {
-    const chosen = turns.next(['a', 'b', 'c'])!
+  for (let index = 0; index < 9; index++) {
+    const chosen = selected.next(['a', 'b', 'c'])!
     counts.set(chosen, (counts.get(chosen) ?? 0) + 1)
   }
   t.same([...counts.values()], [3, 3, 3])
-  t.equal(turns.next([]), undefined)
-  t.equal(turns.next(['only']), 'only')
+  t.equal(selected.next([]), undefined)
+  t.equal(selected.next(['only']), 'only')
 })

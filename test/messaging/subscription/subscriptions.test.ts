@@ -79,11 +79,11 @@ t.test('a new subscription query', async t => {
 
 t.test('waits while its only handler moves to another node', async t => {
   const { queries, clients, clock, handler, subscriber } = subscribed()
-  clients.moves('handler')
+  clients.markMoving('handler')
   handler.stream.close('moved')
   const second = new Subscriber(queries)
   second.subscribe('s2', { numberOfPermits: 10 })
-  second.askInitialResult('s2')
+  second.requestInitialResult('s2')
   t.same([second.outcome, second.results], ['open', []])
   const back = new Handler(queries)
   t.same(
@@ -97,8 +97,8 @@ t.test('waits while its only handler moves to another node', async t => {
   back.stream.close('moved')
   const third = new Subscriber(queries)
   third.subscribe('s3', { numberOfPermits: 10 })
-  third.askInitialResult('s3')
-  third.askInitialResult('s3')
+  third.requestInitialResult('s3')
+  third.requestInitialResult('s3')
   clock.advance(5000)
   t.same(third.results, ['initial AXONIQ-5000'], 'no handler has connected')
   t.equal(third.outcome, 'open', 'but one may still connect')
@@ -151,7 +151,7 @@ t.test('updates of a subscription query', async t => {
 
   t.test('end the call of a subscriber that has permits but does not read', async t => {
     const { handler, subscriber } = subscribed({ unsentBytesMax: 1000 }, 1_000_000)
-    subscriber.isBehind = true
+    subscriber.hasBackpressure = true
     for (let n = 0; n < 1000; n++) handler.update('s1')
     t.ok(subscriber.written.reduce((sum, { length }) => sum + length, 0) < 1100)
     t.equal(subscriber.outcome, 'failed')
@@ -160,9 +160,9 @@ t.test('updates of a subscription query', async t => {
   t.test('do not end the call of a subscriber that reads again in time', async t => {
     const { handler, subscriber } = subscribed({ unsentBytesMax: 200 }, 1_000_000)
     for (let n = 0; n < 100; n++) {
-      subscriber.isBehind = true
+      subscriber.hasBackpressure = true
       handler.update('s1')
-      subscriber.isBehind = false
+      subscriber.hasBackpressure = false
       subscriber.call.onDrain()
     }
     t.equal(subscriber.written.length, 100)
@@ -196,7 +196,7 @@ t.test('the initial result of a subscription query', async t => {
     const subscriber = new Subscriber(queries)
     subscriber.permits(10)
     subscriber.subscribe('s1')
-    subscriber.askInitialResult('s1')
+    subscriber.requestInitialResult('s1')
     const asked = handlers.filter(({ log }) => log.includes('getInitialResult s1'))
     t.equal(asked.length, 2)
     for (const handler of asked) initialResult(handler, 's1', 'state')
@@ -208,7 +208,7 @@ t.test('the initial result of a subscription query', async t => {
     const { queries } = queriesWith()
     new Handler(queries)
     const subscriber = new Subscriber(queries)
-    subscriber.askInitialResult('s1')
+    subscriber.requestInitialResult('s1')
     t.match(subscriber.error, { code: 'AXONIQ-0001' })
   })
 
@@ -218,19 +218,19 @@ t.test('the initial result of a subscription query', async t => {
     const subscriber = new Subscriber(queries)
     subscriber.permits(10)
     subscriber.subscribe('s1')
-    subscriber.askInitialResult('s1')
+    subscriber.requestInitialResult('s1')
     handlers[0]!.stream.close('gone')
     t.same(subscriber.results, [])
     handlers[1]!.stream.close('gone')
     t.same(subscriber.results, ['initial AXONIQ-4001'])
-    subscriber.askInitialResult('s1')
+    subscriber.requestInitialResult('s1')
     t.same(subscriber.results.slice(1), ['initial AXONIQ-5000'], 'no handler is left')
     t.equal(subscriber.outcome, 'open')
   })
 
   t.test('is not an error if a handler responded before leaving', async t => {
     const { handler, subscriber } = subscribed()
-    subscriber.askInitialResult('s1')
+    subscriber.requestInitialResult('s1')
     initialResult(handler, 's1')
     handler.stream.close('gone')
     t.same(subscriber.results, ['initial state'])

@@ -31,7 +31,7 @@ async function handler(client: GrpcClient, { clientId = 'handler', permits = 100
     stream,
     subscription,
     commands: () => stream.received.flatMap(toCommand),
-    answer: (requestId: string) => stream.sendBytes(wrapMessage(4, commandResponse(requestId)))
+    respond: (requestId: string) => stream.sendBytes(wrapMessage(4, commandResponse(requestId)))
   }
 }
 
@@ -50,7 +50,7 @@ t.test(
   'a command reaches its handler once the registration is acknowledged, and the caller receives the response',
   async t => {
     const { connect } = await startServer(t)
-    const { stream, commands, answer } = await handler(connect())
+    const { stream, commands, respond } = await handler(connect())
     t.match(stream.received, [{ request: { $case: 'ack', value: { instructionId: 'm1', success: true } } }])
     const { response } = dispatch(connect(), command({ id: 'c1' }))
     await until(() => commands().length === 1)
@@ -58,7 +58,7 @@ t.test(
       { messageIdentifier: 'c1', name: 'order', payload: { data: Buffer.from('payload') } }
     ])
     t.equal(stream.received[1]?.instructionId, '')
-    answer('c1')
+    respond('c1')
     t.match(await response, {
       requestIdentifier: 'c1',
       errorCode: '',
@@ -109,7 +109,7 @@ t.test('instructions with an id are acknowledged in order, and those without one
 
 t.test('an unknown instruction is rejected with AXONIQ-1002, and the stream stays open', async t => {
   const { connect } = await startServer(t)
-  const { stream, commands, answer } = await handler(connect())
+  const { stream, commands, respond } = await handler(connect())
   const newer = Buffer.concat([wrapMessage(9, Buffer.from([8, 1])), wrapMessage(6, Buffer.from('new'))])
   stream.sendBytes(wrapMessage(9, Buffer.from([8, 1])))
   stream.sendBytes(newer)
@@ -130,13 +130,13 @@ t.test('an unknown instruction is rejected with AXONIQ-1002, and the stream stay
   ])
   const { response } = dispatch(connect(), command({ id: 'c1' }))
   await until(() => commands().length === 1)
-  answer('c1')
+  respond('c1')
   t.match(await response, { errorCode: '' })
 })
 
 t.test('a malformed message is logged and rejected in its ack, and the stream stays open', async t => {
   const { connect, log } = await startServer(t)
-  const { stream, commands, answer } = await handler(connect())
+  const { stream, commands, respond } = await handler(connect())
   stream.sendBytes(Buffer.from([0x0a, 0x7f]))
   stream.sendBytes(wrapMessage(4, Buffer.from([0x0a, 0x7f])))
   stream.sendBytes(wrapMessage(1, Buffer.from([0x0a, 0x7f]), { field: 6, value: 'broken' }))
@@ -153,7 +153,7 @@ t.test('a malformed message is logged and rejected in its ack, and the stream st
       error: { errorCode: 'AXONIQ-0001', location: 'node-1' }
     }
   })
-  answer('c1')
+  respond('c1')
   t.match(await response, { errorCode: '' })
   t.equal(log.lines.filter(line => line.includes('failed to process a message')).length, 3)
 })
@@ -184,19 +184,19 @@ t.test('after a broken connection, waiting commands go to another handler', asyn
   leaving.cut()
   t.match(await responses[0], { errorCode: 'AXONIQ-4001', errorMessage: { message: /connection lost/ } })
   await until(() => second.commands().length === 1)
-  second.answer('c2')
+  second.respond('c2')
   t.match(await responses[1], { errorCode: '', requestIdentifier: 'c2' })
 })
 
 t.test('commands in progress complete while their handler disconnects gracefully', async t => {
   const { connect } = await startServer(t)
-  const { stream, subscription, commands, answer } = await handler(connect())
+  const { stream, subscription, commands, respond } = await handler(connect())
   const caller = connect()
   const responses = Array.from({ length: 10 }, () => dispatch(caller, command()).response)
   await until(() => commands().length === 10)
   stream.send({ $case: 'unsubscribe', value: subscription }, 'u1')
   await stream.receive(12)
-  for (const { messageIdentifier } of commands()) answer(messageIdentifier)
+  for (const { messageIdentifier } of commands()) respond(messageIdentifier)
   stream.call.end()
   for (const response of await Promise.all(responses)) t.equal(response.errorCode, '')
 })
@@ -238,34 +238,34 @@ t.test('commands for a handler that does not read wait in its queue, and none is
 })
 
 t.test('a client that does not read its acks is paused until it does', async t => {
-  let isFlowing = true
+  let isWritable = true
   let written = 0
-  const told: string[] = []
+  const flowCalls: string[] = []
   const call = {
     write: () => {
       written++
-      return isFlowing
+      return isWritable
     },
-    pause: () => told.push('pause'),
-    resume: () => told.push('resume')
+    pause: () => flowCalls.push('pause'),
+    resume: () => flowCalls.push('resume')
   }
   const acks = new InstructionAcks(call as unknown as StreamCall, 1, 'node-1')
   const acknowledge = (count: number) => {
     for (let number = 0; number < count; number++) acks.received(`i${number}`)
   }
   acknowledge(5000)
-  t.same(told, [], 'there is no limit while the transport accepts acks')
-  isFlowing = false
+  t.same(flowCalls, [], 'there is no limit while the transport accepts acks')
+  isWritable = false
   acknowledge(999)
-  t.same(told, [])
+  t.same(flowCalls, [])
   acknowledge(1)
-  t.same(told, ['pause'])
+  t.same(flowCalls, ['pause'])
   acknowledge(3)
   t.equal(written, 6003, 'instructions that were already read are still acknowledged')
-  isFlowing = true
+  isWritable = true
   acks.resume()
-  t.same(told, ['pause', 'resume'])
+  t.same(flowCalls, ['pause', 'resume'])
   acknowledge(5000)
   acks.resume()
-  t.same(told, ['pause', 'resume'])
+  t.same(flowCalls, ['pause', 'resume'])
 })

@@ -23,7 +23,7 @@ export const packagePath = '/io.axoniq.axonserver.grpc'
 const deadlineMs = 5000
 
 /** A logger that records its lines. */
-export class KeptLog implements Logger {
+export class RecordingLogger implements Logger {
   readonly lines: string[] = []
   readonly trace = () => {}
   readonly debug = () => {}
@@ -49,7 +49,7 @@ export async function startServer(
   otherServices: readonly GrpcService[] = []
 ) {
   let ids = 0
-  const log = new KeptLog()
+  const log = new RecordingLogger()
   const messaging = new Messaging(
     { ...defaultOptions, heartbeat: { ...defaultOptions.heartbeat, enabled: false }, ...changes },
     { clock: systemClock, log: silentLogger, randomId: () => `id-${++ids}`, node: testNode }

@@ -21,8 +21,8 @@ function register(client: GrpcClient, changes: Partial<typeof identification> = 
 t.test('GetPlatformServer names this node and registers no client', async t => {
   const { connect, messaging } = await startServer(t)
   const request = encodeMessage(ClientIdentification, identification)
-  const answer = await connect().unary('control.PlatformService/GetPlatformServer', request).answer
-  t.match(decodeMessage(PlatformInfo, answer), {
+  const response = await connect().unary('control.PlatformService/GetPlatformServer', request).answer
+  t.match(decodeMessage(PlatformInfo, response), {
     sameConnection: true,
     primary: { nodeName: 'node-1', hostName: 'host-1.example.com', grpcPort: 8124, httpPort: 8024 }
   })

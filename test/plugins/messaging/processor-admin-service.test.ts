@@ -25,7 +25,7 @@ function segment(segmentId: number, onePartOf: number, errorState = '') {
 interface ClientOptions {
   readonly clientId: string
   readonly info?: Partial<EventProcessorInfo>
-  readonly answer?: 'success' | 'failure' | 'nothing'
+  readonly outcome?: 'success' | 'failure' | 'nothing'
   readonly version?: string
 }
 
@@ -38,20 +38,22 @@ async function start(t: Test, instructionTimeoutMs = 10_000) {
     admin,
     connect,
     /** Connects a client that runs processor `p` and responds to instructions. */
-    client: async ({ clientId, info = {}, answer = 'success', version = '4.6' }: ClientOptions) => {
+    client: async ({ clientId, info = {}, outcome = 'success', version = '4.6' }: ClientOptions) => {
       const stream = connect().platformStream()
-      const told: string[] = []
+      const instructions: string[] = []
       stream.call.on('data', () => {
         const { request, instructionId } = stream.received.at(-1)!
         if (request === undefined || request.$case === 'ack') return
         const { segmentIdentifier } = request.value as { segmentIdentifier?: number }
-        told.push(segmentIdentifier === undefined ? request.$case : `${request.$case} ${segmentIdentifier}`)
-        if (answer === 'nothing') return
+        instructions.push(
+          segmentIdentifier === undefined ? request.$case : `${request.$case} ${segmentIdentifier}`
+        )
+        if (outcome === 'nothing') return
         const error = { errorCode: 'AXONIQ-1004', message: 'it broke', location: clientId, details: [] }
         const result = {
           instructionId,
-          success: answer === 'success',
-          error: answer === 'success' ? undefined : error
+          success: outcome === 'success',
+          error: outcome === 'success' ? undefined : error
         }
         if (version === '4.6') stream.send({ $case: 'result', value: result })
         else stream.send({ $case: 'ack', value: result })
@@ -81,7 +83,7 @@ async function start(t: Test, instructionTimeoutMs = 10_000) {
         const processors = await messaging.processors.list()
         return processors.flatMap(({ instances }) => instances).length === reports
       })
-      return { stream, told }
+      return { stream, instructions }
     },
     act: async (method: string, changes: Partial<typeof identifier> = {}) => {
       const request = encodeMessage(EventProcessorIdentifier, { ...identifier, ...changes })
@@ -147,7 +149,7 @@ t.test('pause and start complete when all clients have confirmed', async t => {
   const b = await client({ clientId: 'b' })
   t.equal(await act('PauseEventProcessor'), Result.SUCCESS)
   t.equal(await act('StartEventProcessor'), Result.SUCCESS)
-  t.same([a.told, b.told], Array(2).fill(['pauseEventProcessor', 'startEventProcessor']))
+  t.same([a.instructions, b.instructions], Array(2).fill(['pauseEventProcessor', 'startEventProcessor']))
 })
 
 t.test('the result is ACCEPTED when a client can only acknowledge', async t => {
@@ -164,7 +166,7 @@ t.test('failed actions report their cause', async t => {
     { code: status.NOT_FOUND, details: /AXONIQ-2800/ },
     'no client runs it'
   )
-  await client({ clientId: 'a', answer: 'failure', info: { segmentStatus: [segment(0, 1)] } })
+  await client({ clientId: 'a', outcome: 'failure', info: { segmentStatus: [segment(0, 1)] } })
   for (const method of [
     'PauseEventProcessor',
     'StartEventProcessor',
@@ -183,7 +185,7 @@ t.test('failed actions report their cause', async t => {
   )
   const silent = await client({
     clientId: 'silent',
-    answer: 'nothing',
+    outcome: 'nothing',
     info: { tokenStoreIdentifier: 'silent' }
   })
   const silence = { tokenStoreIdentifier: 'silent' }
@@ -210,10 +212,10 @@ t.test('split and merge use segment 1 of two, and merge first releases segment 0
   const a = await client({ clientId: 'a', info: { segmentStatus: [segment(0, 2)] } })
   const b = await client({ clientId: 'b', info: { segmentStatus: [segment(1, 2)] } })
   t.equal(await act('SplitEventProcessor'), Result.SUCCESS)
-  t.same([a.told, b.told], [[], ['splitEventProcessorSegment 1']])
+  t.same([a.instructions, b.instructions], [[], ['splitEventProcessorSegment 1']])
   t.equal(await act('MergeEventProcessor'), Result.SUCCESS)
   t.same(
-    [a.told, b.told],
+    [a.instructions, b.instructions],
     [['releaseSegment 0'], ['splitEventProcessorSegment 1', 'mergeEventProcessorSegment 1']]
   )
 })
@@ -223,9 +225,9 @@ t.test('a move releases the segment on all other clients', async t => {
   const a = await client({ clientId: 'a', info: { segmentStatus: [segment(0, 1)] } })
   const b = await client({ clientId: 'b' })
   t.equal(await move(0, 'b'), Result.SUCCESS)
-  t.same([a.told, b.told], [['releaseSegment 0'], []])
+  t.same([a.instructions, b.instructions], [['releaseSegment 0'], []])
   t.equal(await move(0, 'a'), Result.SUCCESS)
-  t.equal(a.told.length, 1)
+  t.equal(a.instructions.length, 1)
 })
 
 t.test('balancing by thread number releases segments of the busier client', async t => {
@@ -239,9 +241,9 @@ t.test('balancing by thread number releases segments of the busier client', asyn
       encodeMessage(LoadBalanceRequest, { processor: identifier, strategy })
     )
   t.same(await balance('default'), [])
-  t.same(a.told, [])
+  t.same(a.instructions, [])
   t.same(await balance('threadNumber'), [])
-  t.same(a.told, ['releaseSegment 3', 'releaseSegment 2'])
+  t.same(a.instructions, ['releaseSegment 3', 'releaseSegment 2'])
   const strategies = await admin.list(`${service}/GetBalancingStrategies`, Buffer.alloc(0))
   t.same(
     strategies.map(bytes => decodeMessage(LoadBalancingStrategy, bytes)),

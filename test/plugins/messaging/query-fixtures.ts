@@ -16,8 +16,8 @@ import {
   Admission,
   ClientRegistry,
   DEFAULT_QUERY_OPTIONS,
-  Queries,
-  type QueryOptions
+  type QueryOptions,
+  QueryRouter
 } from '../../../src/messaging/index.js'
 import {
   QueryProviderInbound,
@@ -47,15 +47,15 @@ export async function eventually(what: string, condition: () => boolean, limitMs
 }
 
 /** The query router behind a real gRPC server, with helpers for connecting clients. */
-export class QueryWorld {
-  readonly queries: Queries
+export class QueryTestServer {
+  readonly queries: QueryRouter
   readonly #server: GrpcServer
   readonly #clients: Client[] = []
 
   constructor(options: Partial<QueryOptions> = {}) {
     let ids = 0
     const randomId = () => `id-${++ids}`
-    this.queries = new Queries(
+    this.queries = new QueryRouter(
       { ...DEFAULT_QUERY_OPTIONS, ...options },
       {
         clock: systemClock,
@@ -200,7 +200,7 @@ export class RealHandler {
     this.call.write(encodeMessage(QueryProviderOutbound, { request, instructionId }))
   }
 
-  answer(requestId: string, data = 'answer'): void {
+  respond(requestId: string, data = 'answer'): void {
     const value = decodeMessage(QueryResponse, queryResponse(requestId, { data }))
     this.send({ $case: 'queryResponse', value })
   }
@@ -215,10 +215,10 @@ export class RealHandler {
   }
 
   /** Makes the handler respond to every query immediately. */
-  answering(data = 'answer'): this {
+  autoRespond(data = 'answer'): this {
     this.onInbound = request => {
       if (request.$case !== 'query') return
-      this.answer(request.value.messageIdentifier, data)
+      this.respond(request.value.messageIdentifier, data)
       this.complete(request.value.messageIdentifier)
     }
     return this

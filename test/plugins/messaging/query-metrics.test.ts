@@ -48,7 +48,7 @@ function world() {
   handler.complete('q1')
   queries.query('default', queryRequest({ id: 'q2', query: 'com.acme.Find' }), new Caller())
   queries.query('default', queryRequest({ id: 'q3', query: 'nobody' }), new Caller())
-  handler.answer('q1')
+  handler.respond('q1')
   return { queries, handler }
 }
 

@@ -1,24 +1,24 @@
 import t from 'tap'
-import { eventually, QueryWorld, type RealCaller, status } from './query-fixtures.js'
+import { eventually, QueryTestServer, type RealCaller, status } from './query-fixtures.js'
 
 t.test('a query completes over gRPC', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const handler = await world.handler().registered()
-  handler.answering('found')
+  handler.autoRespond('found')
   const caller = await world.ask().ended()
   t.same(caller.results, ['found'])
   t.equal(caller.status, undefined)
 })
 
 t.test('without a handler there is one response with AXONIQ-5000, and the call succeeds', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const caller = await world.ask().ended()
   t.same(caller.results, ['AXONIQ-5000'])
   t.equal(caller.status, undefined)
 })
 
 t.test('handler instructions are acknowledged', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const handler = world.handler()
 
   t.test('acks come in the order of the instructions, and only for those with an id', async t => {
@@ -55,7 +55,7 @@ t.test('handler instructions are acknowledged', async t => {
   t.test('after the ack of a registration, the next query reaches the handler', async t => {
     for (let n = 0; n < 20; n++) {
       const young = await world.handler({ query: `fresh-${n}` }).registered()
-      young.answering()
+      young.autoRespond()
       t.same((await world.ask({ query: `fresh-${n}` }, young.client).ended()).results, ['answer'])
       young.call.end()
     }
@@ -63,10 +63,10 @@ t.test('handler instructions are acknowledged', async t => {
 })
 
 t.test("when one of two components fails, the caller still receives the other's response", async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const fine = await world.handler({ component: 'a', clientId: 'a' }).registered()
   const broken = await world.handler({ component: 'b', clientId: 'b' }).registered()
-  fine.answering('fine')
+  fine.autoRespond('fine')
   broken.onInbound = request => {
     if (request.$case !== 'query') return
     broken.fail(request.value.messageIdentifier)
@@ -80,7 +80,7 @@ t.test("when one of two components fails, the caller still receives the other's 
 })
 
 t.test("a caller's cancellation reaches the handler, or removes the query from its queue", async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const handler = await world.handler({ permits: 0 }).registered()
   const queued = world.ask({ id: 'queued' })
   await eventually('the query waits', () => world.queries.inProgress === 1)
@@ -96,7 +96,7 @@ t.test("a caller's cancellation reaches the handler, or removes the query from i
 })
 
 t.test("a caller's queries are cancelled when its connection breaks", async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const handler = await world.handler().registered()
   const { client, cut } = await world.breakable(t)
   for (let n = 0; n < 10; n++) world.ask({}, client)
@@ -106,12 +106,12 @@ t.test("a caller's queries are cancelled when its connection breaks", async t =>
 })
 
 t.test('when a handler is lost mid-stream, the caller gets its responses and AXONIQ-4001', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const { client, cut } = await world.breakable(t)
   const handler = await world.handler({ client }).registered()
   const caller = world.ask({ streaming: true })
   await eventually('the delivery', () => handler.queryIds.length === 1)
-  handler.answer(handler.queryIds[0]!, 'first')
+  handler.respond(handler.queryIds[0]!, 'first')
   await eventually('the first response', () => caller.results.length === 1)
   cut()
   await caller.ended()
@@ -120,7 +120,7 @@ t.test('when a handler is lost mid-stream, the caller gets its responses and AXO
 })
 
 t.test('ten queries in flight survive the graceful reconnect of their handler', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const old = await world.handler().registered()
   const callers: RealCaller[] = []
   for (let n = 0; n < 10; n++) callers.push(world.ask({}, old.client))
@@ -129,10 +129,10 @@ t.test('ten queries in flight survive the graceful reconnect of their handler', 
   old.send({ $case: 'unsubscribe', value }, 'gone')
   await eventually('the ack', () => old.acks.includes('gone'))
   const young = await world.handler().registered()
-  young.answering('young')
+  young.autoRespond('young')
   t.same((await world.ask().ended()).results, ['young'])
   for (const id of old.queryIds) {
-    old.answer(id)
+    old.respond(id)
     old.complete(id)
   }
   old.call.end()
@@ -141,7 +141,7 @@ t.test('ten queries in flight survive the graceful reconnect of their handler', 
 })
 
 t.test('a slow caller slows down a streaming handler, and no response is lost', async t => {
-  const world = await new QueryWorld().start(t)
+  const world = await new QueryTestServer().start(t)
   const handler = await world.handler().registered()
   const responses = 400
   const data = 'x'.repeat(64 * 1024)
@@ -151,7 +151,7 @@ t.test('a slow caller slows down a streaming handler, and no response is lost', 
     if (request.$case !== 'queryFlowControl') return
     granted += request.value.permits
     const id = request.value.queryReference!.requestId
-    for (; sent < granted && sent < responses; sent++) handler.answer(id, data)
+    for (; sent < granted && sent < responses; sent++) handler.respond(id, data)
     if (sent === responses) handler.complete(id)
   }
   const caller = world.ask({ streaming: true })
@@ -166,13 +166,13 @@ t.test('a slow caller slows down a streaming handler, and no response is lost', 
 })
 
 t.test('a query is cancelled when its caller reads nothing and the handler does not stop', async t => {
-  const world = await new QueryWorld({ unsentBytesMax: 1024 * 1024 }).start(t)
+  const world = await new QueryTestServer({ unsentBytesMax: 1024 * 1024 }).start(t)
   const handler = await world.handler().registered()
   const caller = world.ask()
   caller.call.pause()
   await eventually('the delivery', () => handler.queryIds.length === 1)
   const data = 'x'.repeat(64 * 1024)
-  for (let n = 0; n < 200; n++) handler.answer(handler.queryIds[0]!, data)
+  for (let n = 0; n < 200; n++) handler.respond(handler.queryIds[0]!, data)
   await eventually('the cancellation', () => handler.count('queryCancel') === 1)
   t.equal(world.queries.inProgress, 0)
   caller.call.resume()
@@ -182,7 +182,7 @@ t.test('a query is cancelled when its caller reads nothing and the handler does 
 
 t.test('subscription queries deliver updates until they end', async t => {
   t.test('a subscriber receives all updates in order, even from a handler that registers late', async t => {
-    const world = await new QueryWorld().start(t)
+    const world = await new QueryTestServer().start(t)
     const handler = await world.handler({ permits: 0 }).registered()
     const subscriber = world.subscribe('s1', 1000)
     await eventually('the subscription', () => handler.count('subscriptionQueryRequest') === 1)
@@ -204,7 +204,7 @@ t.test('subscription queries deliver updates until they end', async t => {
   })
 
   t.test('without a handler a subscription ends with CANCELLED and the trailer AXONIQ-5000', async t => {
-    const world = await new QueryWorld().start(t)
+    const world = await new QueryTestServer().start(t)
     const subscriber = await world.subscribe('s1', 10).ended()
     t.equal(subscriber.status?.code, status.CANCELLED)
     t.same(subscriber.status?.metadata.get('axoniq-errorcode'), ['AXONIQ-5000'])
@@ -212,7 +212,7 @@ t.test('subscription queries deliver updates until they end', async t => {
   })
 
   t.test('a subscription ends with CANCELLED when its permits are used up', async t => {
-    const world = await new QueryWorld().start(t)
+    const world = await new QueryTestServer().start(t)
     const handler = await world.handler().registered()
     const subscriber = world.subscribe('s1', 5)
     await eventually('the subscription', () => handler.count('subscriptionQueryRequest') === 1)
@@ -224,7 +224,7 @@ t.test('subscription queries deliver updates until they end', async t => {
   })
 
   t.test('a subscription ends when the subscriber breaks its connection', async t => {
-    const world = await new QueryWorld().start(t)
+    const world = await new QueryTestServer().start(t)
     const handler = await world.handler().registered()
     const { client, cut } = await world.breakable(t)
     world.subscribe('s1', 5, client)
@@ -234,7 +234,7 @@ t.test('subscription queries deliver updates until they end', async t => {
   })
 
   t.test('a thousand subscriptions in a row get the updates of three handlers', async t => {
-    const world = await new QueryWorld().start(t)
+    const world = await new QueryTestServer().start(t)
     const first = world.connect()
     const handlers = [
       world.handler({ client: first, clientId: 'one', permits: 16 }),

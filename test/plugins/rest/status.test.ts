@@ -2,7 +2,7 @@ import t from 'tap'
 import { eventStoreMetrics } from '../../../plugins/eventstore/metrics.js'
 import { statusRoutes } from '../../../plugins/rest/status-routes.js'
 import { event } from '../../eventstore/store-fixture.js'
-import { Answers, command, messagingWith } from '../../messaging/fixtures.js'
+import { CommandResponses, command, messagingWith } from '../../messaging/fixtures.js'
 import { Handler, Subscriber } from '../../messaging/query/fixtures.js'
 import { serveEvents } from '../eventstore/service-fixture.js'
 import { eventually } from '../grpc/fixture.js'
@@ -35,7 +35,7 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
   await t.rejects(client.append([event('a', 7)]))
   await client.aggregate({ aggregateId: 'a' })
   await client.highest('a')
-  messaging.commands.dispatch('default', command(), new Answers().reply)
+  messaging.commands.dispatch('default', command(), new CommandResponses().reply)
   new Handler(messaging.queries)
   const subscriber = new Subscriber(messaging.queries)
   subscriber.permits(1)

@@ -31,8 +31,8 @@ t.test('a long-running subscription query also retains only its own request', as
       throw new Error('enough')
     },
     close: () => {},
-    askInitialResult: () => {},
-    left: () => {}
+    requestInitialResult: () => {},
+    callEnded: () => {}
   }
   const call = new SubscriptionCall(new BoundedOutput(new FakeStream(), MiB), host, '')
   const request = subscriptionRequest('subscribe', { id: 's1' })

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { ClosedLinks } from '../../src/messaging/peers/closed-links.js'
+import { LinkRetryQueue } from '../../../src/messaging/peers/link-retry-queue.js'
 
 t.test('closed links are retried a few at a time per node, until the node accepts one', async t => {
-  const links = new ClosedLinks()
+  const links = new LinkRetryQueue()
   const contexts = Array.from({ length: 40 }, (_, i) => `tenant-${i}`)
   const released = (node: string) => contexts.filter(context => !links.has(context, node))
   for (const context of contexts) for (const node of ['a', 'b']) links.add(context, node)

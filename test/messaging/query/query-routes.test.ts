@@ -54,7 +54,7 @@ t.test('only the instances with the best matching tags are used', async t => {
 })
 
 t.test('the metrics selector', async t => {
-  const answerAll = (handler: Handler) => {
+  const respondToAll = (handler: Handler) => {
     for (const { messageIdentifier } of handler.queries) handler.complete(messageIdentifier)
   }
 
@@ -67,17 +67,17 @@ t.test('the metrics selector', async t => {
       for (let n = 0; n < 10; n++) {
         queries.query('default', queryRequest(), new Caller())
         clock.advance(1)
-        answerAll(fast)
+        respondToAll(fast)
         clock.advance(50)
-        answerAll(slow)
+        respondToAll(slow)
       }
       t.same([slow.calls.length, fast.calls.length], [5, 5])
       for (let n = 0; n < 100; n++) {
         queries.query('default', queryRequest(), new Caller())
         clock.advance(1)
-        answerAll(fast)
+        respondToAll(fast)
         clock.advance(50)
-        answerAll(slow)
+        respondToAll(slow)
       }
       t.ok(fast.calls.length > 90, 'most queries go to the fast instance')
       t.ok(slow.calls.length > 5, 'the slow instance is still measured')
@@ -90,7 +90,7 @@ t.test('the metrics selector', async t => {
     for (let n = 0; n < 90; n++) {
       queries.query('default', queryRequest(), new Caller())
       clock.advance(n % 2)
-      for (const instance of instances) answerAll(instance)
+      for (const instance of instances) respondToAll(instance)
     }
     for (const { calls } of instances) t.ok(calls.length > 20, `${calls.length} of 90`)
   })
@@ -101,9 +101,9 @@ t.test('the metrics selector', async t => {
     const two = new Handler(queries, { clientId: 'two' })
     for (let n = 0; n < 2; n++) queries.query('default', queryRequest(), new Caller())
     clock.advance(10)
-    answerAll(one)
+    respondToAll(one)
     clock.advance(5)
-    answerAll(two)
+    respondToAll(two)
     for (let n = 0; n < 50; n++) queries.query('default', queryRequest(), new Caller())
     t.ok(two.calls.length >= 18, `${two.calls.length} of 50 outstanding queries`)
   })

@@ -1,19 +1,19 @@
 import t from 'tap'
 import { DEFAULT_PEER_OPTIONS } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import { TestCluster } from './cluster.js'
 
 t.test('a stopping node loses no commands or queries, even if it hosted the only handlers', async t => {
   const cluster = new TestCluster(['a', 'b', 'c'])
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const callers: Caller[] = []
   let sent = 0
   const send = () => {
     for (const node of ['b', 'c']) {
-      cluster.get(node).commands.dispatch('default', command({ id: `c${++sent}` }), answers.reply)
+      cluster.get(node).commands.dispatch('default', command({ id: `c${++sent}` }), responses.reply)
       const caller = new Caller()
       callers.push(caller)
       cluster.get(node).queries.query('default', queryRequest({ id: `q${sent}` }), caller)
@@ -24,10 +24,10 @@ t.test('a stopping node loses no commands or queries, even if it hosted the only
     const { out: platform, session } = connect(cluster.get(node), { clientId: 'worker' })
     const { out, stream } = handler(cluster.get(node).commands, { clientId: 'worker' })
     const asked = new Handler(cluster.get(node).queries, { clientId: 'worker' })
-    const answer = () => {
+    const respond = () => {
       for (const id of out.commandIds()) stream.respond(commandResponse(id))
       for (const { messageIdentifier } of asked.queries) {
-        asked.answer(messageIdentifier)
+        asked.respond(messageIdentifier)
         asked.complete(messageIdentifier)
       }
       out.written.length = 0
@@ -36,13 +36,13 @@ t.test('a stopping node loses no commands or queries, even if it hosted the only
     platform.onWrite = () => {
       stream.unsubscribeAll()
       asked.stream.unsubscribeAll()
-      answer()
-      for (const part of [stream, asked.stream, session]) part.close('left')
+      respond()
+      for (const each of [stream, asked.stream, session]) each.close('left')
       cluster.clock.after(1500, () => {
         worker = work('b')
       })
     }
-    return answer
+    return respond
   }
   let worker = work('a')
   cluster.network.settle()
@@ -73,8 +73,8 @@ t.test('a stopping node loses no commands or queries, even if it hosted the only
   cluster.network.settle()
   worker()
   cluster.network.settle()
-  t.equal(answers.codes.length, sent)
-  t.same(new Set(answers.codes), new Set(['']))
+  t.equal(responses.codes.length, sent)
+  t.same(new Set(responses.codes), new Set(['']))
   t.same(new Set(callers.flatMap(({ results }) => results)), new Set(['answer']))
   t.ok(callers.every(({ outcome }) => outcome === 'ended'))
 })
@@ -85,8 +85,8 @@ t.test('after a node was killed, commands for its handlers wait until their clie
   cluster.network.settle()
   cluster.kill('a')
   cluster.network.settle()
-  const answers = new Answers()
-  const send = (id: string) => cluster.get('b').commands.dispatch('default', command({ id }), answers.reply)
+  const responses = new CommandResponses()
+  const send = (id: string) => cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
   send('c1')
   cluster.clock.advance(2000)
   const { out, stream } = handler(cluster.get('b').commands, { clientId: 'worker' })
@@ -94,7 +94,7 @@ t.test('after a node was killed, commands for its handlers wait until their clie
   stream.close('left')
   send('c2')
   t.same(
-    answers.codes,
+    responses.codes,
     ['AXONIQ-4001', 'AXONIQ-4000'],
     'as on a single node, if no client was asked to reconnect'
   )
@@ -116,12 +116,12 @@ t.test('a handler that registers again on a stopping node and then leaves gets n
   worker.stream.close('left')
   asked.stream.close('left')
   cluster.network.settle()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const caller = new Caller()
-  a.commands.dispatch('default', command(), answers.reply)
+  a.commands.dispatch('default', command(), responses.reply)
   a.queries.query('default', queryRequest(), caller)
   cluster.clock.advance(6000)
-  t.same([answers.codes, caller.results], [['AXONIQ-4000'], ['AXONIQ-5000']])
+  t.same([responses.codes, caller.results], [['AXONIQ-4000'], ['AXONIQ-5000']])
 })
 
 t.test('a stopped node immediately fails all commands that are queued for another node', async t => {
@@ -129,11 +129,11 @@ t.test('a stopped node immediately fails all commands that are queued for anothe
   const cluster = new TestCluster(['a', 'b'], { peers: { ...DEFAULT_PEER_OPTIONS, commandPermits: permits } })
   handler(cluster.get('a').commands)
   cluster.network.settle()
-  const answers = new Answers()
+  const responses = new CommandResponses()
   for (const id of ['sent', 'waiting'])
-    cluster.get('b').commands.dispatch('default', command({ id }), answers.reply)
+    cluster.get('b').commands.dispatch('default', command({ id }), responses.reply)
   cluster.get('b').stop()
-  t.same(answers.codes.sort(), ['AXONIQ-4001', 'AXONIQ-4003'])
+  t.same(responses.codes.sort(), ['AXONIQ-4001', 'AXONIQ-4003'])
   t.equal(cluster.get('b').commands.inProgress, 0)
 })
 
@@ -144,7 +144,7 @@ t.test('messages that a moving client did not receive wait until it registers on
   const worker = handler(a.commands, { clientId: 'worker' })
   const asked = new Handler(a.queries, { clientId: 'worker' })
   cluster.network.settle()
-  a.clients.moves('worker')
+  a.clients.markMoving('worker')
   for (const { stream } of [worker, asked]) stream.queue.pause()
   b.commands.dispatch('default', command(), () => {})
   b.queries.query('default', queryRequest(), new Caller())
@@ -159,7 +159,7 @@ t.test('a stopping node still serves a client that had already been directed to 
   const cluster = new TestCluster(['a', 'b'])
   const a = cluster.get('a')
   const worker = handler(cluster.get('b').commands, { clientId: 'worker' })
-  const answers = new Answers()
+  const responses = new CommandResponses()
   let isReady = false
   const passMs = async (ms: number) => {
     cluster.network.settle()
@@ -167,7 +167,7 @@ t.test('a stopping node still serves a client that had already been directed to 
     await Promise.resolve()
   }
   const dispatch = (id: string) => {
-    a.commands.dispatch('default', command({ id }), answers.reply)
+    a.commands.dispatch('default', command({ id }), responses.reply)
     cluster.network.settle()
     worker.stream.respond(commandResponse(id))
     cluster.network.settle()
@@ -184,7 +184,7 @@ t.test('a stopping node still serves a client that had already been directed to 
   session.close('left')
   await passMs(400)
   dispatch('sent before the client left')
-  t.same(answers.codes, ['', ''])
+  t.same(responses.codes, ['', ''])
   t.notOk(isReady)
   await passMs(200)
   t.ok(isReady, 'messages alone do not prolong the wait')

@@ -2,26 +2,26 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { ClientRegistry } from '../clients/client-registry.js'
 import type { CommandRouter } from '../command/command-router.js'
 import type { Platform } from '../platform/platform.js'
-import type { Queries } from '../query/queries.js'
+import type { QueryRouter } from '../query/query-router.js'
 
 /** How long a client may take to finish its current work. After that, it is asked to reconnect regardless. */
-const FINISH_MS = 1_000
-const LOOK_EVERY_MS = 20
+const FINISH_TIMEOUT_MS = 1_000
+const POLL_INTERVAL_MS = 20
 /** If a client is still connected this long after the reconnect request, delivery to it resumes. */
-const GONE_MS = 10_000
+const RESUME_AFTER_MS = 10_000
 
-export interface ClientMovesPorts {
+export interface ClientMoverPorts {
   readonly clock: Clock
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   readonly platform: Platform
 }
 
 /** One handler stream of a client that is about to move. */
 interface MovingHandler {
   readonly queue: { pause(): void; unpause(): void }
-  isAtWork(): boolean
+  isBusy(): boolean
 }
 
 /**
@@ -29,30 +29,30 @@ interface MovingHandler {
  * reconnect request, so a command in progress would fail to append its events. The server therefore pauses delivery first and gives the
  * client time to finish.
  */
-export class ClientMoves {
+export class ClientMover {
   readonly #timers = new Set<Timer>()
 
-  constructor(private readonly ports: ClientMovesPorts) {}
+  constructor(private readonly ports: ClientMoverPorts) {}
 
   /** Moves all connections of a client, or only those for `context` if it is given. */
   move(clientId: string, reason: string, context?: string): void {
     const { clients, clock, platform } = this.ports
-    clients.moves(clientId)
+    clients.markMoving(clientId)
     const handlers = this.#handlers(clientId, context)
     for (const { queue } of handlers) queue.pause()
-    const untilMs = clock.monotonicMs() + FINISH_MS
-    const look = () => {
-      if (clock.monotonicMs() < untilMs && handlers.some(({ isAtWork }) => isAtWork())) {
-        this.#after(LOOK_EVERY_MS, look)
+    const untilMs = clock.monotonicMs() + FINISH_TIMEOUT_MS
+    const poll = () => {
+      if (clock.monotonicMs() < untilMs && handlers.some(({ isBusy }) => isBusy())) {
+        this.#after(POLL_INTERVAL_MS, poll)
         return
       }
       platform.requestReconnect(clientId, reason, context)
       if (handlers.length === 0) return
-      this.#after(GONE_MS, () => {
+      this.#after(RESUME_AFTER_MS, () => {
         for (const { queue } of handlers) queue.unpause()
       })
     }
-    look()
+    poll()
   }
 
   stop(): void {
@@ -61,19 +61,19 @@ export class ClientMoves {
 
   #handlers(clientId: string, context?: string): MovingHandler[] {
     const { commands, queries } = this.ports
-    const isMeant = (stream: { clientId: string; context: string }) =>
+    const matches = (stream: { clientId: string; context: string }) =>
       stream.clientId === clientId && (context ?? stream.context) === stream.context
     return [
-      ...[...commands.handlers()].filter(isMeant).map(stream => ({
+      ...[...commands.handlers()].filter(matches).map(stream => ({
         queue: stream.queue,
-        isAtWork: () =>
+        isBusy: () =>
           [...commands.context(stream.context).pending.values()].some(
             ({ handler, isDelivered }) => isDelivered && handler === stream
           )
       })),
-      ...[...queries.handlers()].filter(isMeant).map(({ queue, tasks }) => ({
+      ...[...queries.handlers()].filter(matches).map(({ queue, tasks }) => ({
         queue,
-        isAtWork: () => [...tasks].some(({ isWaiting }) => !isWaiting)
+        isBusy: () => [...tasks].some(({ isWaiting }) => !isWaiting)
       }))
     ]
   }

@@ -4,13 +4,13 @@ import {
   type ActivityList,
   type ActivityRows,
   type ActivitySources,
-  commandHandlersOf,
   type ListedClient,
-  listedClient,
-  queryHandlersOf
+  listCommandHandlers,
+  listQueryHandlers,
+  toListedClient
 } from './node-activity.js'
 
-export interface OlderSources extends ActivitySources {
+export interface LegacySources extends ActivitySources {
   readonly loads: NodeLoads
   readonly remoteClients: RemoteClients
 }
@@ -20,16 +20,16 @@ export interface OlderSources extends ActivitySources {
  * the handlers that it offers in contexts that both nodes serve, its event processors, and its client counts. Its message counts are
  * unavailable.
  */
-export const OLDER_ACTIVITY: {
+export const LEGACY_ACTIVITY: {
   [List in ActivityList]?: (
-    sources: OlderSources,
+    sources: LegacySources,
     node: string
   ) => ActivityRows[List][] | Promise<ActivityRows[List][]>
-} = { clients: clientsOf, commandHandlers: commandHandlersOf, queryHandlers: queryHandlersOf }
+} = { clients: reconstructClients, commandHandlers: listCommandHandlers, queryHandlers: listQueryHandlers }
 
 /** A client with neither handlers nor event processors appears only in the node's counts, so it is listed under a placeholder name. */
-async function clientsOf(
-  { commands, queries, loads, remoteClients }: OlderSources,
+async function reconstructClients(
+  { commands, queries, loads, remoteClients }: LegacySources,
   node: string
 ): Promise<ListedClient[]> {
   const streams = [
@@ -38,7 +38,7 @@ async function clientsOf(
     ...(await remoteClients.reports([node])).reports.map(({ client }) => client)
   ].filter(stream => stream.node === node)
   const byId = new Map(streams.map(stream => [`${stream.context}\n${stream.clientId}`, stream]))
-  const listed = [...byId.values()].map(listedClient)
+  const listed = [...byId.values()].map(toListedClient)
   for (const { context, component: componentName, clients } of loads.countsOf(node)) {
     const named = listed.filter(
       client => client.context === context && client.componentName === componentName

@@ -2,7 +2,7 @@ import t from 'tap'
 import { TimerTable } from '../../../src/messaging/flow/timer-table.js'
 import { SubscriptionCountTable } from '../../../src/messaging/subscription/subscription-stats.js'
 import { dispatchMany, handler } from '../command-fixtures.js'
-import { Answers, defaultOptions, messagingWith } from '../fixtures.js'
+import { CommandResponses, defaultOptions, messagingWith } from '../fixtures.js'
 import { Caller, Handler, queriesWith, queryRequest, Subscriber } from '../query/fixtures.js'
 
 const LARGE = 'x'.repeat(100_000)
@@ -13,11 +13,11 @@ t.test(
   async t => {
     const { commands } = messagingWith({ commands: { ...defaultOptions.commands, ...LIMITS } }).messaging
     const { stream } = handler(commands, { permits: 0 })
-    const answers = new Answers()
-    dispatchMany(commands, 4, answers, { routingKey: LARGE })
-    dispatchMany(commands, 100, answers)
-    t.same(answers.codes, ['AXONIQ-1900'])
-    t.match(answers.all[0]?.errorMessage?.message, /held-bytes-max/)
+    const responses = new CommandResponses()
+    dispatchMany(commands, 4, responses, { routingKey: LARGE })
+    dispatchMany(commands, 100, responses)
+    t.same(responses.codes, ['AXONIQ-1900'])
+    t.match(responses.all[0]?.errorMessage?.message, /held-bytes-max/)
     stream.close('gone')
     t.equal(commands.heldBytes, 0)
   }
@@ -25,17 +25,17 @@ t.test(
 
 t.test('queries and their retained error responses count against the byte budget', async t => {
   const { queries } = queriesWith(LIMITS)
-  const answering = new Handler(queries)
+  const queryHandler = new Handler(queries)
   const callers = ['a', 'b', 'c', 'd'].map(id => {
     const caller = new Caller()
     queries.query('default', queryRequest({ id, component: LARGE }), caller)
     return caller
   })
   for (const id of ['a', 'b']) {
-    answering.fail(id, LARGE)
-    answering.complete(id)
+    queryHandler.fail(id, LARGE)
+    queryHandler.complete(id)
   }
-  answering.complete('c')
+  queryHandler.complete('c')
   t.same(
     callers.map(({ results }) => results[0]?.slice(0, 11)),
     ['AXONIQ-1900', 'xxxxxxxxxxx', undefined, 'AXONIQ-1900']

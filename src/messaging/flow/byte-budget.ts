@@ -1,11 +1,11 @@
 const SMALL_BYTES = 16 * 1024
 /** Fraction of the budget that large messages may use. The rest is reserved for small messages, which most applications depend on. */
-const LARGE_SHARE = 0.75
+const LARGE_FRACTION = 0.75
 
 /**
  * Limits the total size of the messages of one kind that are in progress on this node. A limit on their count alone would not bound memory.
  */
-export class HeldBytes {
+export class ByteBudget {
   readonly #byHolder = new Map<object, number>()
   #bytes = 0
 
@@ -16,8 +16,10 @@ export class HeldBytes {
   }
 
   /** Returns whether a message of this size fits. An empty budget accepts a message of any size. */
-  hasRoom(bytes: number): boolean {
-    return this.#bytes === 0 || this.#bytes + bytes <= this.bytesMax * (bytes > SMALL_BYTES ? LARGE_SHARE : 1)
+  fits(bytes: number): boolean {
+    return (
+      this.#bytes === 0 || this.#bytes + bytes <= this.bytesMax * (bytes > SMALL_BYTES ? LARGE_FRACTION : 1)
+    )
   }
 
   /** Charges `bytes` to `holder`, in addition to any earlier charges, until `release`. */
@@ -32,7 +34,7 @@ export class HeldBytes {
   }
 
   /** Returns the error text for a message that does not fit. */
-  refusal(name: string): string {
+  rejectionMessage(name: string): string {
     return `The memory limit for messages in progress is reached (${this.#bytes} bytes in use; see myelin.messaging.held-bytes-max). Retry ${name} later.`
   }
 }

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { silentLogger } from '../../src/kernel/index.js'
 import { dispatchMany, handler } from './command-fixtures.js'
-import { Answers, command, commandResponse, messagingWith, testNode, withPeer } from './fixtures.js'
+import { CommandResponses, command, commandResponse, messagingWith, testNode, withPeer } from './fixtures.js'
 import { connect } from './platform-fixtures.js'
 import { Caller, Handler, queryRequest, Subscriber } from './query/fixtures.js'
 
@@ -13,15 +13,15 @@ t.test('a stopping node', async t => {
     const { messaging, clock } = messagingWith()
     const { out: platform } = connect(messaging)
     const { out, stream } = handler(messaging.commands)
-    const answers = new Answers()
-    dispatchMany(messaging.commands, 1, answers)
+    const responses = new CommandResponses()
+    dispatchMany(messaging.commands, 1, responses)
     let isReady = false
     const leaving = messaging.leave(5000).then(() => {
       isReady = true
     })
     t.throws(() => connect(messaging), elsewhere)
     t.throws(() => handler(messaging.commands), elsewhere)
-    t.throws(() => dispatchMany(messaging.commands, 1, answers), elsewhere)
+    t.throws(() => dispatchMany(messaging.commands, 1, responses), elsewhere)
     t.throws(() => messaging.queries.query('default', queryRequest(), new Caller()), elsewhere)
     clock.advance(2000)
     await Promise.resolve()
@@ -29,7 +29,7 @@ t.test('a stopping node', async t => {
     stream.respond(commandResponse(out.commandIds()[0]!))
     clock.advance(20)
     await leaving
-    t.same(answers.codes, [''])
+    t.same(responses.codes, [''])
     t.same(platform.written, [], 'without another node no client is asked to reconnect')
   })
 
@@ -43,7 +43,7 @@ t.test('a stopping node', async t => {
     const queries = connect(messaging, { clientId: 'queries' })
     const { out, stream } = handler(messaging.commands, { clientId: 'commands' })
     const asked = new Handler(messaging.queries, { clientId: 'queries' })
-    dispatchMany(messaging.commands, 1, new Answers(), { clientId: 'other caller' })
+    dispatchMany(messaging.commands, 1, new CommandResponses(), { clientId: 'other caller' })
     messaging.queries.query('default', queryRequest({ id: 'q1' }), new Caller())
     const leaving = messaging.leave(5000)
     t.match(idle.out.instructions(), toReconnect)
@@ -61,19 +61,19 @@ t.test('a stopping node', async t => {
     const late = connect(messaging, { clientId: 'late' })
     clock.advance(20)
     t.match(late.out.instructions(), toReconnect, 'a client that connects now is also asked to reconnect')
-    const answers = new Answers()
-    dispatchMany(messaging.commands, 1, answers)
+    const responses = new CommandResponses()
+    dispatchMany(messaging.commands, 1, responses)
     t.same(
-      [out.commandIds().length, answers.codes],
+      [out.commandIds().length, responses.codes],
       [1, []],
       'a later command waits for a handler on another node'
     )
     for (const { session } of [idle, caller, other, commands, queries, late]) session.close('left')
     clock.advance(520)
-    t.throws(() => dispatchMany(messaging.commands, 1, answers), elsewhere, 'all clients have disconnected')
+    t.throws(() => dispatchMany(messaging.commands, 1, responses), elsewhere, 'all clients have disconnected')
     clock.advance(5000)
     await leaving
-    t.same(answers.codes, ['AXONIQ-4003'])
+    t.same(responses.codes, ['AXONIQ-4003'])
   })
 
   t.test('stops waiting at its deadline, and then ends the streams of all clients', async t => {
@@ -83,15 +83,15 @@ t.test('a stopping node', async t => {
     messaging.follow(withPeer)
     const { out } = connect(messaging)
     const { stream } = handler(messaging.commands, { permits: 0 })
-    const answers = new Answers()
-    dispatchMany(messaging.commands, 1, answers)
+    const responses = new CommandResponses()
+    dispatchMany(messaging.commands, 1, responses)
     const leaving = messaging.leave(5000)
     clock.advance(5000)
     await leaving
     t.same(warnings, [{ commands: 1, queries: 0 }])
     stream.close('left')
     messaging.stop()
-    t.same(answers.codes, ['AXONIQ-4003'], 'not "no handler", because clients do not retry after that')
+    t.same(responses.codes, ['AXONIQ-4003'], 'not "no handler", because clients do not retry after that')
     t.match(out.error, elsewhere)
   })
 })
@@ -102,9 +102,9 @@ function atWork() {
   const { commands, queries } = messaging
   const { out, stream } = handler(commands, { clientId: 'worker', names: ['order', 'pay'] })
   const stock = new Handler(queries, { clientId: 'stock' })
-  const answers = new Answers()
+  const responses = new CommandResponses()
   const send = (options: Parameters<typeof command>[0]) =>
-    commands.dispatch('default', command(options), answers.reply)
+    commands.dispatch('default', command(options), responses.reply)
   send({ id: 'first' })
   let isReady = false
   const leaving = messaging.leave(5000).then(() => {
@@ -116,7 +116,7 @@ function atWork() {
     await Promise.resolve()
     return isReady
   }
-  return { messaging, queries, stock, send, finish, passMs, answers, leaving }
+  return { messaging, queries, stock, send, finish, passMs, responses, leaving }
 }
 
 const causedBy = (key: string, value: string) => ({
@@ -125,7 +125,7 @@ const causedBy = (key: string, value: string) => ({
 
 t.test('messages that a stopping node still accepts', async t => {
   t.test('commands and queries from clients that are handling a command', async t => {
-    const { queries, stock, send, finish, passMs, answers, leaving } = atWork()
+    const { queries, stock, send, finish, passMs, responses, leaving } = atWork()
     send({ clientId: 'worker', name: 'pay' })
     queries.query('default', queryRequest({ id: 'q1', clientId: 'worker' }), new Caller())
     const subscriber = new Subscriber(queries)
@@ -146,7 +146,7 @@ t.test('messages that a stopping node still accepts', async t => {
     finish(0)
     await passMs(20)
     await leaving
-    t.same(answers.codes, ['', ''])
+    t.same(responses.codes, ['', ''])
   })
 
   t.test('messages whose metadata refers to a message in progress', async t => {
@@ -191,7 +191,7 @@ t.test('an endless streaming query does not prevent a node from stopping', async
   const ticker = new Handler(queries, { clientId: 'ticker' })
   const caller = new Caller()
   queries.query('default', queryRequest({ id: 'q1', streaming: true }), caller)
-  ticker.answer('q1')
+  ticker.respond('q1')
   const leaving = messaging.leave(5000)
   const ofTicker = command({ clientId: 'ticker' })
   t.throws(
@@ -200,7 +200,7 @@ t.test('an endless streaming query does not prevent a node from stopping', async
     'a command from the streaming handler is not needed by work in progress'
   )
   clock.advance(980)
-  ticker.answer('q1', 'last')
+  ticker.respond('q1', 'last')
   clock.advance(20)
   await leaving
   messaging.stop()

@@ -7,7 +7,7 @@ import { type Intercept, ServerError, scanCommand, scanQueryRequest } from '../.
  * Runs the interceptors on a `Command` and returns the command to route. If one rejects it, sends the error as a `CommandResponse`, which
  * is where clients expect it, and returns undefined.
  */
-export function interceptedCommand(
+export function interceptCommand(
   command: Buffer,
   call: UnaryCall,
   intercept?: Intercept
@@ -22,7 +22,7 @@ export function interceptedCommand(
 }
 
 /** Like `interceptCommand`, for a `QueryRequest`. */
-export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: Intercept): Buffer | undefined {
+export function interceptQuery(query: Buffer, call: StreamCall, intercept?: Intercept): Buffer | undefined {
   try {
     return intercept?.(query, call) ?? query
   } catch (error) {
@@ -36,7 +36,7 @@ export function interceptedQuery(query: Buffer, call: StreamCall, intercept?: In
 /**
  * Wraps a subscriber's call so that its requests are intercepted. A rejection is thrown, which ends the call and cancels the subscription.
  */
-export function interceptedSubscription(
+export function interceptSubscription(
   subscription: Required<StreamListener>,
   call: StreamCall,
   intercept?: Intercept

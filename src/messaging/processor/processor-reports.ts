@@ -16,10 +16,10 @@ export interface ReportedProcessor {
 const PROCESSORS_PER_CLIENT_MAX = 1000
 
 /** Stores the latest event processor reports of each client stream. A report is discarded when it times out or its stream closes. */
-export class ProcessorInfos {
+export class ProcessorReports {
   readonly #byClient = new Map<ConnectedClient, Map<string, Entry>>()
   /** Number of reports dropped because a client exceeded `PROCESSORS_PER_CLIENT_MAX`. */
-  refused = 0
+  dropped = 0
 
   constructor(
     private readonly clock: Clock,
@@ -30,9 +30,9 @@ export class ProcessorInfos {
     const entries = this.#byClient.get(client) ?? new Map<string, Entry>()
     this.#byClient.set(client, entries)
     if (entries.size >= PROCESSORS_PER_CLIENT_MAX && !entries.has(info.processorName)) {
-      this.#dropOld(entries)
+      this.#removeExpired(entries)
       if (entries.size >= PROCESSORS_PER_CLIENT_MAX) {
-        this.refused++
+        this.dropped++
         return
       }
     }
@@ -46,12 +46,12 @@ export class ProcessorInfos {
   /** Returns the current reports, ordered by when each client first reported. */
   *all(): Iterable<ReportedProcessor> {
     for (const [client, entries] of this.#byClient) {
-      this.#dropOld(entries)
+      this.#removeExpired(entries)
       for (const { info } of entries.values()) yield { client, info }
     }
   }
 
-  #dropOld(entries: Map<string, Entry>): void {
+  #removeExpired(entries: Map<string, Entry>): void {
     const receivedBeforeMs = this.clock.monotonicMs() - this.timeoutMs
     for (const [name, { receivedAtMs }] of entries) if (receivedAtMs < receivedBeforeMs) entries.delete(name)
   }

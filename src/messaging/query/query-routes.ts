@@ -13,7 +13,7 @@ interface QueryComponent {
 }
 
 /** The query routing table of one context. Selects one handler per component. */
-export class QueryHandlers {
+export class QueryRoutes {
   /** Components by query name and component name. */
   readonly #queries = new Map<string, Map<string, QueryComponent>>()
   /** Local handlers of a stopping node, with the same keys. They receive only the queries that work in progress needs. */
@@ -31,10 +31,10 @@ export class QueryHandlers {
     const retired = this.#retired.get(query)
     if (retired?.get(stream.componentName)?.stream === stream) retired.delete(stream.componentName)
     const { registrations } = this.#component(query, stream.componentName)
-    const found = registrations.find(registration => registration.stream === stream)
-    const registration = found ?? new QueryRegistration(query, stream)
+    const existing = registrations.find(registration => registration.stream === stream)
+    const registration = existing ?? new QueryRegistration(query, stream)
     registration.addResultName(resultName)
-    if (found !== undefined) return false
+    if (existing !== undefined) return false
     registrations.push(registration)
     return true
   }
@@ -87,8 +87,8 @@ export class QueryHandlers {
 
   /** Returns the registrations for one query name, or for all. Omits retired handlers. */
   *registrations(query?: string): Iterable<QueryRegistration> {
-    const chosen = query === undefined ? this.#queries.values() : [this.#queries.get(query)]
-    for (const components of chosen) {
+    const matching = query === undefined ? this.#queries.values() : [this.#queries.get(query)]
+    for (const components of matching) {
       if (components === undefined) continue
       for (const { registrations } of components.values()) yield* registrations
     }
@@ -98,9 +98,9 @@ export class QueryHandlers {
     const preferred = this.clients.hasTags(this.context)
       ? preferredByTags(registrations, scanRequestMetaData(request), ({ stream }) => stream.tags)
       : registrations
-    const isElsewhere = ({ stream }: QueryRegistration) => stream.node !== undefined
-    if (!preferred.some(isElsewhere) || preferred.every(isElsewhere)) return preferred
-    return preferred.filter(registration => !isElsewhere(registration))
+    const isRemote = ({ stream }: QueryRegistration) => stream.node !== undefined
+    if (!preferred.some(isRemote) || preferred.every(isRemote)) return preferred
+    return preferred.filter(registration => !isRemote(registration))
   }
 
   #component(query: string, name: string): QueryComponent {

@@ -1,8 +1,8 @@
 import t from 'tap'
-import type { CommandRouter, Platform, Queries } from '../../../src/messaging/index.js'
-import { ClientMoves } from '../../../src/messaging/placement/client-moves.js'
+import type { CommandRouter, Platform, QueryRouter } from '../../../src/messaging/index.js'
+import { ClientMover } from '../../../src/messaging/placement/client-mover.js'
 import { handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse, messagingWith } from '../fixtures.js'
+import { CommandResponses, command, commandResponse, messagingWith } from '../fixtures.js'
 import { connect } from '../platform-fixtures.js'
 import { Caller, Handler, queriesWith, queryRequest } from '../query/fixtures.js'
 
@@ -12,16 +12,16 @@ function moving() {
   const { clients, commands, queries, platform } = messaging
   const { out: asked } = connect(messaging, { clientId: 'worker' })
   const { out, stream } = handler(commands, { clientId: 'worker' })
-  const answers = new Answers()
-  const send = (id: string) => commands.dispatch('default', command({ id }), answers.reply)
+  const responses = new CommandResponses()
+  const send = (id: string) => commands.dispatch('default', command({ id }), responses.reply)
   send('first')
-  new ClientMoves({ clock, clients, commands, queries, platform }).move('worker', 'a test')
+  new ClientMover({ clock, clients, commands, queries, platform }).move('worker', 'a test')
   send('second')
-  return { messaging, clock, asked, out, stream, answers }
+  return { messaging, clock, asked, out, stream, responses }
 }
 
 t.test('a moving client first completes its current commands and receives no new ones', async t => {
-  const { messaging, clock, asked, out, stream, answers } = moving()
+  const { messaging, clock, asked, out, stream, responses } = moving()
   t.same([out.commandIds(), asked.written.length], [['first'], 0])
   stream.respond(commandResponse('first'))
   clock.advance(20)
@@ -34,7 +34,7 @@ t.test('a moving client first completes its current commands and receives no new
     "the queued command goes to the client's new stream before the old stream closes"
   )
   elsewhere.respond(commandResponse('second'))
-  t.same(answers.codes, ['', ''])
+  t.same(responses.codes, ['', ''])
 })
 
 t.test(
@@ -49,7 +49,7 @@ t.test(
   }
 )
 
-function ask(queries: Queries, id: string): Caller {
+function ask(queries: QueryRouter, id: string): Caller {
   const caller = new Caller()
   queries.query('default', queryRequest({ id }), caller)
   return caller
@@ -62,9 +62,9 @@ t.test('queries in progress continue while their handler prepares to move, and n
   const platform = { requestReconnect: (id: string) => asked.push(id) } as unknown as Platform
   const worker = new Handler(queries)
   ask(queries, 'q1')
-  new ClientMoves({ clock, clients, commands, queries, platform }).move('handler', 'a test')
+  new ClientMover({ clock, clients, commands, queries, platform }).move('handler', 'a test')
   const second = ask(queries, 'q2')
-  for (let i = 0; i < 24; i++) worker.answer('q1')
+  for (let i = 0; i < 24; i++) worker.respond('q1')
   t.same(worker.log, ['query q1', 'flow q1 32', 'flow q1 24'])
   t.same(asked, [])
   worker.complete('q1')
@@ -72,6 +72,6 @@ t.test('queries in progress continue while their handler prepares to move, and n
   t.same(asked, ['handler'])
   worker.stream.close('moved')
   const back = new Handler(queries, { clientId: 'other' })
-  back.answer('q2')
+  back.respond('q2')
   t.same(second.results, ['answer'])
 })

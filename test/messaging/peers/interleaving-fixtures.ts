@@ -1,13 +1,13 @@
 import type { ActiveQuery, PendingCommand } from '../../../src/messaging/index.js'
 import { handler } from '../command-fixtures.js'
-import { Answers, command, commandResponse } from '../fixtures.js'
+import { CommandResponses, command, commandResponse } from '../fixtures.js'
 import { Caller, Handler, queryRequest } from '../query/fixtures.js'
 import type { TestCluster } from './cluster.js'
 
 /** A command or query handler under test. */
 export interface Worker {
   granted: number
-  answered: number
+  responded: number
   /** Each query goes to one handler per component. */
   readonly component: string
   readonly queue: { pause(): void; unpause(): void }
@@ -16,7 +16,7 @@ export interface Worker {
   /** Returns the number of permits used. */
   readonly used: () => number
   permit(permits: number): void
-  answer(id: string): void
+  respond(id: string): void
   subscribe(): void
   unsubscribe(): void
   /** Asks the handler's client to reconnect. */
@@ -27,53 +27,53 @@ export interface Worker {
 /** A command or query that was sent. */
 export interface Sent {
   readonly id: string
-  readonly answers: () => string[]
+  readonly responses: () => string[]
   readonly isOver: () => boolean
   readonly abandon: () => void
   isAbandoned: boolean
 }
 
 /** The operations that the test needs, implemented for commands and for queries. */
-export interface Side {
+export interface MessageKindFixture {
   worker(cluster: TestCluster, node: string, clientId: string, n: number): Worker
   send(cluster: TestCluster, node: string, id: string, n: number): Sent
 }
 
-export const commands: Side = {
+export const commands: MessageKindFixture = {
   worker(cluster, node, clientId) {
     const names = ['order', 'other']
     const { out, stream } = handler(cluster.get(node).commands, { clientId, permits: 0, names })
     return {
       granted: 0,
-      answered: 0,
+      responded: 0,
       component: '',
       queue: stream.queue,
       got: () => out.commandIds(),
       used: () => out.written.length,
       permit: permits => stream.addPermits(clientId, permits),
-      answer: id => stream.respond(commandResponse(id)),
+      respond: id => stream.respond(commandResponse(id)),
       subscribe: () => stream.subscribe({ name: 'order', clientId, componentName: 'orders', loadFactor: 7 }),
       unsubscribe: () => stream.unsubscribe('order'),
-      move: () => cluster.get(node).clients.moves(clientId),
+      move: () => cluster.get(node).clients.markMoving(clientId),
       leave: () => stream.close('left')
     }
   },
   send(cluster, node, id, n) {
-    const answers = new Answers()
+    const replies = new CommandResponses()
     const router = cluster.get(node).commands
     const bytes = command({ id, name: n % 3 === 0 ? 'other' : 'order' })
-    const pending: PendingCommand | undefined = router.dispatch('default', bytes, answers.reply)
+    const pending: PendingCommand | undefined = router.dispatch('default', bytes, replies.reply)
     return {
       id,
-      answers: () => answers.all.map(answerText),
-      isOver: () => answers.bytes.length > 0,
+      responses: () => replies.all.map(responseText),
+      isOver: () => replies.bytes.length > 0,
       abandon: () => pending !== undefined && router.abandon(pending),
       isAbandoned: false
     }
   }
 }
 
-export const queries: Side = {
+export const queries: MessageKindFixture = {
   worker(cluster, node, clientId, n) {
     const component = `component-${n % 2}`
     const asked = new Handler(cluster.get(node).queries, { clientId, permits: 0, component })
@@ -81,20 +81,20 @@ export const queries: Side = {
     stream.subscribe({ name: 'other', resultName: 'String', clientId, componentName: component })
     return {
       granted: 0,
-      answered: 0,
+      responded: 0,
       component,
       queue: stream.queue,
       got: () => asked.queries.map(({ messageIdentifier }) => messageIdentifier),
       used: () => asked.log.filter(entry => /^(query|flow|cancel)/.test(entry)).length,
       permit: permits => stream.addPermits(clientId, permits),
-      answer: id => {
-        asked.answer(id, `answer to ${id}`)
+      respond: id => {
+        asked.respond(id, `answer to ${id}`)
         asked.complete(id)
       },
       subscribe: () =>
         stream.subscribe({ name: 'find', resultName: 'String', clientId, componentName: component }),
       unsubscribe: () => stream.unsubscribe('find'),
-      move: () => cluster.get(node).clients.moves(clientId),
+      move: () => cluster.get(node).clients.markMoving(clientId),
       leave: () => stream.close('left')
     }
   },
@@ -105,7 +105,7 @@ export const queries: Side = {
     const active: ActiveQuery | undefined = cluster.get(node).queries.query('default', request, caller)
     return {
       id,
-      answers: () => caller.responses.map(answerText),
+      responses: () => caller.responses.map(responseText),
       isOver: () => caller.outcome === 'ended',
       abandon: () => active?.cancel(),
       isAbandoned: false
@@ -113,11 +113,11 @@ export const queries: Side = {
   }
 }
 
-function answerText(answer: {
+function responseText(response: {
   readonly errorCode: string
   readonly requestIdentifier: string
   readonly payload?: { readonly data: Uint8Array } | undefined
 }): string {
-  const { errorCode, requestIdentifier, payload } = answer
+  const { errorCode, requestIdentifier, payload } = response
   return errorCode === '' ? `${requestIdentifier}: ${Buffer.from(payload!.data)}` : errorCode
 }

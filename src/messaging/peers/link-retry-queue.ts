@@ -4,7 +4,7 @@ const PROBES_MAX = 16
  * Closed links that are waiting to be reopened. A starting node rejects every link, and retrying all of them at once would slow its
  * startup. Only a few links per node are therefore retried at a time, until the node accepts one.
  */
-export class ClosedLinks {
+export class LinkRetryQueue {
   /** The contexts of the closed links by node, in the order in which they closed. No set is empty. */
   readonly #byNode = new Map<string, Set<string>>()
 

@@ -7,7 +7,7 @@ const LOGGED_MAX = 10
 /**
  * Logs the errors from processing the messages of one stream: client errors at most `LOGGED_MAX` times, internal errors always and in full.
  */
-export class MessageFaults {
+export class MessageErrorLog {
   #count = 0
 
   constructor(

@@ -7,30 +7,30 @@ const REQUEST_FIELD = 3
 const UNSUBSCRIBE_FIELD = 2
 
 /** Wraps a subscriber's `SubscriptionQueryRequest` in the `QueryProviderInbound` that a handler receives. */
-export function providerRequest(request: Buffer): Buffer {
+export function wrapSubscriptionRequest(request: Buffer): Buffer {
   return wrapMessage(REQUEST_FIELD, request)
 }
 
 /** Encodes the unsubscribe message for a handler, from the original `SubscriptionQuery`. */
-export function providerUnsubscribe(subscriptionQuery: Buffer): Buffer {
-  return providerRequest(wrapMessage(UNSUBSCRIBE_FIELD, subscriptionQuery))
+export function encodeUnsubscribe(subscriptionQuery: Buffer): Buffer {
+  return wrapSubscriptionRequest(wrapMessage(UNSUBSCRIBE_FIELD, subscriptionQuery))
 }
 
 /** Encodes the unsubscribe message for a subscription query of which only the id is known. */
-export function unknownUnsubscribe(subscriptionIdentifier: string): Buffer {
+export function encodeUnsubscribeById(subscriptionIdentifier: string): Buffer {
   const value = {
     subscriptionIdentifier,
     numberOfPermits: 0,
     queryRequest: undefined,
     updateResponseType: undefined
   }
-  return providerRequest(
+  return wrapSubscriptionRequest(
     encodeMessage(SubscriptionQueryRequest, { request: { $case: 'unsubscribe', value } })
   )
 }
 
 /** Extracts the encoded `QueryRequest` from a `SubscriptionQuery`. Returns an empty buffer if there is none. */
-export function queryOf(subscriptionQuery: Buffer): Buffer {
+export function extractQueryRequest(subscriptionQuery: Buffer): Buffer {
   const { queryRequest } = decodeMessage(SubscriptionQuery, subscriptionQuery)
   return queryRequest === undefined ? Buffer.alloc(0) : encodeMessage(QueryRequest, queryRequest)
 }

@@ -12,14 +12,14 @@ import type { QueryRegistration } from './query-registration.js'
 import { SharedQueryState } from './shared-query-state.js'
 
 /** Forwards each query to one handler per component, and the responses and updates to the caller, without decoding payloads. */
-export class Queries extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContext> {
+export class QueryRouter extends MessageRouter<QueryHandler, QueryHandlerStream, QueryContext> {
   constructor(options: QueryOptions, ports: RouterPorts) {
     super(new SharedQueryState('query', options, ports))
   }
 
   /** Total size of the queries and subscription queries in progress on this node. */
   override get heldBytes(): number {
-    return super.heldBytes + this.shared.heldBySubscriptions.bytes
+    return super.heldBytes + this.shared.subscriptionBudget.bytes
   }
 
   /** Subscription query counts across all contexts. */

@@ -8,26 +8,26 @@ export interface PermitGrantOptions {
 }
 
 /** The receiving side of flow control between nodes: grants permits to a remote `PermitQueue` as its messages arrive. */
-export class PermitGrant {
-  #left = 0
+export class PermitGranter {
+  #remaining = 0
 
   constructor(
     private readonly options: PermitGrantOptions,
     private readonly grant: (permits: number) => void
   ) {}
 
-  begin(): void {
-    this.#give(this.options.initial)
+  start(): void {
+    this.#issue(this.options.initial)
   }
 
   /** Consumes one permit for a message that has reached its handler's queue, and renews the grant at the threshold. */
-  used(): void {
-    this.#left--
-    if (this.#left <= this.options.threshold) this.#give(this.options.renewal)
+  consume(): void {
+    this.#remaining--
+    if (this.#remaining <= this.options.threshold) this.#issue(this.options.renewal)
   }
 
-  #give(permits: number): void {
-    this.#left += permits
+  #issue(permits: number): void {
+    this.#remaining += permits
     this.grant(permits)
   }
 }

@@ -5,7 +5,7 @@ const DECODED_FACTOR = 4
 const ENTRY_BYTES = 128
 
 /** Charges what a client has registered on a stream to its connection's memory budget, until the stream ends. */
-export class KeptInstructions {
+export class RetainedInstructions {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 

@@ -3,32 +3,32 @@ import type { Admission } from './admission.js'
 import type { ClientRegistry } from './clients/client-registry.js'
 import type { CommandRouter } from './command/command-router.js'
 import type { Platform } from './platform/platform.js'
-import type { Queries } from './query/queries.js'
+import type { QueryRouter } from './query/query-router.js'
 import { WorkInProgress } from './work-in-progress.js'
 
 /** The messaging components that take part in draining a node. */
-export interface DepartingNode {
+export interface DrainingNode {
   readonly served: { readonly hasPeers: boolean }
   readonly admission: Admission
   readonly clients: ClientRegistry
   readonly commands: CommandRouter
-  readonly queries: Queries
+  readonly queries: QueryRouter
   readonly platform: Platform
-  readonly peers: { readonly links: { readonly isLeftAlone: boolean; withdraw(): void } } | undefined
+  readonly peers: { readonly links: { readonly isWithdrawalAcked: boolean; withdraw(): void } } | undefined
 }
 
-export interface DeparturePorts {
+export interface DrainPorts {
   readonly clock: Clock
   readonly log: Logger
 }
 
-const CUT_SHORT =
+const TIMEOUT_WARNING =
   'stopping with messages still in progress; their callers will receive errors (increase myelin.grpc.drain-timeout to wait longer)'
-const LOOK_EVERY_MS = 20
+const POLL_INTERVAL_MS = 20
 /** Grace period for streaming queries. It is short, because they may never end and callers can reissue them. */
-const STREAMS_MS = 1000
+const STREAMING_GRACE_MS = 1000
 /** Fraction of the timeout during which clients move to other nodes while this node still accepts all their messages. */
-const HAND_OVER_SHARE = 0.8
+const HANDOVER_FRACTION = 0.8
 /**
  * How long the node keeps accepting messages after its last client has left. Another node may have directed a client here just before
  * learning of the shutdown, and a client's last call can arrive after its platform stream has closed.
@@ -42,29 +42,29 @@ const LINGER_MS = 500
  * After that (immediately on a standalone node), the node completes the work in progress and rejects every message that this work does not
  * need.
  */
-export function depart(messaging: DepartingNode, ports: DeparturePorts, timeoutMs: number): Promise<void> {
-  return new Promise(resolve => new Departure(messaging, ports, timeoutMs, resolve).begin())
+export function drainNode(messaging: DrainingNode, ports: DrainPorts, timeoutMs: number): Promise<void> {
+  return new Promise(resolve => new NodeDrain(messaging, ports, timeoutMs, resolve).start())
 }
 
-class Departure {
-  readonly #beginMs: number
+class NodeDrain {
+  readonly #startedAtMs: number
   readonly #work: WorkInProgress
   /** Ids of the streams that were asked to reconnect. Tracked per stream, because a client that comes back must be asked again. */
-  readonly #asked = new Set<string>()
+  readonly #reconnectRequested = new Set<string>()
   /** The monotonic time since which no client and no other node has been using this node. */
   #unusedSinceMs: number | undefined
 
   constructor(
-    private readonly node: DepartingNode,
-    private readonly ports: DeparturePorts,
+    private readonly node: DrainingNode,
+    private readonly ports: DrainPorts,
     private readonly timeoutMs: number,
     private readonly done: () => void
   ) {
-    this.#beginMs = ports.clock.monotonicMs()
-    this.#work = new WorkInProgress(node.commands, node.queries, this.#beginMs)
+    this.#startedAtMs = ports.clock.monotonicMs()
+    this.#work = new WorkInProgress(node.commands, node.queries, this.#startedAtMs)
   }
 
-  begin(): void {
+  start(): void {
     const { admission, commands, peers, queries, served } = this.node
     if (served.hasPeers) {
       admission.leave(this.#work)
@@ -72,34 +72,38 @@ class Departure {
       queries.retireHandlers()
       peers?.links.withdraw()
     } else admission.close(this.#work)
-    const timer = this.ports.clock.every(LOOK_EVERY_MS, () => {
-      if (this.#look()) timer.cancel()
+    const timer = this.ports.clock.every(POLL_INTERVAL_MS, () => {
+      if (this.#advance()) timer.cancel()
     })
-    if (this.#look()) timer.cancel()
+    if (this.#advance()) timer.cancel()
   }
 
   /** Advances the drain. Returns true once the node may stop. */
-  #look(): boolean {
+  #advance(): boolean {
     const { admission, commands, queries, served } = this.node
-    const passedMs = this.ports.clock.monotonicMs() - this.#beginMs
-    this.#work.look()
-    if (served.hasPeers) this.#askClients()
+    const elapsedMs = this.ports.clock.monotonicMs() - this.#startedAtMs
+    this.#work.refresh()
+    if (served.hasPeers) this.#requestReconnects()
     if (!admission.isClosed) {
-      if (!this.#isHandedOver() && passedMs < this.timeoutMs * HAND_OVER_SHARE) return false
+      if (!this.#isHandedOver() && elapsedMs < this.timeoutMs * HANDOVER_FRACTION) return false
       admission.close(this.#work)
     }
     const { isDone, streams } = this.#work
-    const waitMs = isDone ? (streams === 0 ? 0 : Math.min(STREAMS_MS, this.timeoutMs)) : this.timeoutMs
-    if (passedMs < waitMs) return false
+    const waitMs = isDone
+      ? streams === 0
+        ? 0
+        : Math.min(STREAMING_GRACE_MS, this.timeoutMs)
+      : this.timeoutMs
+    if (elapsedMs < waitMs) return false
     if (!isDone)
-      this.ports.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, CUT_SHORT)
+      this.ports.log.warn({ commands: commands.inProgress, queries: queries.inProgress }, TIMEOUT_WARNING)
     this.done()
     return true
   }
 
   #isHandedOver(): boolean {
     const { clients, peers } = this.node
-    if (clients.size > 0 || peers?.links.isLeftAlone === false) {
+    if (clients.size > 0 || peers?.links.isWithdrawalAcked === false) {
       this.#unusedSinceMs = undefined
       return false
     }
@@ -112,11 +116,12 @@ class Departure {
    * Asks idle clients to reconnect. Busy clients are skipped, because the Java connector closes its connection within five seconds of the
    * request.
    */
-  #askClients(): void {
+  #requestReconnects(): void {
     const { clients, platform } = this.node
     for (const { clientId, streamId } of clients.all()) {
-      if (this.#work.busy.has(clientId) || this.#asked.has(streamId)) continue
-      for (const client of clients.all()) if (client.clientId === clientId) this.#asked.add(client.streamId)
+      if (this.#work.busy.has(clientId) || this.#reconnectRequested.has(streamId)) continue
+      for (const client of clients.all())
+        if (client.clientId === clientId) this.#reconnectRequested.add(client.streamId)
       platform.requestReconnect(clientId, 'the node is stopping')
     }
   }
