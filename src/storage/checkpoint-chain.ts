@@ -1,8 +1,7 @@
 import assert from 'node:assert'
 import { crc32 } from 'node:zlib'
 import type { KeyValueBatch, KeyValueStore } from './key-value-store.js'
-import { StorageCorruptionError } from './log-storage.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE } from './storage-errors.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from './storage-errors.js'
 
 /** The newest checkpoint in the state store. */
 export interface StoredCheckpoint {

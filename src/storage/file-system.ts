@@ -1,5 +1,5 @@
 import { token } from '../kernel/index.js'
-import { FileNotFoundError } from './log-storage.js'
+import { FileNotFoundError } from './storage-errors.js'
 
 /**
  * File access for the journal and the event segments. The server uses `NodeFileSystem`, plugins can replace it, and tests use an

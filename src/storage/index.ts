@@ -22,18 +22,13 @@ export {
   StoreClosedError
 } from './key-value-store.js'
 export {
-  ForkedStateError,
   type GroupAppend,
   type HardState,
   type LogCheckpoint,
   type LogEntry,
   LogStorage,
   type LogStorageStats,
-  type RecoveredGroup,
-  StorageBusyError,
-  StorageCorruptionError,
-  StorageFullError,
-  StorageIoError
+  type RecoveredGroup
 } from './log-storage.js'
 export { MemoryKeyValueStore } from './memory-key-value-store.js'
 export { MemoryLogStorage } from './memory-log-storage.js'
@@ -105,4 +100,13 @@ export type {
 } from './segments/types.js'
 export { RECORDS_BYTES_MAX } from './segments/types.js'
 export { probeWrites } from './segments/write/write-probe.js'
-export { REJOIN_ADVICE, REPLACE_ADVICE, RESTORE_ADVICE } from './storage-errors.js'
+export {
+  ForkedStateError,
+  REJOIN_ADVICE,
+  REPLACE_ADVICE,
+  RESTORE_ADVICE,
+  StorageBusyError,
+  StorageCorruptionError,
+  StorageFullError,
+  StorageIoError
+} from './storage-errors.js'

@@ -1,4 +1,5 @@
 import { token } from '../kernel/index.js'
+import type { StorageFullError } from './storage-errors.js'
 
 /** The persistent Raft state of one group. A single-node group stays at term 1 and vote 0. */
 export interface HardState {
@@ -105,34 +106,6 @@ export interface LogStorageStats {
   readonly fileBytes?: number
   /** Size of the live entries that were rewritten so that old files could be retired. Included in `writtenBytes`. */
   readonly carriedBytes?: number
-}
-
-/** The disk is full or nearly full. Nothing was written, and the caller can retry once space has been freed. */
-export class StorageFullError extends Error {
-  override readonly name = 'StorageFullError'
-}
-
-/** A file operation failed for a reason other than lack of space. After a failed write or fsync, the content of the file is unknown. */
-export class StorageIoError extends Error {
-  override readonly name = 'StorageIoError'
-}
-
-/** Thrown by `FileSystem.open` if the file does not exist (ENOENT). */
-export class FileNotFoundError extends StorageIoError {}
-
-/** The write queue is full. Nothing was written, and the caller can retry. */
-export class StorageBusyError extends Error {
-  override readonly name = 'StorageBusyError'
-}
-
-/** Stored data has failed a checksum or ordering check. The message gives the file, the position and the remedy. */
-export class StorageCorruptionError extends Error {
-  override readonly name = 'StorageCorruptionError'
-}
-
-/** The state received from the leader lacks something that this replica has applied. The replica stops and keeps its own state. */
-export class ForkedStateError extends Error {
-  override readonly name = 'ForkedStateError'
 }
 
 export const LogStorage = token<LogStorage>('storage/LogStorage@1')

@@ -14,7 +14,7 @@ import {
 } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from './file-system.js'
-import { FileNotFoundError, StorageFullError, StorageIoError } from './log-storage.js'
+import { FileNotFoundError, StorageFullError, StorageIoError } from './storage-errors.js'
 
 const FLAGS = { read: 'r', write: 'r+', create: 'wx+' } as const
 const DISK_FULL_CODES = new Set(['ENOSPC', 'EDQUOT'])

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
 import { type FileSystem, NodeFileSystem, openIfExists, StorageFullError } from '../../src/storage/index.js'
-import { FileNotFoundError } from '../../src/storage/log-storage.js'
+import { FileNotFoundError } from '../../src/storage/storage-errors.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { unprivileged, unprivilegedDirectory } from '../support/unprivileged.js'
 

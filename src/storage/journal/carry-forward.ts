@@ -1,6 +1,7 @@
 import assert from 'node:assert'
 import type { Logger } from '../../kernel/index.js'
-import { type LogEntry, StorageFullError } from '../log-storage.js'
+import type { LogEntry } from '../log-storage.js'
+import { StorageFullError } from '../storage-errors.js'
 import type { EntryReader } from './entry-reader.js'
 import type { GroupIndex } from './group-index.js'
 import type { JournalFiles } from './journal-files.js'

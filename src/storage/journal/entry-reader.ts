@@ -1,6 +1,6 @@
 import assert from 'node:assert'
-import { type LogEntry, StorageCorruptionError } from '../log-storage.js'
-import { REPLACE_ADVICE, RESTORE_ADVICE } from '../storage-errors.js'
+import type { LogEntry } from '../log-storage.js'
+import { REPLACE_ADVICE, RESTORE_ADVICE, StorageCorruptionError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './block-format.js'
 import { BlockReader } from './block-reader.js'
 import type { GroupIndex } from './group-index.js'

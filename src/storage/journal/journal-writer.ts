@@ -1,4 +1,4 @@
-import { StorageFullError } from '../log-storage.js'
+import { StorageFullError } from '../storage-errors.js'
 import { BLOCK_BYTES, BlockWriter, encodedBytesMax } from './block-format.js'
 import { GroupIndex } from './group-index.js'
 import type { JournalFile, JournalFiles } from './journal-files.js'
@@ -6,10 +6,9 @@ import type { JournalOptions } from './journal-options.js'
 import type { RecoveredJournal } from './journal-recovery.js'
 import type { JournalRecord, WriteAddress } from './record-format.js'
 import { ReserveFile } from './reserve-file.js'
-import { ScratchBuffer } from './scratch.js'
 import { SyncPolicy } from './sync-policy.js'
 import type { TailRing } from './tail-ring.js'
-import { ManifestWriter, WriteLayout, writeBytesMax } from './write-layout.js'
+import { ManifestWriter, ScratchBuffer, WriteLayout, writeBytesMax } from './write-layout.js'
 
 /** Larger writes go through the thread pool, because copying them into the page cache would block the event loop. */
 const BLOCKING_WRITE_BYTES = 256 * 1024

@@ -1,15 +1,13 @@
-import {
-  type GroupAppend,
-  type HardState,
-  type LogCheckpoint,
-  type LogEntry,
-  type LogStorage,
-  type LogStorageStats,
-  type RecoveredGroup,
-  StorageBusyError,
-  StorageCorruptionError,
-  StorageFullError
+import type {
+  GroupAppend,
+  HardState,
+  LogCheckpoint,
+  LogEntry,
+  LogStorage,
+  LogStorageStats,
+  RecoveredGroup
 } from '../log-storage.js'
+import { StorageBusyError, StorageCorruptionError, StorageFullError } from '../storage-errors.js'
 import { AppendQueue, PendingBatch } from './append-queue.js'
 import { CarryForward } from './carry-forward.js'
 import { EntryReader } from './entry-reader.js'

@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { StorageFullError } from '../log-storage.js'
+import { StorageFullError } from '../storage-errors.js'
 import type { JournalOptions } from './journal-options.js'
 
 /** The dot avoids collisions with client-chosen names, which cannot contain one. Older versions used a dash. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import type { Logger } from '../../kernel/index.js'
 import type { FileSystem } from '../file-system.js'
-import type { StorageIoError } from '../log-storage.js'
+import type { StorageIoError } from '../storage-errors.js'
 import { BLOCK_BYTES } from './format/block-index.js'
 import { ChecksumChain } from './format/checksums.js'
 import { FRAME_HEADER_BYTES, readU32 } from './format/event-frames.js'

@@ -1,15 +1,12 @@
 import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { OpenFile } from '../file-system.js'
-import { StorageCorruptionError } from '../log-storage.js'
+import { StorageCorruptionError } from '../storage-errors.js'
 import { TRAILER_BYTES } from './format/segment-footer.js'
 import { decodeStub } from './format/segment-stub.js'
 import { type RecordVisitor, scanRecords } from './read/record-scan.js'
 import { matchesManifest } from './recovery/segment-identity.js'
-import {
-  findUncheckpointedTransactions,
-  type SegmentDirectory
-} from './recovery/uncheckpointed-transactions.js'
+import { findUncheckpointedTransactions } from './recovery/uncheckpointed-transactions.js'
 import { findCorruption } from './repair/corruption-scan.js'
 import { LocalRecordSource } from './repair/record-source.js'
 import { ByteWindow, walkRecords } from './repair/record-walk.js'
@@ -22,6 +19,7 @@ import type {
   QuarantineFile,
   RecordSource,
   SegmentCheckpoint,
+  SegmentDirectory,
   SegmentSummary,
   TransactionRecord
 } from './types.js'

@@ -1,4 +1,4 @@
-import { StorageCorruptionError } from '../log-storage.js'
+import { StorageCorruptionError } from '../storage-errors.js'
 import type { SegmentSummary } from './types.js'
 
 export interface FilePosition {

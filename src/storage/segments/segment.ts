@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { StorageCorruptionError } from '../log-storage.js'
+import { StorageCorruptionError } from '../storage-errors.js'
 import { BLOCK_ENTRY_BYTES, BlockIndex } from './format/block-index.js'
 import { ChecksumChain } from './format/checksums.js'
 import { RECORD_CHECKSUMS_AT, RECORD_HEADER_BYTES } from './format/record-header.js'

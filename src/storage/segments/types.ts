@@ -1,3 +1,12 @@
+import type { FileSystem } from '../file-system.js'
+
+/** The directory and file name extension of a context's segments. */
+export interface SegmentDirectory {
+  readonly fs: FileSystem
+  readonly directory: string
+  readonly suffix: string
+}
+
 /**
  * A committed and accepted transaction, as stored in a segment. `events` is a sequence of frames, each `u32 length, u32 crc32(bytes,
  * EVENT_CRC_SEED), bytes` (big-endian), where the bytes are exactly those that the client sent. An event's token is `firstToken` plus its

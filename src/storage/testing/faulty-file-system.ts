@@ -1,6 +1,6 @@
 import { dirname } from 'node:path'
 import type { FileSystem, OpenFile } from '../file-system.js'
-import { FileNotFoundError, StorageFullError } from '../log-storage.js'
+import { FileNotFoundError, StorageFullError } from '../storage-errors.js'
 import { FaultyFile } from './faulty-file.js'
 import { SeededRandom } from './seeded-random.js'
 

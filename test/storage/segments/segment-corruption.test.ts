@@ -1,8 +1,8 @@
 import t from 'tap'
-import { StorageCorruptionError } from '../../../src/storage/log-storage.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
 import { TRAILER_BYTES } from '../../../src/storage/segments/format/segment-footer.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
+import { StorageCorruptionError } from '../../../src/storage/storage-errors.js'
 import { again, checkpoint, contentOf, FRAME, fileOf, framePositions, MIB, newDisk, start } from './stores.js'
 import { firstDifference, Model, readFrom } from './transactions.js'
 

@@ -1,5 +1,4 @@
 import t from 'tap'
-import { StorageCorruptionError } from '../../../src/storage/log-storage.js'
 import { EventSegments } from '../../../src/storage/segments/event-segments.js'
 import {
   decodeExtent,
@@ -7,6 +6,7 @@ import {
   type SegmentExtent
 } from '../../../src/storage/segments/format/segment-extent.js'
 import type { RecordLocation, SegmentCheckpoint } from '../../../src/storage/segments/types.js'
+import { StorageCorruptionError } from '../../../src/storage/storage-errors.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { again, checkpoint, contentOf, counting, fileOf, MIB, newDisk, start } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'

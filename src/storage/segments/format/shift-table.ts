@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib'
-import { correctSingleBit } from '../bit-correction.js'
+import { correctSingleBit } from './checksums.js'
 import { readU32 } from './event-frames.js'
 
 /**

@@ -1,13 +1,7 @@
 import { join } from 'node:path'
 import { type Evidence, unlinkEventFile } from '../../event-file-guard.js'
-import type { FileSystem } from '../../file-system.js'
 import { parseSegmentFileName, TEMPORARY_FILES } from '../segment.js'
-
-interface SegmentDirectory {
-  readonly fs: FileSystem
-  readonly directory: string
-  readonly suffix: string
-}
+import type { SegmentDirectory } from '../types.js'
 
 /**
  * Deletes all segments in a directory, and the directory itself if nothing else is in it. The deletion is durable: if a power failure

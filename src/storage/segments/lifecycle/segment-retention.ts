@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { Mutex } from '../../../kernel/index.js'
 import { type Evidence, replaceEventFile, unlinkEventFile } from '../../event-file-guard.js'
-import { StorageFullError } from '../../log-storage.js'
+import { StorageFullError } from '../../storage-errors.js'
 import { decodeRecordHeader, RECORD_HEADER_BYTES } from '../format/record-header.js'
 import { shrinkToStub, writeStub, writeSynced } from '../format/segment-stub.js'
 import type { BlockReader } from '../read/block-reader.js'

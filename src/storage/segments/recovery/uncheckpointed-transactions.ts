@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import type { FileSystem, OpenFile } from '../../file-system.js'
-import { StorageCorruptionError } from '../../log-storage.js'
+import type { OpenFile } from '../../file-system.js'
+import { StorageCorruptionError } from '../../storage-errors.js'
 import { ChecksumChain } from '../format/checksums.js'
 import {
   decodeRecordHeader,
@@ -13,7 +13,7 @@ import { decodeTrailer, TRAILER_BYTES } from '../format/segment-footer.js'
 import { decodeStub } from '../format/segment-stub.js'
 import { scanRecords } from '../read/record-scan.js'
 import { parseSegmentFileName, segmentFileName } from '../segment.js'
-import type { SegmentCheckpoint, TransactionRecord } from '../types.js'
+import type { SegmentCheckpoint, SegmentDirectory, TransactionRecord } from '../types.js'
 
 /** The transactions that event files contain beyond a checkpoint. */
 export interface UncheckpointedTransactions {
@@ -30,13 +30,6 @@ export interface UncheckpointedTransactions {
    * offloaded rather than corrupt.
    */
   readonly gap?: { readonly path: string; readonly position: number; readonly isStub: boolean }
-}
-
-/** The directory and file name extension of a context's segments. */
-export interface SegmentDirectory {
-  readonly fs: FileSystem
-  readonly directory: string
-  readonly suffix: string
 }
 
 const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }

@@ -1,7 +1,6 @@
-import { StorageCorruptionError } from '../../log-storage.js'
-import { correctSingleBit } from '../bit-correction.js'
+import { StorageCorruptionError } from '../../storage-errors.js'
 import { BlockIndex } from '../format/block-index.js'
-import { ChecksumChain, computeFramesCrc } from '../format/checksums.js'
+import { ChecksumChain, computeFramesCrc, correctSingleBit } from '../format/checksums.js'
 import {
   decodeRecordHeader,
   RECORD_CHECKSUMS_AT,

@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { InFlight } from '../../../kernel/index.js'
 import { openIfExists } from '../../file-system.js'
-import { StorageCorruptionError, StorageIoError } from '../../log-storage.js'
+import { StorageCorruptionError, StorageIoError } from '../../storage-errors.js'
 import { decodeStub, STUB_BYTES } from '../format/segment-stub.js'
 import type { SegmentRetention } from '../lifecycle/segment-retention.js'
 import type { SegmentVersions } from '../lifecycle/segment-versions.js'

@@ -1,6 +1,6 @@
 import { Mutex, reasonOf } from '../../../kernel/index.js'
 import type { FileSystem, OpenFile } from '../../file-system.js'
-import { StorageFullError, StorageIoError } from '../../log-storage.js'
+import { StorageFullError, StorageIoError } from '../../storage-errors.js'
 import type { Segment } from '../segment.js'
 
 /** Records are coalesced into one write until it reaches this size. */
