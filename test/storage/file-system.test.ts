@@ -3,8 +3,8 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
+import { FileNotFoundError } from '../../src/plugin-api.js'
 import { type FileSystem, NodeFileSystem, openIfExists, StorageFullError } from '../../src/storage/index.js'
-import { FileNotFoundError } from '../../src/storage/storage-errors.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { unprivileged, unprivilegedDirectory } from '../support/unprivileged.js'
 
@@ -67,6 +67,16 @@ t.test("openIfExists works with a plugin's file system that throws its own error
   t.equal(await openIfExists(fs, '/missing'), undefined)
   await t.rejects(openIfExists(fs, '/present'), { message: 'refused' })
 })
+
+t.test(
+  "openIfExists trusts a plugin's FileNotFoundError, even if the file appears right afterwards",
+  async t => {
+    const disk = new FaultyFileSystem({ seed: 1 })
+    disk.put('/late', Buffer.from('content'))
+    const fs: FileSystem = { ...disk.attach(), open: path => Promise.reject(new FileNotFoundError(path)) }
+    t.equal(await openIfExists(fs, '/late'), undefined)
+  }
+)
 
 t.test('NodeFileSystem writes any number of buffers completely', async t => {
   const root = t.testdir()
