@@ -85,11 +85,11 @@ t.test('NodeFileSystem writes any number of buffers completely', async t => {
   const buffers = Array.from({ length: 5000 }, (_, i) => Buffer.alloc(i % 7, i & 0xff))
   await file.write(buffers, 3)
   file.writeNow(buffers, 30_000)
-  const wanted = Buffer.concat(buffers)
+  const expected = Buffer.concat(buffers)
   for (const position of [3, 30_000]) {
-    const target = Buffer.alloc(wanted.length)
+    const target = Buffer.alloc(expected.length)
     await file.read(target, position)
-    t.ok(target.equals(wanted))
+    t.ok(target.equals(expected))
   }
   await file.close()
 })
@@ -127,11 +127,11 @@ t.test(
   'NodeFileSystem continues if it cannot fsync directories, and reports that once',
   { skip: process.platform !== 'linux' && 'only Linux has /proc' },
   async t => {
-    const told: string[] = []
-    const fs = new NodeFileSystem(path => void told.push(path))
+    const reported: string[] = []
+    const fs = new NodeFileSystem(path => void reported.push(path))
     t.equal(await fs.syncDirectory(t.testdir()), true)
     for (const path of ['/proc', '/proc/self', '/proc']) t.equal(await fs.syncDirectory(path), false)
-    t.same(told, ['/proc'])
+    t.same(reported, ['/proc'])
     await t.rejects(fs.syncDirectory('/proc/none'), { message: /Cannot sync \/proc\/none: ENOENT/ })
   }
 )

@@ -187,7 +187,7 @@ t.test('one of the installed bindings is chosen', async t => {
 t.test('bindings are verified before use', async t => {
   const verify = async (name: string, runtime: Runtime, overrides: Partial<InstalledBinding> = {}) => {
     let probes = 0
-    const verdict = await verifyBinding(installed(name, overrides), runtime, {
+    const result = await verifyBinding(installed(name, overrides), runtime, {
       find: async () => undefined,
       store: async () => {},
       probe: async () => {
@@ -195,7 +195,7 @@ t.test('bindings are verified before use', async t => {
         return { works: true, isFinal: true }
       }
     })
-    return [verdict.works, probes]
+    return [result.works, probes]
   }
 
   await t.test(
@@ -239,7 +239,7 @@ t.test('probe results are cached', async t => {
       { nodeVersion: '24.22.0' },
       { arch: 'arm64' },
       { libc: 'musl' },
-      { processor: 'old' }
+      { cpuModel: 'old' }
     ]) {
       const elsewhere = new ProbeCache(file, { ...NODE_24, ...change } as Runtime)
       t.equal(await elsewhere.find(installed('harperfast')), undefined)

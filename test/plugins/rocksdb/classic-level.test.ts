@@ -3,7 +3,7 @@ import { cpSync, readdirSync, truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { testEngine } from './support/engine-tests.js'
-import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
+import { reasonToSkip, storeIn, temporaryDirectory } from './support/state-stores.js'
 
 const ENGINE = 'classic-level'
 const ROWS = { gte: Buffer.from([1]), lt: Buffer.from([2]) }
@@ -14,7 +14,7 @@ const BATCH_BYTES = 1024 * 1024
 await testEngine(t, ENGINE)
 
 t.test('an fsynced batch also makes earlier batches durable, even those in an older log file', async t => {
-  const reason = await whyNot(t, ENGINE)
+  const reason = await reasonToSkip(t, ENGINE)
   if (reason !== undefined) return t.pass(reason, { skip: reason })
   const directory = await temporaryDirectory(t)
   const store = storeIn(directory, ENGINE)
@@ -24,7 +24,7 @@ t.test('an fsynced batch also makes earlier batches durable, even those in an ol
     batch.put(Buffer.from([1, row]), randomBytes(BATCH_BYTES))
     await batch.write({ sync: row === BATCHES })
   }
-  const survivor = await afterPowerCut(t, directory)
+  const survivor = await afterPowerFailure(t, directory)
   await store.close()
 
   const copy = storeIn(survivor, ENGINE)
@@ -39,7 +39,7 @@ t.test('an fsynced batch also makes earlier batches durable, even those in an ol
 })
 
 /** Copies the store as a power failure would leave it: LevelDB fsyncs tables and its newest log, but older logs may be lost. */
-async function afterPowerCut(t: Test, directory: string): Promise<string> {
+async function afterPowerFailure(t: Test, directory: string): Promise<string> {
   const survivor = await temporaryDirectory(t)
   cpSync(directory, survivor, { recursive: true })
   const logs = readdirSync(join(survivor, 'db')).filter(name => name.endsWith('.log'))

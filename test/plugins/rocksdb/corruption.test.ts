@@ -3,14 +3,14 @@ import { cp, open, readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import t, { type Test } from 'tap'
 import { BINDINGS, type BindingName } from '../../../plugins/rocksdb/bindings.js'
-import { BATCHES, damageChild, type Findings } from './support/corruption-child.js'
-import { temporaryDirectory, whyNot } from './support/state-stores.js'
+import { BATCHES, corruptionChild, type Findings } from './support/corruption-child.js'
+import { reasonToSkip, temporaryDirectory } from './support/state-stores.js'
 
 // The test starts about thirty child processes.
 t.setTimeout(300_000)
 
-type Damage = (bytes: Buffer, position: number) => void
-const DAMAGES: Readonly<Record<string, Damage>> = {
+type Corrupter = (bytes: Buffer, position: number) => void
+const CORRUPTERS: Readonly<Record<string, Corrupter>> = {
   'a flipped byte': (bytes, position) => {
     bytes[position]! ^= 0x10
   },
@@ -20,12 +20,12 @@ const DAMAGES: Readonly<Record<string, Damage>> = {
 // An argument selects one binding.
 for (const { name } of BINDINGS.filter(({ name }) => name === (process.argv[2] ?? name))) {
   t.test(name, async t => {
-    const reason = await whyNot(t, name)
+    const reason = await reasonToSkip(t, name)
     if (reason !== undefined) return t.pass(reason, { skip: reason })
     await t.test('the checkpoint chain detects corruption in the write-ahead log that the engine misses', t =>
-      testDamagedLog(t, name)
+      testCorruptLog(t, name)
     )
-    await t.test('a corrupt table never returns a wrong value', t => testDamagedTable(t, name))
+    await t.test('a corrupt table never returns a wrong value', t => testCorruptTable(t, name))
   })
 }
 
@@ -33,14 +33,14 @@ for (const { name } of BINDINGS.filter(({ name }) => name === (process.argv[2] ?
  * An engine with a corrupt write-ahead log may silently lose fsynced batches. Either the checkpoint chain reports that, or the store has
  * exactly the content of the chain's newest checkpoint.
  */
-async function testDamagedLog(t: Test, engine: BindingName): Promise<void> {
+async function testCorruptLog(t: Test, engine: BindingName): Promise<void> {
   const original = await temporaryDirectory(t)
   t.equal((await child('write-batches', original, engine)).signal, 'SIGKILL')
-  for (const [what, damage] of Object.entries(DAMAGES)) {
+  for (const [what, corrupt] of Object.entries(CORRUPTERS)) {
     const directory = await copyOf(t, original)
-    await damageLargest(join(directory, 'db'), /\.log$/, { damage, place: 0.5 })
+    await corruptLargestFile(join(directory, 'db'), /\.log$/, { corrupt, fraction: 0.5 })
     const { findings } = await child('read', directory, engine)
-    t.comment(`${engine}, ${what}: ${inWords(findings)}`)
+    t.comment(`${engine}, ${what}: ${describeFindings(findings)}`)
     t.ok(
       findings !== undefined && findings.wrongValues === 0,
       'the child exits normally and reads no wrong value'
@@ -51,7 +51,7 @@ async function testDamagedLog(t: Test, engine: BindingName): Promise<void> {
       'the store opens without an error, although acknowledged batches are missing'
     )
     if (typeof findings!.checkpoint === 'number') {
-      t.strictSame([findings!.isBeginning, findings!.rows], [true, findings!.checkpoint])
+      t.strictSame([findings!.isContiguous, findings!.rows], [true, findings!.checkpoint])
     } else {
       t.match(findings!.checkpoint, /is corrupt/)
     }
@@ -59,20 +59,22 @@ async function testDamagedLog(t: Test, engine: BindingName): Promise<void> {
 }
 
 /** `rocksdb` 5 does not verify blocks while iterating, but has assertions. It may abort the process, but never returns a wrong value. */
-async function testDamagedTable(t: Test, engine: BindingName): Promise<void> {
+async function testCorruptTable(t: Test, engine: BindingName): Promise<void> {
   const original = await temporaryDirectory(t)
   t.equal((await child('write-tables', original, engine)).code, 0)
-  for (const [what, damage] of Object.entries(DAMAGES)) {
-    for (const place of [0.3, 0.7]) {
+  for (const [what, corrupt] of Object.entries(CORRUPTERS)) {
+    for (const fraction of [0.3, 0.7]) {
       const directory = await copyOf(t, original)
-      await damageLargest(join(directory, 'db'), /\.(sst|ldb)$/, { damage, place })
+      await corruptLargestFile(join(directory, 'db'), /\.(sst|ldb)$/, { corrupt, fraction })
       const { findings, signal } = await child('read', directory, engine)
-      t.comment(`${engine}, ${what} at ${place}: ${findings === undefined ? signal : inWords(findings)}`)
+      t.comment(
+        `${engine}, ${what} at ${fraction}: ${findings === undefined ? signal : describeFindings(findings)}`
+      )
       if (findings === undefined) {
         t.strictSame([engine, signal], ['rocksdb', 'SIGABRT'])
       } else {
         t.equal(findings.wrongValues, 0)
-        t.ok(findings.damageReports > 0, 'the corruption is reported')
+        t.ok(findings.corruptionReports > 0, 'the corruption is reported')
       }
     }
   }
@@ -84,17 +86,17 @@ async function copyOf(t: Test, original: string): Promise<string> {
   return directory
 }
 
-async function damageLargest(
+async function corruptLargestFile(
   directory: string,
   names: RegExp,
-  { damage, place }: { readonly damage: Damage; readonly place: number }
+  { corrupt, fraction }: { readonly corrupt: Corrupter; readonly fraction: number }
 ): Promise<void> {
   const files = (await readdir(directory)).filter(name => names.test(name)).map(name => join(directory, name))
   const sized = await Promise.all(files.map(async path => ({ path, size: (await stat(path)).size })))
   const { path, size } = sized.sort((a, b) => b.size - a.size)[0]!
   const file = await open(path, 'r+')
   const bytes = await file.readFile()
-  damage(bytes, Math.floor(size * place))
+  corrupt(bytes, Math.floor(size * fraction))
   await file.write(bytes, 0, bytes.length, 0)
   await file.close()
 }
@@ -107,7 +109,7 @@ interface Outcome {
 
 function child(command: string, directory: string, engine: string): Promise<Outcome> {
   return new Promise((resolve, reject) => {
-    const running = spawn(process.execPath, [damageChild, command, directory, engine], {
+    const running = spawn(process.execPath, [corruptionChild, command, directory, engine], {
       stdio: ['ignore', 'pipe', 'ignore'],
       env: { ...process.env, NODE_OPTIONS: '' }
     })
@@ -122,9 +124,9 @@ function child(command: string, directory: string, engine: string): Promise<Outc
   })
 }
 
-function inWords(findings: Findings | undefined): string {
+function describeFindings(findings: Findings | undefined): string {
   if (findings === undefined) return 'exited without a result'
   if (findings.openFailure !== undefined) return findings.openFailure
-  const { rows, isBeginning, checkpoint, damageReports } = findings
-  return `opens; ${rows} rows${isBeginning ? '' : ' with a hole'}; ${damageReports} reports; chain: ${checkpoint}`
+  const { rows, isContiguous, checkpoint, corruptionReports } = findings
+  return `opens; ${rows} rows${isContiguous ? '' : ' with a hole'}; ${corruptionReports} reports; chain: ${checkpoint}`
 }

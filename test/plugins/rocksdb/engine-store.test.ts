@@ -25,10 +25,10 @@ t.test('get and iterate report a checksum mismatch with its location and a remed
   const batch = memory.batch()
   batch.put(Buffer.from('row'), Buffer.from('xABCD'))
   await batch.write({ sync: true })
-  const words = {
+  const expected = {
     message: /\/data\/state is corrupt: the value of key 726f77 does not match.*Restore the directory/
   }
-  await t.rejects(store.get(Buffer.from('row')), words)
+  await t.rejects(store.get(Buffer.from('row')), expected)
   await t.rejects(async () => {
     for await (const _entry of store.iterate(ROWS));
   }, StorageCorruptionError)
@@ -38,11 +38,11 @@ t.test('get and iterate report a checksum mismatch with its location and a remed
 t.test('an empty or oversized key is rejected', async t => {
   const { store } = fixture(t)
   await store.open()
-  const words = { message: /A key in the key-value store must not be empty/ }
-  await t.rejects(store.get(Buffer.alloc(0)), words)
-  await t.rejects(store.getMany([Buffer.from('a'), Buffer.alloc(0)]), words)
+  const expected = { message: /A key in the key-value store must not be empty/ }
+  await t.rejects(store.get(Buffer.alloc(0)), expected)
+  await t.rejects(store.getMany([Buffer.from('a'), Buffer.alloc(0)]), expected)
   const batch = store.batch()
-  t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), words)
+  t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), expected)
   t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), { message: /must not exceed 131072 bytes/ })
   t.equal(batch.length, 0)
 })

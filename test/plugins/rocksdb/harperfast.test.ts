@@ -4,12 +4,12 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
 import { StorageFullError } from '../../../src/storage/index.js'
-import { damageChild } from './support/corruption-child.js'
+import { corruptionChild } from './support/corruption-child.js'
 import { eventually } from './support/engine-store-fixture.js'
 import { testEngine } from './support/engine-tests.js'
-import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
+import { reasonToSkip, storeIn, temporaryDirectory } from './support/state-stores.js'
 
-const skip = (await whyNot(t, 'harperfast')) ?? false
+const skip = (await reasonToSkip(t, 'harperfast')) ?? false
 
 await testEngine(t, 'harperfast')
 
@@ -31,7 +31,7 @@ t.test(
     const { error } = spawnSync('strace', [
       ...options,
       process.execPath,
-      damageChild,
+      corruptionChild,
       'write-logs',
       directory,
       'harperfast'

@@ -10,7 +10,7 @@ async function keysOf(iteration: AsyncIterable<readonly [Buffer, Buffer]>): Prom
 }
 
 /** Lets `eraseKeyTraces` get as far as it can. */
-const turn = () => new Promise(resolve => setImmediate(resolve))
+const tick = () => new Promise(resolve => setImmediate(resolve))
 
 t.test(
   'eraseKeyTraces reopens the engine once all iterators are closed, and later calls keep their order',
@@ -20,7 +20,7 @@ t.test(
     await put(store, 'row-1')
     const open = store.iterate(ROWS)
     const erasing = store.eraseKeyTraces()
-    await turn()
+    await tick()
     const before = store.iterate(ROWS)
     const unread = store.iterate(ROWS)[Symbol.asyncIterator]()
     const writing = put(store, 'row-2')
@@ -50,7 +50,7 @@ t.test(
     await store.open()
     const open = store.iterate(ROWS)
     const erasing = store.eraseKeyTraces()
-    await turn()
+    await tick()
     const writing = put(store, 'row-1')
     t.notOk(await erasing)
     await writing
@@ -89,7 +89,7 @@ t.test('a compaction postpones eraseKeyTraces, because all calls would have to w
   engines[0]!.compact = () => slow.opened
   const open = store.iterate(ROWS)
   const erasing = store.eraseKeyTraces()
-  await turn()
+  await tick()
   const compacting = store.compact(ROWS)
   await keysOf(open)
   t.notOk(await erasing, 'so does a compaction that starts while the iterators drain')

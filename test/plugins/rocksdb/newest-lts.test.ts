@@ -7,9 +7,9 @@ import t from 'tap'
 import { bindingNamed } from '../../../plugins/rocksdb/bindings.js'
 import { findInstalledBinding } from '../../../plugins/rocksdb/installed-binding.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { BATCHES, damageChild } from './support/corruption-child.js'
+import { BATCHES, corruptionChild } from './support/corruption-child.js'
 import { openChild } from './support/open-child.js'
-import { temporaryDirectory, whyNot } from './support/state-stores.js'
+import { reasonToSkip, temporaryDirectory } from './support/state-stores.js'
 
 t.setTimeout(300_000)
 
@@ -53,7 +53,7 @@ t.test('on the newer Node, a configured binding that does not work is rejected',
 })
 
 t.test('harperfast passes the corruption tests', { skip: skipHarperfast }, async t => {
-  const { code, output } = await run([join(here, 'damage.test.js'), 'harperfast'])
+  const { code, output } = await run([join(here, 'corruption.test.js'), 'harperfast'])
   t.equal(code, 0)
   t.match(output, /harperfast, a zeroed page at/)
 })
@@ -62,17 +62,17 @@ t.test(
   'harperfast reads the tables and the log of a killed rocksdb process, and the upgrade is irreversible',
   { skip: skipHarperfast },
   async t => {
-    const reason = await whyNot(t, 'rocksdb')
+    const reason = await reasonToSkip(t, 'rocksdb')
     if (reason !== undefined) return t.pass(reason, { skip: reason })
     const directory = await temporaryDirectory(t)
     await run([openChild, directory, 'rocksdb', 'write'], process.execPath)
     t.equal(
-      (await run([damageChild, 'write-batches', directory, 'rocksdb'], process.execPath)).signal,
+      (await run([corruptionChild, 'write-batches', directory, 'rocksdb'], process.execPath)).signal,
       'SIGKILL'
     )
     t.match((await run([openChild, directory, 'auto'])).output, /^opened @harperfast.* 1000 rows/)
-    const findings: unknown = JSON.parse((await run([damageChild, 'read', directory, 'auto'])).output)
-    t.has(findings, { rows: BATCHES, checkpoint: BATCHES, wrongValues: 0, damageReports: 0 })
+    const findings: unknown = JSON.parse((await run([corruptionChild, 'read', directory, 'auto'])).output)
+    t.has(findings, { rows: BATCHES, checkpoint: BATCHES, wrongValues: 0, corruptionReports: 0 })
     const back = await run([openChild, directory, 'rocksdb'], process.execPath)
     t.match(back.output, /^refused: .*is older than the RocksDB 11/)
   }

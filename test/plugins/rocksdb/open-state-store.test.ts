@@ -6,10 +6,10 @@ import type { StoreMarker } from '../../../plugins/rocksdb/store-marker.js'
 import type { Logger } from '../../../src/kernel/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import { type KeyValueStore, NodeFileSystem, StorageCorruptionError } from '../../../src/storage/index.js'
-import { storeIn, temporaryDirectory, whyNot } from './support/state-stores.js'
+import { reasonToSkip, storeIn, temporaryDirectory } from './support/state-stores.js'
 
 const ENGINE = 'classic-level'
-const skip = (await whyNot(t, ENGINE)) ?? false
+const skip = (await reasonToSkip(t, ENGINE)) ?? false
 
 async function put(store: KeyValueStore, key: string): Promise<void> {
   const batch = store.batch()

@@ -2,7 +2,7 @@ import t from 'tap'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { GroupAppend, HardState, Journal, LogCheckpoint, LogEntry } from '../../../src/storage/index.js'
 import { FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
-import { allOf, entry, journalOn, part } from './fixture.js'
+import { entry, groupAppend, journalOn, readAllEntries } from './fixture.js'
 
 const GROUPS = [1, 2, 3]
 const WRITES = 24
@@ -15,7 +15,7 @@ interface GroupModel {
 /** The valid contents of each group: the acknowledged batches, with or without the one batch that was in flight. */
 class Model {
   readonly confirmed = new Map<number, GroupModel>()
-  readonly unanswered = new Map<number, GroupModel>()
+  readonly inFlight = new Map<number, GroupModel>()
   readonly checkpoints = new Map<number, LogCheckpoint>()
 
   constructor() {
@@ -25,29 +25,29 @@ class Model {
   send(batch: readonly GroupAppend[]): void {
     for (const { group, entries, hardState } of batch) {
       const first = entries[0]?.index ?? Number.POSITIVE_INFINITY
-      const kept = this.confirmed.get(group)!.log.filter(({ index }) => index < first)
-      this.unanswered.set(group, { log: [...kept, ...entries], hardState })
+      const retained = this.confirmed.get(group)!.log.filter(({ index }) => index < first)
+      this.inFlight.set(group, { log: [...retained, ...entries], hardState })
     }
   }
 
   answered(): void {
-    for (const [group, model] of this.unanswered) this.confirmed.set(group, model)
-    this.unanswered.clear()
+    for (const [group, model] of this.inFlight) this.confirmed.set(group, model)
+    this.inFlight.clear()
   }
 
   /** Throws if the journal has any other content. Otherwise adopts the content that it found as the expected one. */
   async compare(journal: Journal): Promise<void> {
     for (const group of GROUPS) {
-      const choices = [this.confirmed.get(group)!, this.unanswered.get(group)].filter(
+      const choices = [this.confirmed.get(group)!, this.inFlight.get(group)].filter(
         model => model !== undefined
       )
       const checkpoint = this.checkpoints.get(group)?.index ?? 0
-      const found = placeOf(await allOf(journal, group), journal.hardState(group))
+      const found = describeLog(await readAllEntries(journal, group), journal.hardState(group))
       const commit = journal.hardState(group)?.commit ?? 0
       const choice = choices.find(
         ({ log, hardState }) =>
           found ===
-            placeOf(
+            describeLog(
               log.filter(({ index }) => index > checkpoint),
               hardState
             ) &&
@@ -56,21 +56,21 @@ class Model {
           commit <= Math.max(hardState?.commit ?? 0, checkpoint)
       )
       if (choice === undefined) {
-        const wanted = choices.map(({ log, hardState }) =>
-          placeOf(
+        const expected = choices.map(({ log, hardState }) =>
+          describeLog(
             log.filter(({ index }) => index > checkpoint),
             hardState
           )
         )
-        throw new Error(`group ${group} holds ${found}, expected ${wanted.join(' or ')}`)
+        throw new Error(`group ${group} holds ${found}, expected ${expected.join(' or ')}`)
       }
       this.confirmed.set(group, choice)
     }
-    this.unanswered.clear()
+    this.inFlight.clear()
   }
 }
 
-function placeOf(log: readonly LogEntry[], hardState: HardState | undefined): string {
+function describeLog(log: readonly LogEntry[], hardState: HardState | undefined): string {
   const entries = log.map(({ index, term, data }) => `${index}@${term}:${data.length}:${data[0] ?? ''}`)
   return `${entries.join(' ')} | ${hardState?.term ?? 0}`
 }
@@ -79,7 +79,7 @@ function placeOf(log: readonly LogEntry[], hardState: HardState | undefined): st
 async function work(journal: Journal, model: Model, random: SeededRandom): Promise<void> {
   for (let n = 0; n < WRITES; n++) {
     const groups = GROUPS.filter(() => random.chance(0.6))
-    const batch = groups.map(group => nextPart(model, group, random))
+    const batch = groups.map(group => nextAppend(model, group, random))
     model.send(batch)
     await journal.append(batch)
     model.answered()
@@ -87,7 +87,7 @@ async function work(journal: Journal, model: Model, random: SeededRandom): Promi
   }
 }
 
-function nextPart(model: Model, group: number, random: SeededRandom): GroupAppend {
+function nextAppend(model: Model, group: number, random: SeededRandom): GroupAppend {
   const { log } = model.confirmed.get(group)!
   const lowest = model.checkpoints.get(group)?.index ?? 0
   const last = log.at(-1)?.index ?? 0
@@ -97,7 +97,7 @@ function nextPart(model: Model, group: number, random: SeededRandom): GroupAppen
   const count = random.below(4)
   const entries = Array.from({ length: count }, (_, i) => entry(first + i, term, random.below(6000)))
   const commit = model.checkpoints.get(group)?.index ?? 0
-  return { ...part(group, entries), hardState: { term, vote: 3, commit } }
+  return { ...groupAppend(group, entries), hardState: { term, vote: 3, commit } }
 }
 
 /** The checkpoint is durable before the journal is notified. */
@@ -115,7 +115,7 @@ async function openAndCompare(fs: FaultyFileSystem, model: Model): Promise<Journ
   const errors: string[] = []
   const fillBytes = fs.operations % 2 === 0 ? 0 : 7000
   const isQuick = fs.operations % 3 === 0
-  const log = { ...silentLogger, error: (...words: unknown[]) => void errors.push(JSON.stringify(words)) }
+  const log = { ...silentLogger, error: (...args: unknown[]) => void errors.push(JSON.stringify(args)) }
   const journal = journalOn(fs.attach(), {
     reserveBytes: 2000,
     tailBytesMax: 20_000,
@@ -123,15 +123,15 @@ async function openAndCompare(fs: FaultyFileSystem, model: Model): Promise<Journ
     log,
     ...(isQuick && { quickSync: QUICK_SYNC })
   })
-  for (const { group, corruption: damage } of await journal.open(model.checkpoints)) {
-    if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
+  for (const { group, corruption } of await journal.open(model.checkpoints)) {
+    if (corruption !== undefined) throw new Error(`group ${group}: ${corruption}`)
   }
   // A power failure leaves a torn write, but nothing that the journal may report as corruption.
   if (errors.length > 0) throw new Error(`logged: ${errors}`)
   return journal
 }
 
-async function untilPowerIsGone(
+async function runUntilCrash(
   fs: FaultyFileSystem,
   operations: number,
   life: () => Promise<void>
@@ -160,11 +160,11 @@ t.test(
         const fs = new FaultyFileSystem({ seed: seed * 1000 + operation })
         const model = new Model()
         try {
-          isDone = await untilPowerIsGone(fs, operation, async () =>
+          isDone = await runUntilCrash(fs, operation, async () =>
             work(await openAndCompare(fs, model), model, random)
           )
           // The next startup crashes during or soon after its recovery, and the startup after that must still recover.
-          await untilPowerIsGone(fs, 1 + random.below(12), async () => {
+          await runUntilCrash(fs, 1 + random.below(12), async () => {
             const journal = await openAndCompare(fs, model)
             await model.compare(journal)
             await work(journal, model, random)

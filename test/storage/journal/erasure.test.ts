@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
-import { allOf, entry, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import { entry, fileName, groupAppend, journalOn, NO_CHECKPOINTS, readAllEntries } from './fixture.js'
 
 const SECRET = 'a secret'
 const COUNT = 24
@@ -14,14 +14,14 @@ t.test(
     const journal = journalOn(fs.attach())
     await journal.open(NO_CHECKPOINTS)
     for (let index = 1; index <= COUNT; index++) {
-      await journal.append([part(1, [{ ...entry(index), data: Buffer.alloc(10_000, SECRET) }], index)])
+      await journal.append([groupAppend(1, [{ ...entry(index), data: Buffer.alloc(10_000, SECRET) }], index)])
       if (index % 12 === 0) journal.dropPrefix(1, { index, term: 1 })
     }
-    for (const index of [1, 2]) await journal.append([part(2, [entry(index)], index)])
+    for (const index of [1, 2]) await journal.append([groupAppend(2, [entry(index)], index)])
     t.match(withSecret().join(), /damaged.*journal.*spare/)
 
     const isErased = await journal.beginErasure()
-    await journal.append([part(2, [entry(3)], 3)])
+    await journal.append([groupAppend(2, [entry(3)], 3)])
     t.equal(await isErased(), false, 'another group still needs the last file')
     journal.dropPrefix(2, { index: 2, term: 1 })
     t.equal(await isErased(), true)
@@ -35,6 +35,9 @@ t.test(
         [2, { index: 2, term: 1 }]
       ])
     )
-    t.same([next.hardState(1), await allOf(next, 2)], [{ term: 1, vote: 3, commit: COUNT }, [entry(3)]])
+    t.same(
+      [next.hardState(1), await readAllEntries(next, 2)],
+      [{ term: 1, vote: 3, commit: COUNT }, [entry(3)]]
+    )
   }
 )

@@ -33,11 +33,11 @@ export function entries(first: number, last: number, term = 1, bytes = 20): LogE
   return Array.from({ length: last - first + 1 }, (_, i) => entry(first + i, term, bytes))
 }
 
-export function part(group: number, entries: readonly LogEntry[], commit = 0): GroupAppend {
+export function groupAppend(group: number, entries: readonly LogEntry[], commit = 0): GroupAppend {
   return { group, entries, hardState: { term: entries.at(-1)?.term ?? 1, vote: 3, commit } }
 }
 
-export function allOf(journal: Journal, group: number): Promise<readonly LogEntry[]> {
+export function readAllEntries(journal: Journal, group: number): Promise<readonly LogEntry[]> {
   return journal.entries(group, journal.firstIndex(group), journal.lastIndex(group), Number.MAX_SAFE_INTEGER)
 }
 

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
-import { entry, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import { entry, groupAppend, journalOn, NO_CHECKPOINTS } from './fixture.js'
 
 async function identityOn(fs: FaultyFileSystem, drawn: number): Promise<number> {
   const journal = journalOn(fs, { newIdentity: () => drawn })
@@ -28,7 +28,7 @@ t.test('a journal with records restores a lost or corrupt identity file', async 
   ].entries()) {
     const journal = journalOn(fs.attach(), { newIdentity: () => 7 + i })
     await journal.open(NO_CHECKPOINTS)
-    await journal.append([part(1, [entry(i + 1)])])
+    await journal.append([groupAppend(1, [entry(i + 1)])])
     await journal.close()
     await lose()
     t.equal(await identityOn(fs, 9), 7)

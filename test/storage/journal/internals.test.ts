@@ -8,7 +8,15 @@ import { RECORD_SERIAL_AT } from '../../../src/storage/journal/record-format.js'
 import { RunList } from '../../../src/storage/journal/run-list.js'
 import { TailRing } from '../../../src/storage/journal/tail-ring.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
-import { allOf, entries, entry, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import {
+  entries,
+  entry,
+  fileName,
+  groupAppend,
+  journalOn,
+  NO_CHECKPOINTS,
+  readAllEntries
+} from './fixture.js'
 
 t.test('a run list matches a plain array after arbitrary truncations at both ends', async t => {
   const step = fc.oneof(
@@ -44,9 +52,9 @@ t.test('a run list matches a plain array after arbitrary truncations at both end
         if (list.bytes !== model.reduce((sum, run) => sum + run.length, 0)) return false
         if (list.oldest?.firstIndex !== model[0]?.first) return false
         for (let index = next - 15; index < next + 2; index++) {
-          const wanted = model.find(run => index >= run.first && index < run.first + run.count)
+          const expected = model.find(run => index >= run.first && index < run.first + run.count)
           const found = list.find(index)
-          if (found?.position !== wanted?.position || found?.count !== wanted?.count) return false
+          if (found?.position !== expected?.position || found?.count !== expected?.count) return false
         }
       }
       return true
@@ -85,7 +93,7 @@ t.test('the newest entries are read from memory, and older ones from disk', asyn
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024, tailBytesMax: 10_000 })
   await journal.open(NO_CHECKPOINTS)
-  for (let i = 1; i <= 20; i++) await journal.append([part(1, [entry(i, 1, 3000)])])
+  for (let i = 1; i <= 20; i++) await journal.append([groupAppend(1, [entry(i, 1, 3000)])])
   let reads = 0
   fs.injectFault(operation => {
     if (operation === 'read') reads++
@@ -102,9 +110,9 @@ t.test('reading an entry that is corrupt on disk fails', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { tailBytesMax: 0 })
   await journal.open(NO_CHECKPOINTS)
-  await journal.append([part(1, [entry(1, 1, 1000)])])
+  await journal.append([groupAppend(1, [entry(1, 1, 1000)])])
   fs.flipBit(fileName(1), 500, 3)
-  await t.rejects(allOf(journal, 1), {
+  await t.rejects(readAllEntries(journal, 1), {
     name: 'StorageCorruptionError',
     message: /group 1 is corrupt.*0000000001/
   })
@@ -115,11 +123,11 @@ t.test('closing a fully checkpointed journal leaves one file with an end marker'
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), { fileBytes: 1024 * 1024 })
   await journal.open(NO_CHECKPOINTS)
-  await journal.append([part(1, [entry(1)]), part(2, [entry(1)]), part(3, [entry(1)])])
+  await journal.append([groupAppend(1, [entry(1)]), groupAppend(2, [entry(1)]), groupAppend(3, [entry(1)])])
   await journal.close()
   const next = journalOn(fs.attach(), { fileBytes: 1024 * 1024 })
   await next.open(NO_CHECKPOINTS)
-  await next.append([part(1, [entry(2)]), part(2, [entry(2)]), part(3, [entry(2)])])
+  await next.append([groupAppend(1, [entry(2)]), groupAppend(2, [entry(2)]), groupAppend(3, [entry(2)])])
   // The journal is idle, so it checks its files only because of these calls.
   await new Promise(resolve => setImmediate(resolve))
   for (const group of [1, 2, 3]) next.dropPrefix(group, { index: 2, term: 1 })
@@ -139,13 +147,13 @@ t.test('a search finds the next record after a position, wherever it starts in a
     fc.property(fc.array(fc.integer({ min: 17, max: 9000 }), { minLength: 1, maxLength: 30 }), lengths => {
       const serial = 7
       const writer = new BlockWriter(serial, 0, Buffer.alloc(lengths.length * encodedBytesMax(9000)))
-      const places = lengths.map(length => {
+      const positions = lengths.map(length => {
         const record = Buffer.alloc(length, 1)
         record.writeUInt32BE(serial, RECORD_SERIAL_AT)
         return writer.record(record).position
       })
       const reader = new BlockReader(serial, writer.bytes)
-      return places.every((place, i) => reader.findAfter(place)?.position === places[i + 1])
+      return positions.every((position, i) => reader.findAfter(position)?.position === positions[i + 1])
     })
   )
   t.end()
@@ -174,20 +182,20 @@ t.test('a file is not recycled while it is being read', async t => {
   }
   const journal = journalOn(fs, { tailBytesMax: 0 })
   await journal.open(NO_CHECKPOINTS)
-  for (let i = 1; i <= 3; i++) await journal.append([part(1, [entry(i, 1, 4000)])])
+  for (let i = 1; i <= 3; i++) await journal.append([groupAppend(1, [entry(i, 1, 4000)])])
   isSlow = true
   const reading = journal.entries(1, 1, 1, 1e6)
   for (let i = 4; i <= 60; i++) {
-    await journal.append([part(1, [entry(i, 1, 4000)])])
+    await journal.append([groupAppend(1, [entry(i, 1, 4000)])])
     journal.dropPrefix(1, { index: i, term: 1 })
   }
-  await journal.append([part(1, [entry(61)])])
+  await journal.append([groupAppend(1, [entry(61)])])
   t.ok(disk.paths.includes(fileName(1)), 'the file still exists during the read')
   gate.open?.()
   t.same(await reading, [entry(1, 1, 4000)])
   isSlow = false
-  await journal.append([part(1, [entry(62)])])
-  await journal.append([part(1, [entry(63)])])
+  await journal.append([groupAppend(1, [entry(62)])])
+  await journal.append([groupAppend(1, [entry(63)])])
   await journal.close()
   t.notOk(disk.paths.includes(fileName(1)), 'the file is removed after the read')
 })
@@ -199,9 +207,9 @@ t.test(
     const journal = journalOn(fs.attach(), { fileBytes: 4 * 1024 * 1024, reserveBytes: 1000 })
     await journal.open(NO_CHECKPOINTS)
     t.same(fs.paths, ['/log/reserve'])
-    for (let i = 1; i <= 40; i++) await journal.append([part(1, [entry(i, 1, 20_000)])])
+    for (let i = 1; i <= 40; i++) await journal.append([groupAppend(1, [entry(i, 1, 20_000)])])
     t.ok(fs.paths.some(path => path.startsWith('/log/spare.')))
-    for (let i = 41; i <= 60; i++) await journal.append([part(1, [entry(i, 1, 20_000)])])
+    for (let i = 41; i <= 60; i++) await journal.append([groupAppend(1, [entry(i, 1, 20_000)])])
     await journal.close()
     t.equal(fs.contentOf(fileName(2)).length, 4 * 1024 * 1024, 'the second file was preallocated')
     const operations = fs.operations
@@ -224,14 +232,14 @@ t.test('an append that needs a new file is rejected on a full disk, and no data 
         : undefined
     )
   refuse('/log/spare')
-  for (let i = 1; i <= 7; i++) await journal.append([part(1, [entry(i, 1, 4000)])])
+  for (let i = 1; i <= 7; i++) await journal.append([groupAppend(1, [entry(i, 1, 4000)])])
   refuse('/log/spare', fileName(2))
-  await rejects(journal.append([part(1, [entry(8, 1, 30_000)])]), StorageFullError)
-  await rejects(journal.append([part(1, [entry(8, 1, 30_000)])]), StorageFullError)
+  await rejects(journal.append([groupAppend(1, [entry(8, 1, 30_000)])]), StorageFullError)
+  await rejects(journal.append([groupAppend(1, [entry(8, 1, 30_000)])]), StorageFullError)
   fs.injectFault(undefined)
   for (let attempt = 0; attempt < 10; attempt++) {
     await new Promise(resolve => setImmediate(resolve))
-    const isTaken = await journal.append([part(1, [entry(8, 1, 30_000)])]).then(
+    const isTaken = await journal.append([groupAppend(1, [entry(8, 1, 30_000)])]).then(
       () => true,
       () => false
     )
@@ -241,7 +249,7 @@ t.test('an append that needs a new file is rejected on a full disk, and no data 
   t.same(fatal, [])
   await journal.close()
   const again = journalOn(fs.attach())
-  t.match(await again.open(NO_CHECKPOINTS), [{ group: 1, lastIndex: 8, damage: undefined }])
+  t.match(await again.open(NO_CHECKPOINTS), [{ group: 1, lastIndex: 8, corruption: undefined }])
   await again.close()
 })
 
@@ -264,18 +272,18 @@ t.test('an append that was rejected on a full disk does not reappear after a pow
     }
     const journal = journalOn(fs)
     await journal.open(NO_CHECKPOINTS)
-    await journal.append([part(1, [entry(1, 1, 5000)])])
+    await journal.append([groupAppend(1, [entry(1, 1, 5000)])])
     const { length } = disk.contentOf(fileName(1))
     isFull = true
     // The first half of the bytes contains the entire record of group 1.
     await rejects(
-      journal.append([part(1, [entry(2, 1, 500)]), part(2, [entry(1, 1, 5000)])]),
+      journal.append([groupAppend(1, [entry(2, 1, 500)]), groupAppend(2, [entry(1, 1, 5000)])]),
       StorageFullError
     )
     t.equal(disk.contentOf(fileName(1)).length, length, 'the incomplete write is removed')
     disk.crash()
     const again = journalOn(disk.attach())
-    t.match(await again.open(NO_CHECKPOINTS), [{ group: 1, lastIndex: 1, damage: undefined }])
+    t.match(await again.open(NO_CHECKPOINTS), [{ group: 1, lastIndex: 1, corruption: undefined }])
     t.equal(again.lastIndex(2), 0)
     await again.close()
   }
@@ -289,16 +297,16 @@ t.test(
     await journal.open(NO_CHECKPOINTS)
     const lengths = new Set<number>()
     for (let i = 1; i <= 200; i++) {
-      await journal.append([part(1, [entry(i, 1, 200)])])
+      await journal.append([groupAppend(1, [entry(i, 1, 200)])])
       lengths.add(fs.contentOf(fileName(1)).length)
     }
     t.ok(lengths.size <= 8, `${lengths.size} lengths`)
     fs.spaceBytes = fs.contentOf(fileName(1)).length
-    for (let i = 201; i <= 205; i++) await journal.append([part(1, [entry(i, 1, 200)])])
+    for (let i = 201; i <= 205; i++) await journal.append([groupAppend(1, [entry(i, 1, 200)])])
     fs.crash()
     const again = journalOn(fs.attach())
     fs.spaceBytes = 1e9
-    t.match(await again.open(NO_CHECKPOINTS), [{ lastIndex: 205, damage: undefined }])
+    t.match(await again.open(NO_CHECKPOINTS), [{ lastIndex: 205, corruption: undefined }])
     await again.close()
   }
 )
@@ -309,16 +317,16 @@ t.test('a failed directory fsync stops the journal', async t => {
   const journal = journalOn(fs.attach(), { onFatal: error => void fatal.push(error) })
   await journal.open(NO_CHECKPOINTS)
   fs.injectFault(operation => (operation === 'syncDirectory' ? new Error('EIO') : undefined))
-  await t.rejects(journal.append([part(1, [entry(1)])]), { message: 'EIO' })
+  await t.rejects(journal.append([groupAppend(1, [entry(1)])]), { message: 'EIO' })
   fs.injectFault(undefined)
-  await t.rejects(journal.append([part(1, [entry(1)])]), { message: 'EIO' })
+  await t.rejects(journal.append([groupAppend(1, [entry(1)])]), { message: 'EIO' })
   t.equal(fatal.length, 1)
 })
 
 t.test('a batch for 500 groups needs only one fsync', async t => {
   const journal = journalOn(new FaultyFileSystem({ seed: 1 }).attach(), { fileBytes: 1024 * 1024 })
   await journal.open(NO_CHECKPOINTS)
-  await journal.append(entries(1, 500).map(({ index }) => part(index, [entry(1)])))
+  await journal.append(entries(1, 500).map(({ index }) => groupAppend(index, [entry(1)])))
   t.match(journal.stats, { syncs: 1, batches: 1, queuedBytes: 0 })
   t.ok(journal.stats.liveBytes > 500 * 20)
   await journal.close()

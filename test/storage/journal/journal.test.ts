@@ -269,11 +269,11 @@ t.test('corruption in the middle of the journal stops only the groups whose reco
   await journal.close()
   fs.zero(FILE, 50_000, 4096)
   const { journal: again } = journalOn(fs)
-  const damaged = new Map(
-    (await again.open(NO_CHECKPOINTS)).map(({ group, corruption: damage }) => [group, damage])
+  const corrupt = new Map(
+    (await again.open(NO_CHECKPOINTS)).map(({ group, corruption }) => [group, corruption])
   )
-  t.match(damaged.get(2), /group 2 is corrupt.*Restore/s)
-  t.same([damaged.get(1), damaged.get(3)], [undefined, undefined])
+  t.match(corrupt.get(2), /group 2 is corrupt.*Restore/s)
+  t.same([corrupt.get(1), corrupt.get(3)], [undefined, undefined])
   t.same(await indexesOf(again, 1), [1, 2])
   await again.close()
 })
@@ -425,8 +425,8 @@ t.test(
         fs.crash()
         const { journal } = journalOn(fs, { fileBytes: 40_000 })
         const there = [0, 0, 0]
-        for (const { group, corruption: damage, lastIndex } of await journal.open(NO_CHECKPOINTS)) {
-          if (damage !== undefined) return t.fail(`seed ${seed}: ${damage}`)
+        for (const { group, corruption, lastIndex } of await journal.open(NO_CHECKPOINTS)) {
+          if (corruption !== undefined) return t.fail(`seed ${seed}: ${corruption}`)
           if (lastIndex < confirmed[group]! || lastIndex > sent[group]!) {
             return t.fail(
               `seed ${seed}: group ${group} has ${lastIndex}, acknowledged ${confirmed[group]}, sent ${sent[group]}`

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
-import { allOf, entries, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import { entries, fileName, groupAppend, journalOn, NO_CHECKPOINTS, readAllEntries } from './fixture.js'
 
 const MIB = 1024 * 1024
 const OPTIONS = { fileBytes: 4 * MIB }
@@ -10,8 +10,8 @@ async function written(end: 'closed' | 'killed'): Promise<FaultyFileSystem> {
   const fs = new FaultyFileSystem({ seed: 1 })
   const journal = journalOn(fs.attach(), OPTIONS)
   await journal.open(NO_CHECKPOINTS)
-  await journal.append([part(1, entries(1, 299, 1, 10_000))])
-  await journal.append([part(1, entries(300, 300, 1, 10_000))])
+  await journal.append([groupAppend(1, entries(1, 299, 1, 10_000))])
+  await journal.append([groupAppend(1, entries(300, 300, 1, 10_000))])
   if (end === 'closed') await journal.close()
   else fs.crash()
   return fs
@@ -22,7 +22,10 @@ for (const end of ['closed', 'killed'] as const) {
     const fs = await written(end)
     const journal = journalOn(fs.attach(), OPTIONS)
     await journal.open(NO_CHECKPOINTS)
-    t.same((await allOf(journal, 1)).map(({ index, data }) => [index, data.length]).at(-1), [300, 10_000])
+    t.same(
+      (await readAllEntries(journal, 1)).map(({ index, data }) => [index, data.length]).at(-1),
+      [300, 10_000]
+    )
     await journal.close()
   })
 

@@ -1,6 +1,6 @@
 import type { GroupAppend, HardState, Journal, LogCheckpoint, LogEntry } from '../../../src/storage/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
-import { allOf, entry } from './fixture.js'
+import { entry, readAllEntries } from './fixture.js'
 
 /** The content of a group's log after one of the submitted appends. */
 interface GroupState {
@@ -37,12 +37,12 @@ export class RaftGroupModel {
   }
 
   /** Returns the next append, and a function to call once it is acknowledged. */
-  next(): { part: GroupAppend; confirm: () => void } {
+  next(): { append: GroupAppend; confirm: () => void } {
     const next = this.#nextState()
     this.#states.push(next.state)
     const number = this.#dropped + this.#states.length - 1
     return {
-      part: { group: this.group, entries: next.written, hardState: next.state.hardState },
+      append: { group: this.group, entries: next.written, hardState: next.state.hardState },
       confirm: () => {
         this.#confirmed = Math.max(this.#confirmed, number - this.#dropped)
       }
@@ -50,7 +50,7 @@ export class RaftGroupModel {
   }
 
   /** Rolls back a rejected append and all later ones. */
-  takeBack(): void {
+  rollBack(): void {
     this.#states.length = this.#confirmed + 1
   }
 
@@ -71,9 +71,9 @@ export class RaftGroupModel {
     const { entries } = this.confirmed
     const hardState = this.#current()
     const overruled = entries.filter(({ index }) => index > hardState.commit)
-    const place = overruled[this.random.below(overruled.length)]
-    const index = place?.index ?? this.lastIndex + 1 + this.random.below(5)
-    const term = place === undefined ? hardState.term : this.#otherTerm(index, place.term)
+    const conflict = overruled[this.random.below(overruled.length)]
+    const index = conflict?.index ?? this.lastIndex + 1 + this.random.below(5)
+    const term = conflict === undefined ? hardState.term : this.#otherTerm(index, conflict.term)
     this.checkpoint = { index, term }
     this.#states = this.#states.map(state => ({ ...state, entries: [] }))
     return this.checkpoint
@@ -81,20 +81,20 @@ export class RaftGroupModel {
 
   /** Describes how the journal differs from the model. Returns undefined if it is in one of the possible states, and adopts that state. */
   async differenceOf(journal: Journal): Promise<string | undefined> {
-    const found = placeOf(await allOf(journal, this.group))
+    const found = describeEntries(await readAllEntries(journal, this.group))
     const hardState = journal.hardState(this.group) ?? NOTHING.hardState
     for (let at = this.#states.length - 1; at >= this.#confirmed; at--) {
       const state = this.#states[at]!
-      if (found !== placeOf(this.#above(state)) || !this.#isSame(hardState, state.hardState)) continue
+      if (found !== describeEntries(this.#above(state)) || !this.#isSame(hardState, state.hardState)) continue
       this.#states = [{ entries: this.#above(state), hardState }]
       this.#confirmed = 0
       this.#dropped = 0
       return undefined
     }
-    const wanted = this.#states
+    const expected = this.#states
       .slice(this.#confirmed)
       .map(state => describe(this.#above(state), state.hardState))
-    return `group ${this.group} holds ${describe(await allOf(journal, this.group), hardState)}, expected ${wanted.join(' or ')}`
+    return `group ${this.group} holds ${describe(await readAllEntries(journal, this.group), hardState)}, expected ${expected.join(' or ')}`
   }
 
   /** Picks a next change that Raft could make. */
@@ -123,9 +123,9 @@ export class RaftGroupModel {
       entry(first + i, term, this.random.below(this.random.chance(0.1) ? 9000 : 200))
     )
     const vote = isOverruled ? 0 : hardState.vote
-    const kept = entries.filter(({ index }) => index < first)
+    const retained = entries.filter(({ index }) => index < first)
     const state = {
-      entries: [...kept, ...written],
+      entries: [...retained, ...written],
       hardState: { term, vote, commit: this.#between(commit, first - 1) }
     }
     return { state, written }
@@ -159,9 +159,9 @@ export class RaftGroupModel {
   }
 
   /** The journal may have raised the commit index to the checkpoint when it copied the record to a newer file. */
-  #isSame(found: HardState, wanted: HardState): boolean {
-    if (found.term !== wanted.term || found.vote !== wanted.vote) return false
-    return found.commit >= wanted.commit && found.commit <= Math.max(wanted.commit, this.checkpoint.index)
+  #isSame(found: HardState, expected: HardState): boolean {
+    if (found.term !== expected.term || found.vote !== expected.vote) return false
+    return found.commit >= expected.commit && found.commit <= Math.max(expected.commit, this.checkpoint.index)
   }
 }
 
@@ -169,10 +169,10 @@ function lastOf({ entries }: GroupState, checkpoint: LogCheckpoint): number {
   return Math.max(entries.at(-1)?.index ?? 0, checkpoint.index)
 }
 
-function placeOf(entries: readonly LogEntry[]): string {
+function describeEntries(entries: readonly LogEntry[]): string {
   return entries.map(({ index, term, data }) => `${index}@${term}:${data.length}:${data[0] ?? ''}`).join(' ')
 }
 
 function describe(entries: readonly LogEntry[], { term, vote, commit }: HardState): string {
-  return `[${placeOf(entries)} | term ${term}, vote ${vote}, commit ${commit}]`
+  return `[${describeEntries(entries)} | term ${term}, vote ${vote}, commit ${commit}]`
 }

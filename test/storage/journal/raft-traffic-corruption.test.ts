@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Journal, LogCheckpoint } from '../../../src/storage/index.js'
 import { FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
-import { allOf, entries, entry, fileName, journalOn, NO_CHECKPOINTS } from './fixture.js'
+import { entries, entry, fileName, journalOn, NO_CHECKPOINTS, readAllEntries } from './fixture.js'
 import { RaftGroupModel } from './raft-model.js'
 
 type Batch = Parameters<Journal['append']>[0]
@@ -49,7 +49,7 @@ async function written(batches: readonly Batch[]): Promise<{ fs: FaultyFileSyste
 
 interface Found {
   readonly states: Map<number, string>
-  readonly damages: Map<number, string>
+  readonly corruptions: Map<number, string>
 }
 
 /** Returns a function that creates copies of the disk after these writes. */
@@ -69,20 +69,20 @@ async function imageOf(batches: readonly Batch[]) {
 async function found(fs: FaultyFileSystem): Promise<Found> {
   const journal = journalOn(fs.attach())
   const states = new Map<number, string>()
-  const damages = new Map<number, string>()
-  for (const { group, corruption: damage } of await journal.open(CHECKPOINTS)) {
-    if (damage !== undefined) damages.set(group, damage)
+  const corruptions = new Map<number, string>()
+  for (const { group, corruption } of await journal.open(CHECKPOINTS)) {
+    if (corruption !== undefined) corruptions.set(group, corruption)
     else states.set(group, await stateOf(journal, group))
   }
   await journal.close()
-  return { states, damages }
+  return { states, corruptions }
 }
 
 async function stateOf(journal: Journal, group: number): Promise<string> {
-  const places = (await allOf(journal, group)).map(
+  const positions = (await readAllEntries(journal, group)).map(
     ({ index, term, data }) => `${index}@${term}:${data.length}`
   )
-  return `${places} ${JSON.stringify(journal.hardState(group))}`
+  return `${positions} ${JSON.stringify(journal.hardState(group))}`
 }
 
 async function statesAfter(batches: readonly Batch[]): Promise<Map<number, string>> {
@@ -103,16 +103,16 @@ t.test(
         // After the tear, the file has either stale bytes from recycling or zeros.
         if (isTorn) await scribble(fs, cut, end - cut)
         else fs.zero(FILE, cut, end - cut)
-        const { states, damages } = await found(fs)
+        const { states, corruptions } = await found(fs)
         const changed = CHANGES.filter(({ group }) => states.get(group) === after.get(group))
         const isEachOneOfBoth = [1, 2, 3, 4, 5, 6].every(group =>
           [before.get(group), after.get(group)].includes(states.get(group))
         )
-        if (damages.size > 0 || !isEachOneOfBoth) {
-          return t.fail(`torn at ${cut}: ${JSON.stringify([...states, ...damages])}`)
+        if (corruptions.size > 0 || !isEachOneOfBoth) {
+          return t.fail(`torn at ${cut}: ${JSON.stringify([...states, ...corruptions])}`)
         }
         wholeCounts.add(changed.length)
-        if (!(await goesOn(fs))) return t.fail(`torn at ${cut}: later writes are missing`)
+        if (!(await acceptsMoreWrites(fs))) return t.fail(`torn at ${cut}: later writes are missing`)
       }
     }
     t.same([...wholeCounts], [0, 1, 2, 3, 4, 5], 'the write stores the groups one after another')
@@ -127,7 +127,7 @@ async function scribble(fs: FaultyFileSystem, position: number, length: number):
 }
 
 /** Appends to every existing group again, and checks that these writes survive a restart. */
-async function goesOn(fs: FaultyFileSystem): Promise<boolean> {
+async function acceptsMoreWrites(fs: FaultyFileSystem): Promise<boolean> {
   const journal = journalOn(fs.attach())
   const groups = await journal.open(CHECKPOINTS)
   const batch = groups.map(({ group, lastIndex, hardState }) => ({
@@ -136,10 +136,10 @@ async function goesOn(fs: FaultyFileSystem): Promise<boolean> {
     hardState: { term: 9, vote: 1, commit: hardState.commit }
   }))
   await journal.append(batch)
-  const wanted = await Promise.all(groups.map(({ group }) => stateOf(journal, group)))
+  const expected = await Promise.all(groups.map(({ group }) => stateOf(journal, group)))
   await journal.close()
-  const { states, damages } = await found(fs)
-  return damages.size === 0 && groups.every(({ group }, i) => states.get(group) === wanted[i])
+  const { states, corruptions } = await found(fs)
+  return corruptions.size === 0 && groups.every(({ group }, i) => states.get(group) === expected[i])
 }
 
 t.test(
@@ -151,10 +151,11 @@ t.test(
     for (let offset = writes[2]!; offset < writes[3]!; offset++) {
       const fs = await copy()
       fs.flipBit(FILE, offset, offset % 8)
-      const { states, damages } = await found(fs)
+      const { states, corruptions } = await found(fs)
       for (let group = 1; group <= 6; group++) {
         const isOneOfBoth = [before.get(group), after.get(group)].includes(states.get(group))
-        if (damages.size > 0 || !isOneOfBoth) return t.fail(`offset ${offset}: ${[...states, ...damages]}`)
+        if (corruptions.size > 0 || !isOneOfBoth)
+          return t.fail(`offset ${offset}: ${[...states, ...corruptions]}`)
       }
     }
     t.pass()
@@ -170,9 +171,9 @@ t.test(
     for (let offset = writes[2]!; offset < writes[3]!; offset++) {
       const fs = await copy()
       fs.flipBit(FILE, offset, (offset * 5) % 8)
-      const { states, damages } = await found(fs)
-      if (damages.size > 1) return t.fail(`offset ${offset}: ${[...damages]}`)
-      for (const group of damages.keys()) stopped.set(group, (stopped.get(group) ?? 0) + 1)
+      const { states, corruptions } = await found(fs)
+      if (corruptions.size > 1) return t.fail(`offset ${offset}: ${[...corruptions]}`)
+      for (const group of corruptions.keys()) stopped.set(group, (stopped.get(group) ?? 0) + 1)
       for (const [group, state] of states) {
         if (state !== after.get(group))
           return t.fail(`offset ${offset}: group ${group} has ${state} and reports no corruption`)
@@ -199,13 +200,13 @@ async function traffic(seed: number) {
   await journal.open(NO_CHECKPOINTS)
   const writes: { position: number; groups: number[] }[] = []
   for (let n = 0; n < 15; n++) {
-    const parts = models.filter(() => random.chance(0.5)).map(model => model.next())
-    if (parts.length === 0) continue
+    const appends = models.filter(() => random.chance(0.5)).map(model => model.next())
+    if (appends.length === 0) continue
     const position = writes.length === 0 ? 0 : fs.contentOf(FILE).length
-    await journal.append(parts.map(({ part }) => part))
-    for (const { confirm } of parts) confirm()
-    writes.push({ position, groups: parts.map(({ part }) => part.group) })
-    for (const model of models) if (random.chance(0.1)) letGo(journal, model)
+    await journal.append(appends.map(({ append }) => append))
+    for (const { confirm } of appends) confirm()
+    writes.push({ position, groups: appends.map(({ append }) => append.group) })
+    for (const model of models) if (random.chance(0.1)) dropCheckpointedEntries(journal, model)
   }
   const states = new Map<number, string>()
   for (const { group } of models) states.set(group, await stateOf(journal, group))
@@ -214,7 +215,7 @@ async function traffic(seed: number) {
   return { fs, random, writes, states, checkpoints }
 }
 
-function letGo(journal: Journal, model: RaftGroupModel): void {
+function dropCheckpointedEntries(journal: Journal, model: RaftGroupModel): void {
   const checkpoint = model.takeCheckpoint()
   if (checkpoint !== undefined) journal.dropPrefix(model.group, checkpoint)
 }
@@ -224,7 +225,7 @@ t.test(
   { timeout: 300_000 },
   async t => {
     const seeds = process.env.CI_FULL === '1' ? 5000 : 400
-    let damaged = 0
+    let corrupt = 0
     let living = 0
     for (let seed = 1; seed <= seeds; seed++) {
       const { fs, random, writes, states, checkpoints } = await traffic(seed)
@@ -238,26 +239,26 @@ t.test(
       const hit = new Set(writes.slice(first, last + 1).flatMap(({ groups }) => groups))
       const journal = journalOn(fs.attach())
       const groups = new Map((await journal.open(checkpoints)).map(each => [each.group, each]))
-      for (const [group, wanted] of states) {
-        const damage = groups.get(group)?.corruption
-        if (damage !== undefined && !hit.has(group))
-          return t.fail(`seed ${seed}: group ${group} lost nothing: ${damage}`)
-        if (damage !== undefined) {
-          damaged++
+      for (const [group, expected] of states) {
+        const corruption = groups.get(group)?.corruption
+        if (corruption !== undefined && !hit.has(group))
+          return t.fail(`seed ${seed}: group ${group} lost nothing: ${corruption}`)
+        if (corruption !== undefined) {
+          corrupt++
           continue
         }
         living++
         const state = await stateOf(journal, group)
-        if (groups.has(group) && state !== wanted) {
+        if (groups.has(group) && state !== expected) {
           return t.fail(
-            `seed ${seed}: group ${group} has ${state} instead of ${wanted}, and reports no corruption`
+            `seed ${seed}: group ${group} has ${state} instead of ${expected}, and reports no corruption`
           )
         }
-        const isUnknown = !groups.has(group) && !wanted.endsWith(' undefined')
+        const isUnknown = !groups.has(group) && !expected.endsWith(' undefined')
         if (isUnknown) return t.fail(`seed ${seed}: group ${group} is missing, and no corruption is reported`)
       }
       await journal.close()
     }
-    t.ok(damaged > seeds / 2 && living > seeds, `${damaged} corrupt, ${living} intact`)
+    t.ok(corrupt > seeds / 2 && living > seeds, `${corrupt} corrupt, ${living} intact`)
   }
 )

@@ -4,7 +4,7 @@ import { FaultyFileSystem, type Operation, SeededRandom } from '../../../src/sto
 import { journalOn, NO_CHECKPOINTS } from './fixture.js'
 import { RaftGroupModel } from './raft-model.js'
 
-function letGo(journal: Journal, model: RaftGroupModel): void {
+function dropCheckpointedEntries(journal: Journal, model: RaftGroupModel): void {
   const checkpoint = model.takeCheckpoint()
   if (checkpoint !== undefined) journal.dropPrefix(model.group, checkpoint)
 }
@@ -20,7 +20,7 @@ t.test(
   { timeout: 300_000 },
   async t => {
     const outcomes = new Map<string, number>()
-    const note = (words: string) => outcomes.set(words, (outcomes.get(words) ?? 0) + 1)
+    const note = (outcome: string) => outcomes.set(outcome, (outcomes.get(outcome) ?? 0) + 1)
     for (const [name, makeError] of Object.entries(ERRORS)) {
       for (const failing of FAILING) {
         for (let nth = 1; nth <= 25; nth++) {
@@ -60,31 +60,31 @@ async function failAt({ failing, nth, makeError }: Failure): Promise<'stopped' |
   fs.injectFault(operation => (operation === failing && ++seen >= nth ? makeError() : undefined))
   let refused = 0
   for (let n = 0; n < 30; n++) {
-    const parts = models.filter(() => random.chance(0.6)).map(model => model.next())
+    const appends = models.filter(() => random.chance(0.6)).map(model => model.next())
     try {
-      await journal.append(parts.map(({ part }) => part))
+      await journal.append(appends.map(({ append }) => append))
       if (fatal.length > 0) throw new Error('acknowledged after a failure')
-      for (const { confirm } of parts) confirm()
+      for (const { confirm } of appends) confirm()
     } catch (error) {
       if ((error as Error).message === 'acknowledged after a failure') throw error
       refused++
       if (fatal.length > 0) continue
-      for (const model of models) model.takeBack()
+      for (const model of models) model.rollBack()
     }
-    for (const model of models) if (random.chance(0.2)) letGo(journal, model)
+    for (const model of models) if (random.chance(0.2)) dropCheckpointedEntries(journal, model)
   }
-  const told = fatal.length
-  if (told > 1) throw new Error(`notified ${told} times`)
+  const notifications = fatal.length
+  if (notifications > 1) throw new Error(`notified ${notifications} times`)
   fs.crash()
   const again = journalOn(fs.attach())
   const checkpoints = new Map(models.map(({ group, checkpoint }) => [group, checkpoint] as const))
-  for (const { group, corruption: damage } of await again.open(checkpoints)) {
-    if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
+  for (const { group, corruption } of await again.open(checkpoints)) {
+    if (corruption !== undefined) throw new Error(`group ${group}: ${corruption}`)
   }
   for (const model of models) {
     const difference = await model.differenceOf(again)
     if (difference !== undefined) throw new Error(difference)
   }
-  if (told > 0) return 'stopped'
+  if (notifications > 0) return 'stopped'
   return refused > 0 ? 'refused' : 'unharmed'
 }

@@ -2,7 +2,7 @@ import t from 'tap'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { Journal, LogCheckpoint } from '../../../src/storage/index.js'
 import { FaultyFileSystem, SeededRandom } from '../../../src/storage/testing.js'
-import { entries, entry, fileName, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import { entries, entry, fileName, groupAppend, journalOn, NO_CHECKPOINTS } from './fixture.js'
 import { RaftGroupModel } from './raft-model.js'
 
 const GROUPS = [1, 2, 3, 4, 5]
@@ -28,10 +28,10 @@ class World {
 
   async open(fs: FaultyFileSystem): Promise<Journal> {
     const errors: string[] = []
-    const log = { ...silentLogger, error: (...words: unknown[]) => void errors.push(JSON.stringify(words)) }
+    const log = { ...silentLogger, error: (...args: unknown[]) => void errors.push(JSON.stringify(args)) }
     const journal = journalOn(fs.attach(), { reserveBytes: 2000, tailBytesMax: 5000, log })
-    for (const { group, corruption: damage } of await journal.open(this.checkpoints)) {
-      if (damage !== undefined) throw new Error(`group ${group}: ${damage}`)
+    for (const { group, corruption } of await journal.open(this.checkpoints)) {
+      if (corruption !== undefined) throw new Error(`group ${group}: ${corruption}`)
     }
     if (errors.length > 0) throw new Error(`a power failure was reported as corruption: ${errors}`)
     for (const model of this.models) {
@@ -45,11 +45,11 @@ class World {
   async work(journal: Journal): Promise<void> {
     let inFlight: Promise<void>[] = []
     for (let n = 0; n < WRITES; n++) {
-      const parts = this.models.filter(() => this.random.chance(0.5)).map(model => model.next())
-      const answered = journal.append(parts.map(({ part }) => part))
+      const appends = this.models.filter(() => this.random.chance(0.5)).map(model => model.next())
+      const appended = journal.append(appends.map(({ append }) => append))
       inFlight.push(
-        answered.then(() => {
-          for (const { confirm } of parts) confirm()
+        appended.then(() => {
+          for (const { confirm } of appends) confirm()
         })
       )
       // The awaits below handle a failed write.
@@ -57,7 +57,7 @@ class World {
       if (inFlight.length < 1 + this.random.below(IN_FLIGHT_MAX)) continue
       await Promise.all(inFlight)
       inFlight = []
-      this.#letGo(journal)
+      this.#dropCheckpointedEntries(journal)
       // Polling the erasure starts carrying all logs forward, which continues during the next writes.
       if (this.random.chance(0.15)) await (await journal.beginErasure())()
     }
@@ -65,7 +65,7 @@ class World {
   }
 
   /** The state store has fsynced the checkpoint before the journal is notified. */
-  #letGo(journal: Journal): void {
+  #dropCheckpointedEntries(journal: Journal): void {
     for (const model of this.models) {
       const dice = this.random.next()
       const checkpoint =
@@ -75,7 +75,7 @@ class World {
   }
 }
 
-async function untilPowerIsGone(
+async function runUntilCrash(
   fs: FaultyFileSystem,
   operations: number,
   life: () => Promise<void>
@@ -103,8 +103,8 @@ t.test(
         const fs = new FaultyFileSystem({ seed: seed * 1000 + operation })
         const world = new World(seed)
         try {
-          isDone = await untilPowerIsGone(fs, operation, async () => world.work(await world.open(fs)))
-          await untilPowerIsGone(fs, 1 + world.random.below(20), async () => world.work(await world.open(fs)))
+          isDone = await runUntilCrash(fs, operation, async () => world.work(await world.open(fs)))
+          await runUntilCrash(fs, 1 + world.random.below(20), async () => world.work(await world.open(fs)))
           const journal = await world.open(fs)
           await world.work(journal)
           await journal.close()
@@ -125,26 +125,26 @@ t.test(
     const fs = new FaultyFileSystem({ seed: 1 })
     const journal = journalOn(fs.attach())
     await journal.open(NO_CHECKPOINTS)
-    await journal.append([part(1, [...entries(1, 5), ...entries(6, 7, 3)])])
+    await journal.append([groupAppend(1, [...entries(1, 5), ...entries(6, 7, 3)])])
     let last = 0
-    while (!fs.paths.includes(fileName(2))) await journal.append([part(2, [entry(++last, 1, 6000)])])
-    const kept = last
-    await journal.append([part(1, [entry(8, 3)]), part(2, [entry(++last)])])
+    while (!fs.paths.includes(fileName(2))) await journal.append([groupAppend(2, [entry(++last, 1, 6000)])])
+    const retained = last
+    await journal.append([groupAppend(1, [entry(8, 3)]), groupAppend(2, [entry(++last)])])
     // In the leader's log, entry 7 has term 2 (Raft Figure 8), so entry 8 of this log conflicts with it.
     journal.dropPrefix(1, { index: 7, term: 2 })
-    journal.dropPrefix(2, { index: kept, term: 1 })
-    await journal.append([part(2, [entry(++last)])])
-    await journal.append([part(2, [entry(++last)])])
+    journal.dropPrefix(2, { index: retained, term: 1 })
+    await journal.append([groupAppend(2, [entry(++last)])])
+    await journal.append([groupAppend(2, [entry(++last)])])
     t.notOk(fs.paths.includes(fileName(1)))
     await journal.close()
     const again = journalOn(fs.attach())
     const checkpoints = new Map([
       [1, { index: 7, term: 2 }],
-      [2, { index: kept, term: 1 }]
+      [2, { index: retained, term: 1 }]
     ])
     t.match(await again.open(checkpoints), [
-      { group: 1, firstIndex: 8, lastIndex: 7, damage: undefined },
-      { group: 2, lastIndex: last, damage: undefined }
+      { group: 1, firstIndex: 8, lastIndex: 7, corruption: undefined },
+      { group: 2, lastIndex: last, corruption: undefined }
     ])
     t.equal(again.term(1, 8), undefined)
     await again.close()

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
-import { entry, journalOn, NO_CHECKPOINTS, part } from './fixture.js'
+import { entry, groupAppend, journalOn, NO_CHECKPOINTS } from './fixture.js'
 
 const MIB = 1024 * 1024
 const FILE_BYTES = 4 * MIB
@@ -16,7 +16,7 @@ for (const freeBytes of [FILE_BYTES - MIB, FILE_BYTES + MIB]) {
     })
     const journal = journalOn(fs.attach(), { fileBytes: FILE_BYTES })
     await journal.open(NO_CHECKPOINTS)
-    for (let i = 1; i <= 20; i++) await journal.append([part(1, [entry(i, 1, 20_000)])])
+    for (let i = 1; i <= 20; i++) await journal.append([groupAppend(1, [entry(i, 1, 20_000)])])
     await journal.close()
     t.ok(leastBytes > freeBytes - MIB, `${leastBytes} bytes were free at the lowest point`)
   })

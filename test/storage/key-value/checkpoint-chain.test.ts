@@ -120,9 +120,9 @@ t.test('any combination of lost batches is detected, unless only the most recent
   const checkpoints = 7
   for (let mask = 0; mask < 1 << checkpoints; mask++) {
     const plan = upTo(checkpoints).filter(number => mask & (1 << (number - 1)))
-    const isBeginning = plan.every((number, i) => number === i + 1)
+    const isPrefix = plan.every((number, i) => number === i + 1)
     const opening = openAgain(await storeWith(checkpoints, plan))
-    if (isBeginning) t.equal((await opening)?.number, plan.at(-1))
+    if (isPrefix) t.equal((await opening)?.number, plan.at(-1))
     else await t.rejects(opening, StorageCorruptionError, `surviving batches: ${plan}`)
   }
 })
@@ -147,7 +147,7 @@ t.test('a replayed old batch is detected, and so is a swap of the last two', asy
 })
 
 t.test('a modified record or payload is detected', async t => {
-  for (const [damage, words] of [
+  for (const [shouldCorrupt, message] of [
     [
       (key: Buffer) => key[PREFIX.length] === 0 && key.at(-1) === 2,
       /checkpoint 3 does not follow checkpoint 2/
@@ -160,14 +160,14 @@ t.test('a modified record or payload is detected', async t => {
     const store = await storeWith(4, upTo(4))
     const batch = store.batch()
     for await (const [key, value] of store.iterate({ gte: PREFIX, lt: Buffer.from('chaio') })) {
-      if (!damage(key)) continue
+      if (!shouldCorrupt(key)) continue
       value[5]! ^= 1
       batch.put(key, value)
     }
     t.equal(batch.length, 1)
     await batch.write({ sync: true })
     await store.settle([5])
-    await t.rejects(openAgain(store), { message: words })
+    await t.rejects(openAgain(store), { message: message })
   }
   const store = await storeWith(1, upTo(1))
   const batch = store.batch()
@@ -205,7 +205,7 @@ t.test(
 
 t.test('a new record limit takes effect at the next checkpoint', async t => {
   const store = await storeWith(10, upTo(10), { recordsMax: 6 })
-  for (const [recordsMax, standing] of [
+  for (const [recordsMax, remaining] of [
     [2, 2],
     [5, 3]
   ] as const) {
@@ -218,7 +218,7 @@ t.test('a new record limit takes effect at the next checkpoint', async t => {
     let count = 0
     for await (const [key] of store.iterate({ gte: PREFIX, lt: Buffer.from('chaio') }))
       count += key[5] === 0 ? 1 : 0
-    t.equal(count, standing)
+    t.equal(count, remaining)
     await openAgain(store)
   }
 })

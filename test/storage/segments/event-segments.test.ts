@@ -11,7 +11,7 @@ import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { SYNC_AHEAD_BYTES } from '../../../src/storage/segments/write/segment-writer.js'
 import { StorageFullError } from '../../../src/storage/storage-errors.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
-import { again, checkpoint, counting, FRAME, fileOf, MIB, newDisk, start } from './stores.js'
+import { checkpoint, countOperations, FRAME, fileOf, MIB, newDisk, openEmpty, reopen } from './stores.js'
 import { DIRECTORY, firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
 t.test('a record that fits exactly stays in its segment, and one more byte starts a new segment', async t => {
@@ -20,14 +20,14 @@ t.test('a record that fits exactly stays in its segment, and one more byte start
     [0, 0],
     [-1, 1]
   ] as const) {
-    const segments = await start(newDisk(), { segmentBytesMax: recordBytes * 2 + extra })
+    const segments = await openEmpty(newDisk(), { segmentBytesMax: recordBytes * 2 + extra })
     const model = new Model()
     model.append(segments, [100])
     const second = model.append(segments, [100])
     t.equal(segments.sealed().length, sealed)
     t.same(
       second,
-      sealed === 0 ? { segment: 0, part: 0, position: recordBytes } : { segment: 1, part: 1, position: 0 }
+      sealed === 0 ? { segment: 0, extent: 0, position: recordBytes } : { segment: 1, extent: 1, position: 0 }
     )
     t.equal(segments.activeSegment, sealed)
     const third = model.append(segments, [0])
@@ -39,10 +39,10 @@ t.test('a record that fits exactly stays in its segment, and one more byte start
 t.test('a transaction larger than a segment gets its own segment', async t => {
   const disk = newDisk()
   const model = new Model()
-  const segments = await start(disk, { segmentBytesMax: 1000 })
+  const segments = await openEmpty(disk, { segmentBytesMax: 1000 })
   model.append(segments, [10])
-  t.same(model.append(segments, [900, 900, 900]), { segment: 1, part: 1, position: 0 })
-  t.same(model.append(segments, [10]), { segment: 4, part: 4, position: 0 })
+  t.same(model.append(segments, [900, 900, 900]), { segment: 1, extent: 1, position: 0 })
+  t.same(model.append(segments, [10]), { segment: 4, extent: 4, position: 0 })
   const at = await checkpoint(segments)
   t.same(
     segments.sealed().map(({ segment, lastToken }) => [segment, lastToken]),
@@ -53,7 +53,7 @@ t.test('a transaction larger than a segment gets its own segment', async t => {
   )
   t.equal(segments.sealed()[1]!.length, disk.contentOf(fileOf(1)).length)
   await segments.close()
-  const reopened = await again(disk, at, { segmentBytesMax: 1000 })
+  const reopened = await reopen(disk, at, { segmentBytesMax: 1000 })
   t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1)
 })
 
@@ -63,7 +63,7 @@ t.test('file contents depend only on what was appended, not on when it was flush
     const disk = newDisk()
     const random = new SeededRandom(5)
     const model = new Model()
-    let segments = await start(disk, { segmentBytesMax: 300_000 })
+    let segments = await openEmpty(disk, { segmentBytesMax: 300_000 })
     for (let i = 0; i < 300; i++) {
       model.append(
         segments,
@@ -73,7 +73,7 @@ t.test('file contents depend only on what was appended, not on when it was flush
       if (i !== 150) continue
       const at = await checkpoint(segments)
       await segments.close()
-      segments = await again(disk, at, { segmentBytesMax: 300_000 })
+      segments = await reopen(disk, at, { segmentBytesMax: 300_000 })
     }
     await segments.close()
     contents.push(new Map(disk.paths.map(path => [path, disk.contentOf(path).toString('base64')])))
@@ -86,7 +86,7 @@ t.test('file contents depend only on what was appended, not on when it was flush
 t.test('recovery from any checkpoint restores the events up to that checkpoint', async t => {
   const disk = newDisk()
   const model = new Model()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const checkpoints: SegmentCheckpoint[] = [await checkpoint(segments)]
   for (let i = 0; i < 60; i++) {
     model.append(segments, [i * 9, 20])
@@ -94,7 +94,7 @@ t.test('recovery from any checkpoint restores the events up to that checkpoint',
   }
   await segments.close()
   for (const at of checkpoints.reverse()) {
-    const reopened = await again(disk, at)
+    const reopened = await reopen(disk, at)
     model.cut(at.nextToken)
     t.same(reopened.checkpointPosition(), at)
     t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1, `checkpoint at ${at.nextToken}`)
@@ -105,7 +105,7 @@ t.test('recovery from any checkpoint restores the events up to that checkpoint',
 
 t.test('recovery removes events beyond the checkpoint and leaves unrelated files alone', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   for (let i = 0; i < 5; i++) model.append(segments, [1000])
   const at = await checkpoint(segments)
@@ -116,21 +116,21 @@ t.test('recovery removes events beyond the checkpoint and leaves unrelated files
   await notes.write([Buffer.from('mine')], 0)
   const active = await disk.open(fileOf(at.segment), 'write')
   await active.write([Buffer.from('torn')], at.length + 50)
-  const reopened = await again(disk, at)
+  const reopened = await reopen(disk, at)
   t.same(
     disk.paths.filter(path => path.endsWith('.events')).map(path => disk.contentOf(path)),
     before
   )
   t.ok(await disk.exists(`${DIRECTORY}/notes.txt`))
   await reopened.close()
-  const fresh = await start(disk)
+  const fresh = await openEmpty(disk)
   t.same(disk.paths, [`${DIRECTORY}/notes.txt`], 'without a checkpoint, no event is known to be durable')
   t.equal(fresh.nextToken, 0)
 })
 
 t.test('a segment that is sealed during an fsync is written and fsynced completely', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   model.append(segments, [1000])
   disk.injectFault(operation => {
@@ -143,13 +143,13 @@ t.test('a segment that is sealed during an fsync is written and fsynced complete
   t.equal(firstDifference(await readFrom(segments, 0), model.events), -1)
   const at = await checkpoint(segments)
   await segments.close()
-  const reopened = await again(disk, at)
+  const reopened = await reopen(disk, at)
   t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1)
 })
 
 t.test('on a full disk all events stay readable, and a later flush writes them', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   for (let i = 0; i < 10; i++) model.append(segments, [500])
   await segments.flush()
@@ -169,13 +169,13 @@ t.test('on a full disk all events stay readable, and a later flush writes them',
   const at = await checkpoint(segments)
   t.equal(segments.stats.unwrittenBytes, 0)
   await segments.close()
-  const reopened = await again(disk, at)
+  const reopened = await reopen(disk, at)
   t.equal(firstDifference(await readFrom(reopened, 0), model.events), -1)
 })
 
 t.test('after a failed fsync, every later write fails too', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   new Model().append(segments, [5])
   const failure = new Error('the disk is gone')
   disk.injectFault(operation => (operation === 'sync' ? failure : undefined))
@@ -190,8 +190,8 @@ t.test(
   'large amounts of data are fsynced in the background, and a failure there fails the checkpoint',
   async t => {
     const disk = newDisk()
-    const segments = await start(disk, { segmentBytesMax: 64 * MIB })
-    const syncs = counting(disk, 'sync')
+    const segments = await openEmpty(disk, { segmentBytesMax: 64 * MIB })
+    const syncs = countOperations(disk, 'sync')
     const model = new Model()
     model.append(segments, [SYNC_AHEAD_BYTES - MIB])
     await segments.flush()
@@ -261,7 +261,7 @@ t.test('removing segments deletes all their files and no unrelated ones', async 
 })
 
 t.test('a transaction that exceeds a limit is rejected and changes nothing', async t => {
-  const segments = await start(newDisk())
+  const segments = await openEmpty(newDisk())
   const model = new Model()
   model.append(segments, [10, 20])
   const record = model.transaction([30, 40])
@@ -277,7 +277,7 @@ t.test('a transaction that exceeds a limit is rejected and changes nothing', asy
 
 t.test('recovery yields to the event loop regularly', async t => {
   const disk = newDisk()
-  const segments = await start(disk, { segmentBytesMax: 64 * MIB })
+  const segments = await openEmpty(disk, { segmentBytesMax: 64 * MIB })
   let token = 0
   const small = new Model().transaction(Array.from({ length: 1000 }, () => 4))
   for (let i = 0; i < 100; i++) {
@@ -286,17 +286,17 @@ t.test('recovery yields to the event loop regularly', async t => {
   }
   const at = await checkpoint(segments)
   await segments.close()
-  let turns = 0
+  let ticks = 0
   let opened = false
   const count = async () => {
     while (!opened) {
-      turns++
+      ticks++
       await setImmediate()
     }
   }
   const counted = count()
-  await again(disk, at, { segmentBytesMax: 64 * MIB })
+  await reopen(disk, at, { segmentBytesMax: 64 * MIB })
   opened = true
   await counted
-  t.ok(turns >= 100_000 / 10_000, `${turns} ticks`)
+  t.ok(ticks >= 100_000 / 10_000, `${ticks} ticks`)
 })

@@ -2,11 +2,11 @@ import t from 'tap'
 import { ReadCache } from '../../../src/storage/index.js'
 import { BLOCK_BYTES } from '../../../src/storage/segments/format/block-index.js'
 import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record-header.js'
-import { FRAME, MIB, newDisk, start } from './stores.js'
+import { FRAME, MIB, newDisk, openEmpty } from './stores.js'
 import { eventOf, firstDifference, Model, readFrom } from './transactions.js'
 
 t.test('the in-memory tail is bounded, but retains all unwritten events', async t => {
-  const segments = await start(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 200_000 })
+  const segments = await openEmpty(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 200_000 })
   const model = new Model()
   for (let i = 0; i < 2000; i++) model.append(segments, [400])
   const { unwrittenBytes, tailBytes, bytes } = segments.stats
@@ -19,7 +19,7 @@ t.test('the in-memory tail is bounded, but retains all unwritten events', async 
     segments.stats.tailBytes <= 200_000 && segments.stats.tailBytes > 150_000,
     `${segments.stats.tailBytes}`
   )
-  const none = await start(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 0 })
+  const none = await openEmpty(newDisk(), { segmentBytesMax: 10 * MIB, tailBytesMax: 0 })
   const small = new Model()
   for (let i = 0; i < 2000; i++) small.append(none, [400])
   await none.flush()
@@ -28,7 +28,7 @@ t.test('the in-memory tail is bounded, but retains all unwritten events', async 
 })
 
 t.test('events that are read from the tail are views of its buffers, not copies', async t => {
-  const segments = await start(newDisk())
+  const segments = await openEmpty(newDisk())
   const model = new Model()
   model.append(segments, [10, 20])
   const { events } = await segments.cursor(0).next(2, MIB)
@@ -42,7 +42,7 @@ t.test('the tails of all contexts share one limit, which never evicts unwritten 
     segmentBytesMax: 250_000,
     tailBytesMax: 200_000
   }
-  const [idle, busy] = [await start(newDisk(), options), await start(newDisk(), options)]
+  const [idle, busy] = [await openEmpty(newDisk(), options), await openEmpty(newDisk(), options)]
   const [model, other] = [new Model(), new Model()]
   for (let i = 0; i < 500; i++) model.append(idle, [400])
   await idle.flush()

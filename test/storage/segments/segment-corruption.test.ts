@@ -3,14 +3,24 @@ import { RECORD_HEADER_BYTES } from '../../../src/storage/segments/format/record
 import { TRAILER_BYTES } from '../../../src/storage/segments/format/segment-footer.js'
 import type { SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { StorageCorruptionError } from '../../../src/storage/storage-errors.js'
-import { again, checkpoint, contentOf, FRAME, fileOf, framePositions, MIB, newDisk, start } from './stores.js'
+import {
+  checkpoint,
+  contentOf,
+  FRAME,
+  fileOf,
+  framePositions,
+  MIB,
+  newDisk,
+  openEmpty,
+  reopen
+} from './stores.js'
 import { firstDifference, Model, readFrom } from './transactions.js'
 
 t.test(
   'corruption below the checkpoint fails recovery with a clear error, and the files stay unchanged',
   async t => {
     const disk = newDisk()
-    const segments = await start(disk, { segmentBytesMax: MIB })
+    const segments = await openEmpty(disk, { segmentBytesMax: MIB })
     const model = new Model()
     for (let i = 0; i < 4; i++) model.append(segments, [30, 0, 600])
     const at = await checkpoint(segments)
@@ -18,7 +28,7 @@ t.test(
     const path = fileOf(0)
     const refused = async (label: string) => {
       const before = disk.contentOf(path)
-      const error: unknown = await again(disk, at).then(
+      const error: unknown = await reopen(disk, at).then(
         () => undefined,
         error => error
       )
@@ -44,16 +54,16 @@ t.test(
       await file.write([whole], 0)
     }
     const other = { ...at, nextToken: at.nextToken + 1 }
-    await t.rejects(again(disk, other), {
+    await t.rejects(reopen(disk, other), {
       name: 'StorageCorruptionError',
       message: /ends before token 12, but the checkpoint expects 13/
     })
-    await t.rejects(again(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
+    await t.rejects(reopen(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
       name: 'StorageCorruptionError',
       message: /its records do not match the checkpoint/
     })
     await disk.remove(path)
-    await t.rejects(again(disk, at), { name: 'StorageCorruptionError', message: /the file is missing/ })
+    await t.rejects(reopen(disk, at), { name: 'StorageCorruptionError', message: /the file is missing/ })
   }
 )
 
@@ -61,7 +71,7 @@ t.test(
   'corruption in a sealed segment fails its readers, never returns wrong data, and does not affect other segments',
   async t => {
     const disk = newDisk()
-    const segments = await start(disk)
+    const segments = await openEmpty(disk)
     const model = new Model()
     for (let i = 0; i < 24; i++) model.append(segments, [300, 0, 50])
     const at = await checkpoint(segments)
@@ -75,25 +85,25 @@ t.test(
     const dataEnd = framePositions(model, dataLength - 1).at(-1)! + FRAME + 50
     for (let offset = 0; offset < second.length; offset++) {
       disk.flipBit(path, offset, offset % 8)
-      const damagedStore = await again(disk, at)
-      const words = { name: 'StorageCorruptionError', message: new RegExp(`${path} is corrupt`) }
-      const reading = readFrom(damagedStore, second.segment)
-      if (await isDamage(reading, words.message)) {
+      const corruptStore = await reopen(disk, at)
+      const expected = { name: 'StorageCorruptionError', message: new RegExp(`${path} is corrupt`) }
+      const reading = readFrom(corruptStore, second.segment)
+      if (await failsWithCorruption(reading, expected.message)) {
         if (offset < dataEnd || offset >= second.length - TRAILER_BYTES) {
           if (
-            !(await isDamage(
-              damagedStore.scan(second.segment, () => {}),
-              words.message
+            !(await failsWithCorruption(
+              corruptStore.scan(second.segment, () => {}),
+              expected.message
             ))
           )
             t.fail(`scan, byte ${offset}`)
         }
       } else t.fail(`cursor, byte ${offset}`)
-      const others = await readFrom(damagedStore, second.lastToken + 1)
+      const others = await readFrom(corruptStore, second.lastToken + 1)
       if (firstDifference(others, model.events.slice(second.lastToken + 1)) >= 0)
         t.fail(`others, byte ${offset}`)
       for (const [i, position] of positions.entries()) {
-        const found = await Promise.resolve(damagedStore.eventsAt(second.segment, positions, i, i + 1)).catch(
+        const found = await Promise.resolve(corruptStore.eventsAt(second.segment, positions, i, i + 1)).catch(
           error => error
         )
         const end = position + FRAME + events[i]!.length
@@ -102,16 +112,16 @@ t.test(
         } else if (!(Array.isArray(found) && found[0].equals(events[i])))
           t.fail(`event ${i}, byte ${offset}: ${found}`)
       }
-      await damagedStore.close()
+      await corruptStore.close()
       disk.flipBit(path, offset, offset % 8)
     }
     await disk.remove(path)
-    const words = { name: 'StorageCorruptionError', message: /a file is missing or misnamed/ }
-    await t.rejects(again(disk, at), words, 'a missing file is reported at startup')
+    const expected = { name: 'StorageCorruptionError', message: /a file is missing or misnamed/ }
+    await t.rejects(reopen(disk, at), expected, 'a missing file is reported at startup')
   }
 )
 
-async function isDamage(reading: Promise<unknown>, message: RegExp): Promise<boolean> {
+async function failsWithCorruption(reading: Promise<unknown>, message: RegExp): Promise<boolean> {
   return reading.then(
     () => false,
     error => error instanceof StorageCorruptionError && message.test(error.message)
@@ -121,7 +131,7 @@ async function isDamage(reading: Promise<unknown>, message: RegExp): Promise<boo
 t.test('events that were swapped within their transaction are detected', async t => {
   for (const sealed of [false, true]) {
     const disk = newDisk()
-    const segments = await start(disk)
+    const segments = await openEmpty(disk)
     const model = new Model()
     model.append(segments, [700, 700, 700])
     if (sealed) for (let i = 0; i < 3; i++) model.append(segments, [3000])
@@ -131,9 +141,9 @@ t.test('events that were swapped within their transaction are detected', async t
     const frames = model.records[0]!.events
     const swapped = [frames.subarray(708, 1416), frames.subarray(0, 708)]
     await file.write(swapped, RECORD_HEADER_BYTES)
-    if (!sealed) await t.rejects(again(disk, at), /do not match its header/)
+    if (!sealed) await t.rejects(reopen(disk, at), /do not match its header/)
     else {
-      const reopened = await again(disk, at)
+      const reopened = await reopen(disk, at)
       await t.rejects(readFrom(reopened, 0), /do not match its header/)
       await t.rejects(
         reopened.scan(0, () => {}),
@@ -147,7 +157,7 @@ t.test('a valid record from another history is detected, because it does not mat
   const disks = [newDisk(), newDisk()]
   const checkpoints: SegmentCheckpoint[] = []
   for (const [i, disk] of disks.entries()) {
-    const segments = await start(disk)
+    const segments = await openEmpty(disk)
     const model = new Model()
     const first = model.transaction([500])
     segments.append({ ...first, logTerm: first.logTerm + i })
@@ -157,7 +167,7 @@ t.test('a valid record from another history is detected, because it does not mat
   }
   const file = await disks[0]!.open(fileOf(0), 'write')
   await file.write([disks[1]!.contentOf(fileOf(0)).subarray(0, RECORD_HEADER_BYTES + FRAME + 500)], 0)
-  const reopened = await again(disks[0]!, checkpoints[0]!)
+  const reopened = await reopen(disks[0]!, checkpoints[0]!)
   const scanning = reopened.scan(0, () => {})
   await t.rejects(scanning, {
     name: 'StorageCorruptionError',
@@ -166,7 +176,7 @@ t.test('a valid record from another history is detected, because it does not mat
 })
 
 t.test('reading at a position where no event starts fails', async t => {
-  const segments = await start(newDisk(), { segmentBytesMax: MIB })
+  const segments = await openEmpty(newDisk(), { segmentBytesMax: MIB })
   const model = new Model()
   for (let i = 0; i < 500; i++) model.append(segments, [700])
   await segments.flush()
@@ -185,12 +195,12 @@ t.test(
   'the error for an unsupported record format says that a newer version may have written it',
   async t => {
     const disk = newDisk()
-    const segments = await start(disk)
+    const segments = await openEmpty(disk)
     new Model().append(segments, [5])
     const at = await checkpoint(segments)
     await segments.close()
     const file = await disk.open(fileOf(0), 'write')
     await file.write([Buffer.from([9])], 1)
-    await t.rejects(again(disk, at), /has format 9, so a newer version may have written it/)
+    await t.rejects(reopen(disk, at), /has format 9, so a newer version may have written it/)
   }
 )

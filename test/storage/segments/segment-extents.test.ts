@@ -8,7 +8,7 @@ import {
 import type { RecordLocation, SegmentCheckpoint } from '../../../src/storage/segments/types.js'
 import { StorageCorruptionError } from '../../../src/storage/storage-errors.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
-import { again, checkpoint, contentOf, counting, fileOf, MIB, newDisk, start } from './stores.js'
+import { checkpoint, contentOf, countOperations, fileOf, MIB, newDisk, openEmpty, reopen } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
 const SIZES = { segmentBytesMax: MIB, extentBytes: 50_000 }
@@ -23,7 +23,7 @@ interface Stopped {
 /** Writes about 800 KB to the active segment, which is a little more than sixteen extents. */
 async function stopped(): Promise<Stopped> {
   const disk = newDisk()
-  const segments = await start(disk, SIZES)
+  const segments = await openEmpty(disk, SIZES)
   const model = new Model()
   for (let i = 0; i < 270; i++) model.append(segments, [(i * 37) % 900, 1000 + ((i * 101) % 3000)])
   const at = await checkpoint(segments)
@@ -35,9 +35,9 @@ async function stopped(): Promise<Stopped> {
 t.test('recovery skips the known extents and produces the same result', async t => {
   const { disk, model, at, extents } = await stopped()
   t.ok(extents.length > 10, `${extents.length} extents`)
-  const whole = counting(disk, 'read')
-  await (await again(disk, at, SIZES)).close()
-  const reads = counting(disk, 'read')
+  const whole = countOperations(disk, 'read')
+  await (await reopen(disk, at, SIZES)).close()
+  const reads = countOperations(disk, 'read')
   const visited: number[] = []
   const options = optionsOn(disk, { ...SIZES, extents })
   const segments = await EventSegments.open(options, at, record => visited.push(record.firstToken))
@@ -50,7 +50,7 @@ t.test('recovery skips the known extents and produces the same result', async t 
 
   // The footer summarizes the whole segment, so a missing event would change it.
   const other = newDisk()
-  const unbroken = await start(other, SIZES)
+  const unbroken = await openEmpty(other, SIZES)
   for (const record of model.records) unbroken.append(record)
   for (let i = 0; i < 100; i++) {
     model.append(segments, [3000])
@@ -60,10 +60,10 @@ t.test('recovery skips the known extents and produces the same result', async t 
   await checkpoint(unbroken)
   t.equal(segments.sealed().length, 1)
   t.ok(disk.contentOf(fileOf(0)).equals(other.contentOf(fileOf(0))), 'the sealed file has the same content')
-  const places: RecordLocation[] = []
-  await segments.scan(0, (_, location) => places.push(location))
+  const locations: RecordLocation[] = []
+  await segments.scan(0, (_, location) => locations.push(location))
   t.same(
-    places,
+    locations,
     model.locations.filter(({ segment }) => segment === 0),
     'a scan finds the same extents'
   )
@@ -102,8 +102,8 @@ t.test('extents that do not match the file are rejected, and the file is left un
     'with another end': changed(extents.length - 1, { length: last.length - 1 })
   }
   for (const [label, known] of Object.entries(wrong)) {
-    await t.rejects(again(disk, at, { ...SIZES, extents: known }), StorageCorruptionError, label)
+    await t.rejects(reopen(disk, at, { ...SIZES, extents: known }), StorageCorruptionError, label)
     t.ok(disk.contentOf(fileOf(0)).equals(before))
   }
-  await (await again(disk, at, { ...SIZES, extents })).close()
+  await (await reopen(disk, at, { ...SIZES, extents })).close()
 })

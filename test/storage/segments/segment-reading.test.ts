@@ -9,7 +9,16 @@ import { EventSegments } from '../../../src/storage/segments/event-segments.js'
 import { ReadCache } from '../../../src/storage/segments/read/read-cache.js'
 import type { TransactionRecord } from '../../../src/storage/segments/types.js'
 import { SeededRandom } from '../../../src/storage/testing/seeded-random.js'
-import { again, checkpoint, contentOf, counting, framePositions, MIB, newDisk, start } from './stores.js'
+import {
+  checkpoint,
+  contentOf,
+  countOperations,
+  framePositions,
+  MIB,
+  newDisk,
+  openEmpty,
+  reopen
+} from './stores.js'
 import { firstDifference, isSameRecord, Model, optionsOn, readFrom } from './transactions.js'
 
 t.test('cursors, point reads and scans return the appended events, before and after a restart', async t => {
@@ -35,7 +44,7 @@ t.test('cursors, point reads and scans return the appended events, before and af
     async (sizes, { flushEvery, countMax, bytesMax, from, ...limits }) => {
       const disk = newDisk()
       const model = new Model()
-      const segments = await start(disk, limits)
+      const segments = await openEmpty(disk, limits)
       for (const [i, each] of sizes.entries()) {
         model.append(segments, each)
         if (i % flushEvery === 0) await segments.flush()
@@ -135,7 +144,7 @@ t.test('cursors read all events in order during appends, rollovers, flushes and 
 
 t.test('a cursor reads from the tail or the cache if possible, and otherwise from disk', async t => {
   const disk = newDisk()
-  const segments = await start(disk, { segmentBytesMax: 10 * MIB, tailBytesMax: 100_000 })
+  const segments = await openEmpty(disk, { segmentBytesMax: 10 * MIB, tailBytesMax: 100_000 })
   const model = new Model()
   for (let i = 0; i < 3000; i++) model.append(segments, [400])
   const unwritten = segments.cursor(0).next(10, MIB)
@@ -151,7 +160,7 @@ t.test('a cursor reads from the tail or the cache if possible, and otherwise fro
 
 t.test('a cursor beyond the end waits, and one before the first event starts at that event', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   const early = segments.cursor(5)
   t.same(await early.next(10, MIB), { firstToken: 5, events: [] })
@@ -168,7 +177,7 @@ t.test('a cursor beyond the end waits, and one before the first event starts at 
 
 t.test('a cursor rejects overlapping reads, and returns nothing if it is closed during a read', async t => {
   const disk = newDisk()
-  const segments = await start(disk, { segmentBytesMax: 1000, tailBytesMax: 0 })
+  const segments = await openEmpty(disk, { segmentBytesMax: 1000, tailBytesMax: 0 })
   const model = new Model()
   for (let i = 0; i < 20; i++) model.append(segments, [300])
   await checkpoint(segments)
@@ -184,14 +193,14 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
   const disk = newDisk()
   const cache = new ReadCache({ bytesMax: MIB, openFilesMax: 4, readsMax: 3 })
   const limits = { cache, segmentBytesMax: 200_000, tailBytesMax: 0 }
-  const segments = await start(disk, limits)
+  const segments = await openEmpty(disk, limits)
   const model = new Model()
   for (let i = 0; i < 4000; i++) model.append(segments, [500])
   const at = await checkpoint(segments)
   await segments.close()
-  const reopened = await again(disk, at, limits)
+  const reopened = await reopen(disk, at, limits)
   t.ok(reopened.sealed().length > 8)
-  const reads = counting(disk, 'read')
+  const reads = countOperations(disk, 'read')
   const together = await Promise.all(Array.from({ length: 1000 }, () => reopened.cursor(0).next(10, MIB)))
   t.equal(reads.count, 3, 'one read each of the trailer, the block index and a block')
   t.ok(together.every(run => firstDifference(run.events, model.events.slice(0, 10)) < 0))
@@ -218,13 +227,13 @@ t.test('a thousand cursors share reads, open files and memory', async t => {
 t.test('a sequential reader rarely waits, because the next blocks are prefetched', async t => {
   const disk = newDisk()
   const limits = { segmentBytesMax: 4 * MIB, tailBytesMax: 0 }
-  const segments = await start(disk, limits)
+  const segments = await openEmpty(disk, limits)
   const model = new Model()
   for (let i = 0; i < 12_000; i++) model.append(segments, [500])
   const at = await checkpoint(segments)
   await segments.close()
   const cache = new ReadCache()
-  const reopened = await again(disk, at, { ...limits, cache })
+  const reopened = await reopen(disk, at, { ...limits, cache })
   const cursor = reopened.cursor(0)
   let waits = 0
   for (;;) {
@@ -241,17 +250,17 @@ t.test('nearby events are read together, distant ones separately, and long ones 
   const disk = newDisk()
   const model = new Model()
   const limits = { segmentBytesMax: 4 * MIB, tailBytesMax: 0 }
-  const segments = await start(disk, limits)
+  const segments = await openEmpty(disk, limits)
   for (let i = 0; i < 6000; i++) model.append(segments, [i === 3000 ? 100_000 : 500])
   model.append(segments, [1])
   const at = await checkpoint(segments)
   const sealed = segments.sealed()
   await segments.close()
   t.equal(sealed.length, 0)
-  const reopened = await again(disk, at, limits)
+  const reopened = await reopen(disk, at, limits)
   const positions = model.records.map((_, i) => framePositions(model, i)[0]!)
   await reopened.cursor(0).next(1, 1)
-  const reads = counting(disk, 'read')
+  const reads = countOperations(disk, 'read')
   const readsOf = async (tokens: number[]) => {
     const before = reads.count
     const found = await reopened.eventsAt(

@@ -2,7 +2,7 @@ import t from 'tap'
 import { type EventSegments, StorageCorruptionError } from '../../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
-import { again, checkpoint, fileOf, newDisk, start } from './stores.js'
+import { checkpoint, fileOf, newDisk, openEmpty, reopen } from './stores.js'
 import { DIRECTORY, firstDifference, Model, readFrom } from './transactions.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 1000 : 60
@@ -18,7 +18,7 @@ async function replicasOf(model: Model, ...sizes: number[]): Promise<Replica[]> 
   const replicas: Replica[] = []
   for (const segmentBytesMax of sizes) {
     const disk = newDisk()
-    const segments = await start(disk, { segmentBytesMax, tailBytesMax: 0 })
+    const segments = await openEmpty(disk, { segmentBytesMax, tailBytesMax: 0 })
     for (const record of model.records) segments.append(record)
     await checkpoint(segments)
     replicas.push({ disk, segments })
@@ -38,7 +38,7 @@ async function restart(replica: Replica, meanwhile: () => unknown = () => {}): P
   const at = await checkpoint(replica.segments)
   await replica.segments.close()
   await meanwhile()
-  replica.segments = await again(replica.disk, at, { manifest, tailBytesMax: 0 })
+  replica.segments = await reopen(replica.disk, at, { manifest, tailBytesMax: 0 })
 }
 
 async function overwrite(disk: FaultyFileSystem, path: string, content: Buffer): Promise<void> {
@@ -296,7 +296,7 @@ t.test('a power failure at any step of a repair leaves a file that the next repa
       () => false
     )
     own!.disk.crash()
-    own!.segments = await again(own!.disk, at, { manifest })
+    own!.segments = await reopen(own!.disk, at, { manifest })
     if (isDone) t.same(await scrub(own!), [], `a repair of ${steps} steps is durable`)
     await repair(own!, other!)
     if (!hasFiles(own!, before)) t.fail(`after ${steps} steps`)
@@ -319,10 +319,10 @@ t.test('a replica can present its records as the files of a different layout', a
       [other!, own!]
     ] as const) {
       for (const summary of asker.segments.summaries().slice(0, -1)) {
-        const pieces: Buffer[] = []
+        const chunks: Buffer[] = []
         for (let at = 0; at < summary.fileLength; at += 333)
-          pieces.push(await segments.views.read(summary, at, Math.min(333, summary.fileLength - at)))
-        if (!Buffer.concat(pieces).equals(asker.disk.contentOf(fileOf(summary.segment))))
+          chunks.push(await segments.views.read(summary, at, Math.min(333, summary.fileLength - at)))
+        if (!Buffer.concat(chunks).equals(asker.disk.contentOf(fileOf(summary.segment))))
           t.fail(`version ${version} of segment ${summary.segment}`)
         t.same(await segments.views.describe(summary.segment, summary.nextToken), summary)
       }
@@ -359,7 +359,7 @@ t.test(
     const at = await checkpoint(own!.segments)
     await own!.segments.close()
     await overwrite(own!.disk, fileOf(0), own!.disk.contentOf(fileOf(0)).subarray(0, 500))
-    const { integrity } = await again(own!.disk, at)
+    const { integrity } = await reopen(own!.disk, at)
     const sources = [other!.segments.integrity.source]
     await t.rejects(integrity.repair(0, sources, noSummaries), StorageCorruptionError)
     await integrity.repair(0, sources, async () => other!.segments.summaries().slice(0, 1))

@@ -1,14 +1,14 @@
 import t from 'tap'
 import { EventSegments, type OffloadedRead } from '../../../src/storage/index.js'
 import { CrashedError, FaultyFileSystem } from '../../../src/storage/testing/faulty-file-system.js'
-import { again, checkpoint, fileOf, start } from './stores.js'
+import { checkpoint, fileOf, openEmpty, reopen } from './stores.js'
 import { firstDifference, Model, optionsOn, readFrom } from './transactions.js'
 
 /** Creates three sealed segments of two events each, and a reader that serves remote copies of them. */
 async function filled(seed: number) {
   const disk = new FaultyFileSystem({ seed })
   const model = new Model()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   for (let i = 0; i < 7; i++) model.append(segments, [1500])
   const at = await checkpoint(segments)
   const full = segments.retention.storedBefore(7)
@@ -45,7 +45,7 @@ t.test(
       }
       disk.crash()
       // A fetched segment must not need the other node again.
-      const segments = await again(disk, at, deletedBefore === 0 ? { readOffloaded } : { deletedBefore })
+      const segments = await reopen(disk, at, deletedBefore === 0 ? { readOffloaded } : { deletedBefore })
       t.equal(firstDifference(await readFrom(segments, deletedBefore), model.events.slice(deletedBefore)), -1)
       t.equal(disk.paths.length, 4 - deletedBefore / 2, 'no file is left over')
     }
@@ -54,7 +54,7 @@ t.test(
 
 t.test("a segment's age counts from the first record of the next segment", async t => {
   const { disk, model, at } = await filled(1)
-  const { retention } = await again(disk, at)
+  const { retention } = await reopen(disk, at)
   const { storedAtMs } = model.records[4]!
   t.same(
     [
@@ -76,7 +76,7 @@ t.test(
   'an offload that is no longer safe changes nothing, and corrupt data from another node is rejected',
   async t => {
     const { disk, at, full, copies, readOffloaded } = await filled(1)
-    const segments = await again(disk, at, { readOffloaded })
+    const segments = await reopen(disk, at, { readOffloaded })
     const { retention } = segments
     const release = retention.hold()
     t.equal(await retention.offload(full[0]!, ATTESTED, () => true), false)
@@ -93,10 +93,10 @@ t.test(
 
 t.test('a segment can be offloaded from a completely full disk', async t => {
   const { disk, model, at, full, readOffloaded } = await filled(1)
-  const { retention } = await again(disk, at, { readOffloaded })
+  const { retention } = await reopen(disk, at, { readOffloaded })
   disk.spaceBytes = disk.paths.reduce((sum, path) => sum + disk.contentOf(path).length, 0)
   await retention.offload(full[0]!, ATTESTED, () => true)
   t.equal(await disk.freeBytes(), full[0]!.fileLength - 44)
   disk.crash()
-  t.equal(firstDifference(await readFrom(await again(disk, at, { readOffloaded }), 0), model.events), -1)
+  t.equal(firstDifference(await readFrom(await reopen(disk, at, { readOffloaded }), 0), model.events), -1)
 })

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { isSameSegment, verifySegment } from '../../../src/storage/segments/segment-summary.js'
-import { again, checkpoint, fileOf, newDisk, start } from './stores.js'
+import { checkpoint, fileOf, newDisk, openEmpty, reopen } from './stores.js'
 import { Model } from './transactions.js'
 
 t.test('verifying against a summary detects any change to the file, including its footer', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   for (let i = 0; i < 24; i++) model.append(segments, [300, 0, 50])
   await checkpoint(segments)
@@ -37,19 +37,19 @@ t.test('verifying against a summary detects any change to the file, including it
 
 t.test('segment summaries are the same after a restart, unless a footer is corrupt', async t => {
   const disk = newDisk()
-  const segments = await start(disk)
+  const segments = await openEmpty(disk)
   const model = new Model()
   for (let i = 0; i < 40; i++) model.append(segments, [300, 0, 50])
   const at = await checkpoint(segments)
   const before = segments.summaries()
   t.ok(before.length > 3)
   await segments.close()
-  const reopened = await again(disk, at)
+  const reopened = await reopen(disk, at)
   t.same(reopened.summaries(), before)
   t.ok(reopened.summaries().every((summary, i) => isSameSegment(summary, before[i]!)))
   await reopened.close()
   disk.flipBit(fileOf(before[1]!.segment), before[1]!.fileLength - 3, 1)
-  const damaged = await again(disk, at)
-  t.equal(damaged.summaries().length, before.length - 1)
-  await damaged.close()
+  const corrupt = await reopen(disk, at)
+  t.equal(corrupt.summaries().length, before.length - 1)
+  await corrupt.close()
 })

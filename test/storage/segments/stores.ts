@@ -11,14 +11,14 @@ export function newDisk(): FaultyFileSystem {
   return new FaultyFileSystem({ seed: 1 })
 }
 
-export function start(
+export function openEmpty(
   disk: FaultyFileSystem,
   changes: Partial<EventSegmentsOptions> = {}
 ): Promise<EventSegments> {
   return EventSegments.open(optionsOn(disk, changes), undefined, () => {})
 }
 
-export function again(
+export function reopen(
   disk: FaultyFileSystem,
   checkpoint: SegmentCheckpoint,
   changes: Partial<EventSegmentsOptions> = {}
@@ -37,7 +37,7 @@ export function fileOf(segment: number): string {
 }
 
 /** Counts the operations of one kind from now on. */
-export function counting(disk: FaultyFileSystem, kind: Operation): { count: number } {
+export function countOperations(disk: FaultyFileSystem, kind: Operation): { count: number } {
   const counter = { count: 0 }
   disk.injectFault(operation => {
     if (operation === kind) counter.count++

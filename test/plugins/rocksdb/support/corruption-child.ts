@@ -2,8 +2,8 @@ import { fileURLToPath } from 'node:url'
 import { CheckpointChain, type KeyValueStore, StorageCorruptionError } from '../../../../src/storage/index.js'
 import { storeIn } from './state-stores.js'
 
-/** Path of this script, for `node <damageChild> write-batches|write-logs|write-tables|read <directory> <engine>`. */
-export const damageChild = fileURLToPath(import.meta.url)
+/** Path of this script, for `node <corruptionChild> write-batches|write-logs|write-tables|read <directory> <engine>`. */
+export const corruptionChild = fileURLToPath(import.meta.url)
 
 /** What the child process found in a corrupted store. */
 export interface Findings {
@@ -11,9 +11,9 @@ export interface Findings {
   openFailure?: string
   rows: number
   /** Whether the rows are 0, 1, 2, ... without a gap. */
-  isBeginning: boolean
+  isContiguous: boolean
   wrongValues: number
-  damageReports: number
+  corruptionReports: number
   /** Number of the newest checkpoint, or the error reported by the checkpoint chain. */
   checkpoint?: number | string
 }
@@ -24,7 +24,7 @@ const ROWS = { gte: Buffer.from([1]), lt: Buffer.from([2]) }
 const CHAIN_PREFIX = Buffer.from([9])
 
 const [, script, command, directory = '', engine = ''] = process.argv
-if (script === damageChild) await run()
+if (script === corruptionChild) await run()
 
 async function run(): Promise<void> {
   const store = storeIn(directory, engine)
@@ -73,11 +73,11 @@ async function writeTables(store: KeyValueStore): Promise<void> {
 }
 
 async function readEverything(store: KeyValueStore): Promise<Findings> {
-  const findings: Findings = { rows: 0, isBeginning: true, wrongValues: 0, damageReports: 0 }
+  const findings: Findings = { rows: 0, isContiguous: true, wrongValues: 0, corruptionReports: 0 }
   try {
     await store.open()
   } catch (error) {
-    return { ...findings, openFailure: wordsOf(error), damageReports: 1 }
+    return { ...findings, openFailure: corruptionMessage(error), corruptionReports: 1 }
   }
   await walk(store, findings)
   await lookUp(store, findings)
@@ -90,12 +90,12 @@ async function walk(store: KeyValueStore, findings: Findings): Promise<void> {
   try {
     for await (const [key, value] of store.iterate(ROWS)) {
       const row = key.readUInt32BE(1)
-      if (row !== findings.rows++) findings.isBeginning = false
+      if (row !== findings.rows++) findings.isContiguous = false
       if (!value.equals(noiseOf(row))) findings.wrongValues++
     }
   } catch (error) {
-    wordsOf(error)
-    findings.damageReports++
+    corruptionMessage(error)
+    findings.corruptionReports++
   }
 }
 
@@ -105,8 +105,8 @@ async function lookUp(store: KeyValueStore, findings: Findings): Promise<void> {
       const value = await store.get(keyOf(row))
       if (value !== undefined && !value.equals(noiseOf(row))) findings.wrongValues++
     } catch (error) {
-      wordsOf(error)
-      findings.damageReports++
+      corruptionMessage(error)
+      findings.corruptionReports++
     }
   }
 }
@@ -115,12 +115,12 @@ async function openChain(store: KeyValueStore, findings: Findings): Promise<void
   try {
     findings.checkpoint = (await new CheckpointChain(CHAIN_PREFIX).open(store))?.number ?? 0
   } catch (error) {
-    findings.checkpoint = wordsOf(error)
+    findings.checkpoint = corruptionMessage(error)
   }
 }
 
 /** Corruption must be reported as a `StorageCorruptionError` with a remedy. Any other error crashes the child. */
-function wordsOf(error: unknown): string {
+function corruptionMessage(error: unknown): string {
   if (error instanceof StorageCorruptionError && /is corrupt: .*from a backup/s.test(error.message))
     return error.message
   throw error

@@ -4,14 +4,14 @@ import type { Test } from 'tap'
 import type { BindingName } from '../../../../plugins/rocksdb/bindings.js'
 import type { EngineStore } from '../../../../plugins/rocksdb/engine-store.js'
 import { type SuiteTest, testKeyValueStore } from '../../../../src/storage/testing.js'
-import { storeIn, temporaryDirectory, whyNot } from './state-stores.js'
+import { reasonToSkip, storeIn, temporaryDirectory } from './state-stores.js'
 
 /** Copied into each store of the suite, so that the binding is probed only once. */
-const VERDICTS = 'bindings.json'
+const PROBE_CACHE_FILE = 'bindings.json'
 
 /** Runs all tests of a binding. A process may use only one binding, because two RocksDB libraries crash it. */
 export async function testEngine(t: Test, name: BindingName): Promise<void> {
-  const reason = await whyNot(t, name)
+  const reason = await reasonToSkip(t, name)
   if (reason !== undefined) {
     t.comment(`SKIPPED: ${reason}`)
     t.pass(reason, { skip: reason })
@@ -25,7 +25,9 @@ export async function testEngine(t: Test, name: BindingName): Promise<void> {
     let count = 1
     testKeyValueStore(t as SuiteTest & Test, async () => {
       const directory = join(parent, `${count++}`)
-      await cp(join(parent, '0', VERDICTS), join(directory, VERDICTS), { force: true }).catch(() => {})
+      await cp(join(parent, '0', PROBE_CACHE_FILE), join(directory, PROBE_CACHE_FILE), { force: true }).catch(
+        () => {}
+      )
       const open = (): EngineStore => storeIn(directory, name)
       return {
         store: open(),

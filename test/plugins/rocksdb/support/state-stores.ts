@@ -23,14 +23,14 @@ export function storeIn(directory: string, engine: string, log: Logger = silentL
 }
 
 /** Returns the reason to skip a binding's tests on this machine, or undefined if the binding works. */
-export async function whyNot(t: Test, name: BindingName): Promise<string | undefined> {
+export async function reasonToSkip(t: Test, name: BindingName): Promise<string | undefined> {
   const installed = findInstalledBinding(bindingNamed(name)!)
   if (installed === undefined) return `${name} is not installed`
   const directory = await temporaryDirectory(t)
-  const verdict = await verifyBinding(installed, currentRuntime(), {
+  const result = await verifyBinding(installed, currentRuntime(), {
     find: async () => undefined,
     store: async () => {},
     probe: candidate => probe(candidate, directory)
   })
-  return verdict.works ? undefined : `${name} does not work here: ${verdict.why}`
+  return result.works ? undefined : `${name} does not work here: ${result.why}`
 }
