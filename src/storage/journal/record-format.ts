@@ -103,6 +103,7 @@ export class JournalRecord {
   }
 }
 
+/** The fields of a record that depend on its position in the journal. */
 export interface RecordContext {
   /** Checksum of the group's previous record. */
   readonly previous: number
@@ -171,6 +172,7 @@ export interface EntriesSummary {
   readonly terms: readonly TermRun[]
 }
 
+/** Run-length encodes the terms of consecutive entries. */
 export function termRuns(entries: readonly LogEntry[]): TermRun[] {
   const runs: TermRun[] = []
   let term = -1
@@ -182,6 +184,7 @@ export function termRuns(entries: readonly LogEntry[]): TermRun[] {
   return runs
 }
 
+/** Decodes a record's hard state, index range and terms, without the entry data. */
 export function summarizeEntries(record: Buffer): EntriesSummary {
   const at = HEADER_BYTES
   const firstIndex = record.readUIntBE(at + HARD_STATE_BYTES, 6)

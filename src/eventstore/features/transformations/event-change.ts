@@ -18,7 +18,7 @@ const FIXED_FIELDS = [
 ] as const
 
 export interface CheckedChange extends Change {
-  readonly extent: ChangeBounds
+  readonly bounds: ChangeBounds
 }
 
 /** What a stored event becomes. Without `replacement`, an `Event`, it loses payload and metadata. Throws if the change is not allowed. */
@@ -32,14 +32,14 @@ export function changeOf(token: number, stored: Buffer, replacement: Buffer | un
   const after = replacement ?? withContent(before, EMPTY_PAYLOAD)
   const event = isPositioned(stored) ? storePositioned(after) : after
   const { timestampMs } = scanEvent(after)
-  const extent = {
+  const bounds = {
     from: token,
     to: token + 1,
     growthBytes: Math.max(0, event.length + FOOTER_BYTES_PER_CHANGE - stored.length),
     eventBytesMax: event.length,
     postdated: timestampMs > scanEvent(before).timestampMs ? { token, timestampMs } : undefined
   }
-  return { token, event, extent }
+  return { token, event, bounds }
 }
 
 function checkReplacement(token: number, original: Buffer, replacement: Buffer): void {

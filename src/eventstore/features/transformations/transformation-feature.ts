@@ -104,10 +104,10 @@ export class TransformationCalls {
       checkFirst(context, requests.slice(0, ENTRY_CHANGES_MAX))
     )
     const tokens = changes.map(({ token }) => token)
-    const extent = changes.map(change => change.extent).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
+    const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
     await proposeStep(
       this.store,
-      { kind: 'change', ...expected, tokens, extent },
+      { kind: 'change', ...expected, tokens, extent: bounds },
       changes.map(({ event }) => event)
     )
     this.#throttle.charge(clock.monotonicMs() - beganMs)

@@ -14,6 +14,7 @@ export interface Transformation {
   readonly applyRequester: string
   /** Milliseconds since the epoch; −1 until it is applied. */
   readonly appliedAtMs: number
+  /** Bounds of its changes. The member name is part of the stored format, and is unrelated to the extents of a segment. */
   readonly extent: ChangeBounds
 }
 

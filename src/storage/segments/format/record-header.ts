@@ -92,6 +92,7 @@ function setU64(view: DataView, offset: number, value: number): void {
   view.setUint32(offset + 4, value % TWO_32)
 }
 
+/** Reads a big-endian u64 without a bounds check. The value must be a safe integer. */
 export function readU64(bytes: Uint8Array, offset: number): number {
   return readU32(bytes, offset) * TWO_32 + readU32(bytes, offset + 4)
 }

@@ -27,6 +27,7 @@ export interface SegmentTrailer {
   readonly indexCrc: number
 }
 
+/** Encodes a segment's block index and trailer. */
 export function encodeFooter(segment: Segment): Buffer {
   const index = segment.index!.encode()
   const trailer = Buffer.allocUnsafe(TRAILER_BYTES)

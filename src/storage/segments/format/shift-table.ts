@@ -24,12 +24,15 @@ export interface SectionRange {
   readonly bytes: number
 }
 
+/** The section that holds the number of shifts. */
 export const COUNT_RANGE: SectionRange = { offset: 0, bytes: 4 + CRC_BYTES }
 
+/** Returns the range of the directory in a table with this many shifts. */
 export function directoryRange(shifts: number): SectionRange {
   return { offset: COUNT_RANGE.bytes, bytes: Math.ceil(shifts / SHIFTS_PER_PAGE) * SHIFT_BYTES + CRC_BYTES }
 }
 
+/** Returns the range of a page in a table with this many shifts. */
 export function pageRange(shifts: number, page: number): SectionRange {
   const { offset, bytes } = directoryRange(shifts)
   const count = Math.min(SHIFTS_PER_PAGE, shifts - page * SHIFTS_PER_PAGE)
@@ -82,6 +85,7 @@ export function translatePosition(shifts: Buffer | undefined, position: number, 
   return position - readU32(shifts, at + from) + readU32(shifts, at + ShiftSide.current - from)
 }
 
+/** Builds the shift table of a rewritten segment. */
 export class ShiftTableWriter {
   /** The first shift maps 0 to 0. */
   readonly #pages = [Buffer.alloc(SHIFTS_PER_PAGE * SHIFT_BYTES)]

@@ -42,7 +42,7 @@ export class ReadCache {
   readonly files: OpenFileCache
   /**
    * Limits the reads in the thread pool, so that they never delay an fsync of the journal. Each waiting read belongs to a reader that does
-   * nothing else meanwhile, so the number of readers bounds the queue.
+   * nothing else in the meantime, so the number of readers bounds the queue.
    */
   readonly limiter: Semaphore
   readonly tails: CacheBudget

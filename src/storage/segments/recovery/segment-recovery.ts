@@ -41,6 +41,7 @@ const START: SegmentCheckpoint = { segment: 0, length: 0, nextToken: 0 }
 const INSPECTION_CONCURRENCY = 8
 const NO_FOOTER = 'it has no valid footer'
 
+/** Creates the in-memory state of an empty segment. Its file is created by the first write. */
 export function newSegment(options: SegmentFilesOptions, firstToken: number): Segment {
   const { fs, directory, suffix, cache } = options
   const segment = new Segment(fs, directory, suffix, firstToken, cache.newId())

@@ -12,7 +12,7 @@ type SegmentFileInfo = Readonly<
   Pick<Segment, 'fs' | 'path' | 'firstToken' | 'nextToken' | 'dataLength' | 'fileLength' | 'version'>
 >
 
-/** The byte range of one file that holds part of a token range. */
+/** The byte range of one file that overlaps a token range. */
 export interface FileSlice {
   readonly file: RecordFile
   readonly from: number
