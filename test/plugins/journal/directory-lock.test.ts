@@ -179,7 +179,9 @@ t.test(
       let count = 0
       const renewing = setInterval(() => renew(join(directory, 'lock'), count++), 5)
       t.teardown(() => clearInterval(renewing))
-      await t.rejects(lockOf(directory, 50).lock.acquire(), { message: /^Process \d+ on elsewhere uses/ })
+      await t.rejects(lockOf(directory, 50).lock.acquire(), {
+        message: /^Process \d+ on elsewhere is already using/
+      })
       clearInterval(renewing)
     }
   }

@@ -29,7 +29,7 @@ t.test('the newer Node is version 22 or later', { skip }, async t => {
   t.ok(Number(/^v(\d+)/.exec(stdout)?.[1]) >= 22)
 })
 
-for (const name of ['harperfast', 'classic-level', 'rocksdb', 'choosing', 'opening']) {
+for (const name of ['harperfast', 'classic-level', 'rocksdb', 'choose-binding', 'open-state-store']) {
   t.test(`the tests of ${name} pass on the newer Node`, { skip }, async t => {
     const { code, signal, output } = await run([join(here, `${name}.test.js`)])
     t.strictSame([code, signal], [0, null])

@@ -328,6 +328,6 @@ t.test('a journal in an unsupported format is rejected with a clear error and le
   file.writeNow([writer.bytes], 0)
   await file.sync()
   const before = fs.contentOf(fileName(1))
-  await t.rejects(corruptionByGroup(fs), { message: /journal format 9, this version reads 2/ })
+  await t.rejects(corruptionByGroup(fs), { message: /journal format 9, but this version reads format 2/ })
   t.same(fs.contentOf(fileName(1)), before)
 })

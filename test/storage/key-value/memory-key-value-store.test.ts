@@ -18,7 +18,9 @@ t.test('an empty or oversized key is rejected', async t => {
   await t.rejects(store.get(Buffer.alloc(0)), { message: /must not be empty/ })
   const batch = store.batch()
   t.throws(() => batch.put(Buffer.alloc(0), Buffer.from('x')), { message: /must not be empty/ })
-  t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), { message: /at most 131072 bytes, not 131073/ })
+  t.throws(() => batch.delete(Buffer.alloc(128 * 1024 + 1)), {
+    message: /must not exceed 131072 bytes, but this one has 131073/
+  })
   batch.put(Buffer.alloc(128 * 1024), Buffer.alloc(0))
 })
 

@@ -56,7 +56,7 @@ t.test(
     const other = { ...at, nextToken: at.nextToken + 1 }
     await t.rejects(reopen(disk, other), {
       name: 'StorageCorruptionError',
-      message: /ends before token 12, but the checkpoint expects 13/
+      message: /end before token 12, but the checkpoint expects 13/
     })
     await t.rejects(reopen(disk, { ...at, recordsCrc: at.recordsCrc! ^ 1 }), {
       name: 'StorageCorruptionError',
