@@ -1,5 +1,4 @@
-import type { ContextStore } from '../../src/eventstore/index.js'
-import { aggregateFeature, dcbFeature } from '../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, dcbFeature } from '../../src/eventstore/index.js'
 import { readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 

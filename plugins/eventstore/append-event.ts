@@ -1,8 +1,7 @@
 import { aggregateFeature, type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
-import type { EventServiceOptions } from './service-options.js'
-import { checkReadable } from './service-options.js'
+import { checkReadable, type EventServiceOptions } from './service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */

@@ -24,8 +24,7 @@ import {
 import { AggregateTransaction, CONFIRMED } from './append-event.js'
 import { ListEventsCall } from './list-events.js'
 import { PacedStream } from './paced-stream.js'
-import type { EventServiceOptions } from './service-options.js'
-import { checkReadable } from './service-options.js'
+import { checkReadable, type EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
 const SNAPSHOTS_PER_READ = 16

@@ -1,5 +1,4 @@
-import type { EventStore } from '../../src/eventstore/index.js'
-import { snapshotFeature } from '../../src/eventstore/index.js'
+import { type EventStore, snapshotFeature } from '../../src/eventstore/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /** Component `localEventStore` of /actuator/health. */

@@ -1,5 +1,10 @@
-import type { ContextStore, EventStore, OperationStats } from '../../src/eventstore/index.js'
-import { scheduleFeature, snapshotFeature } from '../../src/eventstore/index.js'
+import {
+  type ContextStore,
+  type EventStore,
+  type OperationStats,
+  scheduleFeature,
+  snapshotFeature
+} from '../../src/eventstore/index.js'
 import {
   counter,
   gauge,

@@ -1,5 +1,4 @@
-import type { EventStore } from '../../src/eventstore/index.js'
-import { scheduleFeature } from '../../src/eventstore/index.js'
+import { type EventStore, scheduleFeature } from '../../src/eventstore/index.js'
 import { InstructionAck } from '../../src/wire/generated/common.js'
 import { CancelScheduledEventRequest, ScheduleToken } from '../../src/wire/generated/event.js'
 import { type GrpcMethod, type GrpcService, type ServerCall, unaryMethod } from '../../src/wire/grpc/index.js'

@@ -1,8 +1,7 @@
 import type { AppendLimits, ContextStore } from '../../src/eventstore/index.js'
 import type { Clock, Measurement, ServiceRegistry, Services, Settings, Tags } from '../../src/kernel/index.js'
 import type { MemoryQuota } from '../../src/wire/grpc/index.js'
-import type { Interception } from '../../src/wire/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { type Interception, ServerError } from '../../src/wire/index.js'
 import type { ReadLimits } from './read-limits.js'
 
 /** What the gRPC services of all features share. */

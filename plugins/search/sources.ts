@@ -1,5 +1,9 @@
-import type { ContextStore } from '../../src/eventstore/index.js'
-import { aggregateFeature, dcbFeature, snapshotFeature } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  type ContextStore,
+  dcbFeature,
+  snapshotFeature
+} from '../../src/eventstore/index.js'
 import type { Scope } from '../../src/search/index.js'
 import { readEventContent, ServerError, scanEvent } from '../../src/wire/index.js'
 

@@ -10,8 +10,7 @@ import { scheduleFeature as schedules } from './features/schedules/schedule-feat
 import { snapshotFeature as snapshots } from './features/snapshots/snapshot-feature.js'
 import type { SnapshotOptions } from './features/snapshots/snapshot-state.js'
 import { streamFeature as streams } from './features/streams/stream-feature.js'
-import type { StreamOptions } from './features/streams/stream-options.js'
-import { DEFAULT_STREAM_OPTIONS } from './features/streams/stream-options.js'
+import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
 import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
 
 /** The options of the features. */

@@ -22,7 +22,7 @@ t.test('members that lose their journals in turn come back, and never use their 
     const token = await nodes.append()
     const before = nodes.network.sent.length
     const node = await nodes.start(name, disk)
-    node.eventStore.quarantineContext = async () => void t.fail('the events are to stay')
+    node.eventStore.removal.quarantineContext = async () => void t.fail('the events are to stay')
     t.equal(node.administration.isRejoining, true)
     await until('it has its roles again', () => !node.administration.isRejoining)
     await hasEvent(node, token)

@@ -19,7 +19,7 @@ t.test('a node that crashes while it gives up its founding is as new', async t =
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await until('the context is idle', () => a.eventStore.get('default').state.featureVersion >= 3)
   await a.cluster.founding.foundProvisionally(async () => {})
-  a.eventStore.quarantineContext = () => new Promise(() => {})
+  a.eventStore.removal.quarantineContext = () => new Promise(() => {})
   callFromOldCluster(a)
   await until('a is leaving', () => a.cluster.admin.membershipState?.kind === 'leaving')
   const { cluster } = await nodes.restart('a')

@@ -3,9 +3,9 @@ import { encodeEntry } from '../../src/eventstore/core/entry.js'
 import { encodeOrdered } from '../../src/eventstore/core/state/keys.js'
 import { DcbEntry } from '../../src/eventstore/features/dcb/dcb-entries.js'
 import { RetentionEntry } from '../../src/eventstore/features/retention/retention-entries.js'
-import type { ContextStore } from '../../src/eventstore/index.js'
 import {
   aggregateFeature,
+  type ContextStore,
   dcbFeature,
   retentionFeature,
   snapshotFeature

@@ -16,8 +16,8 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     await node.eventStore.checkpointer.run()
     await node.store.feature(aggregateFeature).append([event('a', EVENTS)])
     const { eventStore } = node
-    const erase = eventStore.eraseContext.bind(eventStore)
-    eventStore.eraseContext = context => {
+    const erase = eventStore.removal.eraseContext.bind(eventStore.removal)
+    eventStore.removal.eraseContext = context => {
       fs.stopAfter(operations)
       return erase(context)
     }

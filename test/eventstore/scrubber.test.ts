@@ -1,6 +1,5 @@
 import t from 'tap'
-import type { EventStore } from '../../src/eventstore/index.js'
-import { aggregateFeature } from '../../src/eventstore/index.js'
+import { aggregateFeature, type EventStore } from '../../src/eventstore/index.js'
 import type { ManualClock } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'

@@ -1,7 +1,12 @@
 import type { Cluster, ClusterAdministration } from '../../src/cluster/index.js'
 import { Consensus } from '../../src/consensus/index.js'
-import type { ContextStore, EventStore, EventStoreOptions } from '../../src/eventstore/index.js'
-import { aggregateFeature, assembleEventStore } from '../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  assembleEventStore,
+  type ContextStore,
+  type EventStore,
+  type EventStoreOptions
+} from '../../src/eventstore/index.js'
 import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import { type FileSystem, Journal, type KeyValueStore } from '../../src/storage/index.js'
 import { Event } from '../../src/wire/generated/event.js'

@@ -1,12 +1,14 @@
 import type { CommittedEntry, GroupPosition, StateMachine, StateSource } from '../../src/consensus/index.js'
 import { builtInFeatures } from '../../src/eventstore/assemble.js'
-import type { WiredFeature } from '../../src/eventstore/core/feature-set.js'
-import { FeatureSet } from '../../src/eventstore/core/feature-set.js'
+import { FeatureSet, type WiredFeature } from '../../src/eventstore/core/feature-set.js'
 import type { StateSchema } from '../../src/eventstore/core/state-schema.js'
-import type { ContextStore, EventStore, EventStoreOptions, Sequencer } from '../../src/eventstore/index.js'
 import {
   aggregateFeature,
   assembleEventStore,
+  type ContextStore,
+  type EventStore,
+  type EventStoreOptions,
+  type Sequencer,
   scheduleFeature,
   snapshotFeature,
   streamFeature
@@ -187,7 +189,7 @@ export class Member {
   }
 
   deleteContext(): Promise<void> {
-    return this.eventStore.eraseContext(DEFINITION)
+    return this.eventStore.removal.eraseContext(DEFINITION)
   }
 
   close(): Promise<void> {

@@ -1,7 +1,6 @@
 import t from 'tap'
 import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
-import type { StateRange } from '../../src/eventstore/core/transfer/manifest.js'
-import { decodeHave, encodeHave } from '../../src/eventstore/core/transfer/manifest.js'
+import { decodeHave, encodeHave, type StateRange } from '../../src/eventstore/core/transfer/manifest.js'
 import { decodePiece, encodePiece, PIECE_BYTES_MAX } from '../../src/eventstore/core/transfer/pieces.js'
 import { StateStaging } from '../../src/eventstore/core/transfer/state-staging.js'
 import { absoluteKey, relativeKey, StateWalk } from '../../src/eventstore/core/transfer/state-walk.js'

@@ -1,11 +1,14 @@
 import { BinaryWriter } from '@bufbuild/protobuf/wire'
-import type { ContextStore, EventStore, KeyedSnapshot } from '../../../src/eventstore/index.js'
-import { keyedSnapshotFeature } from '../../../src/eventstore/index.js'
+import {
+  type ContextStore,
+  type EventStore,
+  type KeyedSnapshot,
+  keyedSnapshotFeature
+} from '../../../src/eventstore/index.js'
 import { type GrpcMethod, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { FieldReader, GrpcStatus, ServerError } from '../../../src/wire/index.js'
 import { PacedStream } from '../paced-stream.js'
-import type { EventServiceOptions } from '../service-options.js'
-import { checkReadable } from '../service-options.js'
+import { checkReadable, type EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY = Buffer.alloc(0)

@@ -1,5 +1,10 @@
-import type { ContextStore, DcbOptions, EventStore } from '../../../src/eventstore/index.js'
-import { dcbFeature, EventStoreToken } from '../../../src/eventstore/index.js'
+import {
+  type ContextStore,
+  type DcbOptions,
+  dcbFeature,
+  type EventStore,
+  EventStoreToken
+} from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Settings, type Tags } from '../../../src/kernel/index.js'
 import { GrpcService } from '../../../src/wire/grpc/index.js'
 import type { EventServiceOptions, FeatureSetup } from '../service-options.js'

@@ -11,8 +11,7 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
-import type { EventServiceOptions } from '../service-options.js'
-import { checkReadable } from '../service-options.js'
+import { checkReadable, type EventServiceOptions } from '../service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
 /** The condition and the mark of a repeat may each come in a message without events. */

@@ -1,5 +1,9 @@
-import type { StreamOptions } from '../../../src/eventstore/index.js'
-import { EventSelector, EventStoreToken, StreamStatistics } from '../../../src/eventstore/index.js'
+import {
+  EventSelector,
+  EventStoreToken,
+  type StreamOptions,
+  StreamStatistics
+} from '../../../src/eventstore/index.js'
 import type { Services, Settings } from '../../../src/kernel/index.js'
 import { GrpcService, LocalCallRoutes } from '../../../src/wire/grpc/index.js'
 import type { FeatureSetup } from '../service-options.js'

@@ -1,5 +1,4 @@
-import type { Consumer, ContextStore } from '../../../src/eventstore/index.js'
-import { streamFeature } from '../../../src/eventstore/index.js'
+import { type Consumer, type ContextStore, streamFeature } from '../../../src/eventstore/index.js'
 import { type Open, StreamRequest } from '../../../src/wire/generated/persistent-streams.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, ServerError } from '../../../src/wire/index.js'

@@ -1,5 +1,9 @@
-import type { EventStore, StreamStatus as Status, StreamCalls } from '../../../src/eventstore/index.js'
-import { streamFeature } from '../../../src/eventstore/index.js'
+import {
+  type EventStore,
+  type StreamStatus as Status,
+  type StreamCalls,
+  streamFeature
+} from '../../../src/eventstore/index.js'
 import { withTimeout } from '../../../src/kernel/index.js'
 import {
   CreateResult,
@@ -11,8 +15,8 @@ import {
   StreamStatus,
   UpdateStreamRequest
 } from '../../../src/wire/generated/persistent-streams.js'
-import type { FinalResponses } from '../../../src/wire/grpc/index.js'
 import {
+  type FinalResponses,
   type GrpcMethod,
   type GrpcService,
   listMethod,

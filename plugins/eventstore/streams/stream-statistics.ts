@@ -1,5 +1,4 @@
-import type { ContextStore, PersistentStream } from '../../../src/eventstore/index.js'
-import { streamFeature } from '../../../src/eventstore/index.js'
+import { type ContextStore, type PersistentStream, streamFeature } from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
 /** The metrics of a context with persistent streams. Only its leader has them, so that each series exists once in a cluster. */

@@ -1,5 +1,8 @@
-import type { ChangeRequest, ContextStore } from '../../../src/eventstore/index.js'
-import { transformationFeature } from '../../../src/eventstore/index.js'
+import {
+  type ChangeRequest,
+  type ContextStore,
+  transformationFeature
+} from '../../../src/eventstore/index.js'
 import { TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../../src/wire/index.js'

@@ -1,7 +1,8 @@
-import type { ContextStore, TransformationSummary } from '../../../src/eventstore/index.js'
 import {
+  type ContextStore,
   EventStoreToken,
   TransformationStatistics,
+  type TransformationSummary,
   transformationFeature
 } from '../../../src/eventstore/index.js'
 import { gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'

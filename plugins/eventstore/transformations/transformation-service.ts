@@ -1,5 +1,4 @@
-import type { ChangeRequest, EventStore } from '../../../src/eventstore/index.js'
-import { transformationFeature } from '../../../src/eventstore/index.js'
+import { type ChangeRequest, type EventStore, transformationFeature } from '../../../src/eventstore/index.js'
 import {
   ApplyTransformationRequest,
   StartTransformationRequest,

@@ -1,5 +1,4 @@
-import type { EventStore } from '../../eventstore/index.js'
-import { transformationFeature } from '../../eventstore/index.js'
+import { type EventStore, transformationFeature } from '../../eventstore/index.js'
 import type { FailingChange } from '../rpc/protocol.js'
 
 /** The contexts in which this node's work on a transformation keeps failing, or has been waiting for long. */

@@ -1,14 +1,12 @@
 import type { EventStore } from '../../eventstore/index.js'
-import type { Logger } from '../../kernel/index.js'
-import { reasonOf } from '../../kernel/index.js'
+import { type Logger, reasonOf } from '../../kernel/index.js'
 import type { PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import { ClusterRpc } from '../rpc/protocol.js'
-import type { RecoveryFile } from './recovery-file.js'
-import { isSameNodeAddress } from './recovery-file.js'
+import { isSameNodeAddress, type RecoveryFile } from './recovery-file.js'
 
 export interface RelocationOptions {
   readonly recoveryFile?: RecoveryFile | undefined

@@ -1,7 +1,6 @@
 import type { Consensus } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
-import type { Clock } from '../../kernel/index.js'
-import { formatList } from '../../kernel/index.js'
+import { type Clock, formatList } from '../../kernel/index.js'
 import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'

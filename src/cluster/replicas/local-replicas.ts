@@ -410,13 +410,17 @@ export class LocalReplicas {
     const hadState = replica.phase !== 'files'
     if (hadState) replica.phase = 'removing'
     const mayBeUnmounted = action.kind === 'erase' && hadState && (await eventStore.files.isMissing(context))
-    if (action.kind === 'erase') await eventStore.eraseContext(context)
-    else if (action.kind === 'preserve') await eventStore.preserveContext(context)
-    else if (action.kind === 'discardState') await eventStore.discardState(id)
+    if (action.kind === 'erase') await eventStore.removal.eraseContext(context)
+    else if (action.kind === 'preserve') await eventStore.removal.preserveContext(context)
+    else if (action.kind === 'discardState') await eventStore.removal.discardState(id)
     else if (action.kind === 'quarantine') {
       const others = metadata().nodes.filter(({ name }) => name !== ownName())
       const peers = others.map(({ internalHost: host, internalPort: port }) => ({ host, port }))
-      await eventStore.quarantineContext(context, { reason: action.reason, member: replica.member, peers })
+      await eventStore.removal.quarantineContext(context, {
+        reason: action.reason,
+        member: replica.member,
+        peers
+      })
     }
     this.#replicas.delete(id)
     if (mayBeUnmounted) this.#unclaimed.watch(context.directory)

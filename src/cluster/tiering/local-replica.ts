@@ -1,9 +1,10 @@
 import type { GroupRole, Member, Membership } from '../../consensus/index.js'
-import type { RetentionProgress, TransformationProgress } from '../../eventstore/index.js'
 import {
   type ContextStore,
+  type RetentionProgress,
   retentionFeature,
   subtractRanges,
+  type TransformationProgress,
   transformationFeature
 } from '../../eventstore/index.js'
 import type { SegmentSummary } from '../../storage/index.js'

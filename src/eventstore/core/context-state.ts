@@ -1,6 +1,5 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import type { BeforeRead } from '../../storage/index.js'
-import { type EventSegments, StorageFullError } from '../../storage/index.js'
+import { type BeforeRead, type EventSegments, StorageFullError } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 import { decodeEntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'

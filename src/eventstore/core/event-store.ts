@@ -8,7 +8,6 @@ import {
   protectEventFiles,
   ReadCache,
   StorageCorruptionError,
-  StorageFullError,
   StorageIoError,
   UnreadableSegmentError
 } from '../../storage/index.js'
@@ -22,15 +21,13 @@ import type { ContextDefinition, CoreOptions, CorePorts, EventStorePorts } from 
 import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
 import { Integrity } from './integrity/integrity.js'
-import { preserve } from './preserved/preserve.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { claimUnknownDirectory, mayBeUnmounted, requireNoEvents } from './recovery/directory-checks.js'
 import { pairWithLog } from './recovery/log-pairing.js'
-import { replayOnly } from './recovery/replay-only.js'
+import { ContextRemoval } from './removal/context-removal.js'
 import { Quarantine, quarantineFiles } from './removal/quarantine.js'
-import { type QuarantinedRemoval, ReplicaFiles } from './removal/replica-files.js'
-import { readLabel } from './removal/replica-label.js'
+import { ReplicaFiles } from './removal/replica-files.js'
 import { ResidueEraser } from './removal/residue-eraser.js'
 import { SpareSegments } from './removal/spare-segments.js'
 import { RunningContext } from './running-context.js'
@@ -55,6 +52,7 @@ export class EventStore {
   readonly spare: SpareSegments
   /** The files of replicas that do not run. */
   readonly files: ReplicaFiles
+  readonly removal: ContextRemoval
   readonly erasure: ResidueEraser
   readonly unavailable: UnavailableContexts
   /** While this is set, all contexts refuse writes with it as the reason. */
@@ -123,6 +121,19 @@ export class EventStore {
       spare: this.spare
     })
     this.erasure = new ResidueEraser({ ...ports, checkpointer, isCopying: () => this.#isCopying })
+    this.removal = new ContextRemoval({
+      ports,
+      checkpointer,
+      files: this.files,
+      erasure: this.erasure,
+      unavailable: this.unavailable,
+      purger: this.#purger,
+      running: definition => this.#running(definition),
+      hasFailed: definition => this.hasFailed(definition),
+      hasState: group => this.#hasState(group),
+      openContext: (definition, replaying) => this.#openContext(definition, replaying),
+      closeContext: (definition, stopGroup) => this.closeContext(definition, stopGroup)
+    })
   }
 
   /** Opens the state of the last checkpoint. Returns the checkpoint of each group. */
@@ -206,45 +217,6 @@ export class EventStore {
       )
     store.options.dcb = true
     await store.read(state => state.contextConverted())
-  }
-
-  /**
-   * Carries out an operator's order to delete a context: destroys its files, its log and its keys, and then erases
-   * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
-   * Like the other removals, this can be repeated after a failure or a crash.
-   */
-  async eraseContext(definition: ContextDefinition): Promise<void> {
-    const isCertain = await this.#ownsFiles(definition)
-    await this.#remove(definition, () => this.files.erase(definition, isCertain))
-  }
-
-  /** Removes a context, and leaves all its data in its directory, as a preserved store. */
-  async preserveContext(definition: ContextDefinition): Promise<void> {
-    await this.#halt(definition)
-    await this.files.requireMounted(definition)
-    if (this.hasFailed(definition)) await this.#writeOutLog(definition, 0)
-    const { checkpointer, ports } = this
-    await preserve(definition, { ...ports, ...(await this.files.locate(definition)), checkpointer })
-    await this.#remove(definition, () => this.files.keepPreserved(definition))
-  }
-
-  /** Removes a context, and moves its data to quarantine. */
-  async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
-    const isCertain = await this.#ownsFiles(definition)
-    await this.#halt(definition)
-    if (removal.reason === 'superseded') await this.files.requireMounted(definition)
-    await this.#writeOutLog(definition).catch((error: unknown) => {
-      // Unless the replica is superseded, its group has every committed entry.
-      if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
-    })
-    await this.#remove(definition, await this.files.prepareQuarantine(definition, { ...removal, isCertain }))
-  }
-
-  /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
-  async discardState(contextId: number): Promise<void> {
-    await this.erasure.after(contextId, `with id ${contextId}`, () =>
-      this.#removeState({ contextId, group: contextId }, async () => {})
-    )
   }
 
   /** Returns a log index up to which nothing was stored in a context, as of a fresh checkpoint; undefined if something was. */
@@ -374,25 +346,6 @@ export class EventStore {
     return this.#pinned.size > 0 || [...this.#open.values()].some(({ transfer }) => transfer.isRunning)
   }
 
-  /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
-  async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
-    const { group } = definition
-    const { recoveredLog: found } = this.ports.sequencer
-    if (
-      found === undefined ||
-      this.unavailable.is('damaged', definition) ||
-      this.checkpointer.isBeingRemoved(group)
-    )
-      return
-    if (found.lastIndex(group) <= (this.checkpointer.newest(group)?.position.index ?? 0)) return
-    try {
-      const open = await this.#openContext(definition, { ...this.ports, sequencer: replayOnly(found, upTo) })
-      await open.state.syncEvents().finally(() => open.close())
-    } catch (error) {
-      if (!(error instanceof StorageCorruptionError)) throw error
-    }
-  }
-
   async #openContext(definition: ContextDefinition, ports = this.ports): Promise<RunningContext> {
     const options = {
       definition,
@@ -425,56 +378,11 @@ export class EventStore {
     return open?.group === group ? open : undefined
   }
 
-  /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
-  async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
-    if (this.#running(definition) !== undefined) return true
-    const { group, contextId, cluster } = definition
-    const label = await readLabel(await this.files.locate(definition))
-    const isLabelled = label?.contextId === contextId && label.cluster === cluster
-    return isLabelled && (this.#hasState(group) || !this.unavailable.is('damaged', definition))
-  }
-
   #hasState(group: number): boolean {
     return (
       this.checkpointer.newest(group) !== undefined ||
       (this.ports.sequencer.recoveredLog?.lastIndex(group) ?? 1) > 0
     )
-  }
-
-  /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
-  async #halt(definition: ContextDefinition): Promise<void> {
-    const { group } = definition
-    const { sequencer } = this.ports
-    const open = this.#running(definition)
-    open?.store.closeStreams()
-    if (open !== undefined) await this.checkpointer.reach(group, sequencer.applied(group).index)
-    await this.closeContext(definition, async () => sequencer.halt?.(group))
-    const newest = this.checkpointer.newest(group)
-    if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
-  }
-
-  async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    // Also if the context lives on: it may be deleted at a time when this node is in no cluster, and then no order reaches the remains.
-    await this.erasure.after(definition.contextId, definition.name, async () => {
-      this.#running(definition)?.store.closeStreams()
-      await this.closeContext(definition, async () => this.ports.sequencer.halt?.(definition.group))
-      await this.files.returnUnused(definition)
-      await this.#removeState(definition, disposeOfFiles)
-    })
-    this.unavailable.clear(definition)
-  }
-
-  async #removeState(
-    { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
-    disposeOfFiles: () => Promise<void>
-  ): Promise<void> {
-    const { sequencer } = this.ports
-    // Without this mark, a start after a crash would find a state whose log is lost.
-    if (this.#hasState(group)) await this.checkpointer.beginRemoval(group)
-    sequencer.remove(group)
-    await disposeOfFiles()
-    await this.#purger.purgeContext(contextId)
-    this.checkpointer.remove(group)
   }
 
   /** Ends the calls of a context at once. The cluster then closes it, and tries to reopen it. */

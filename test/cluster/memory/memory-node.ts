@@ -6,8 +6,7 @@ import {
   type NodeDescription
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
-import type { EventStore } from '../../../src/eventstore/index.js'
-import { assembleEventStore } from '../../../src/eventstore/index.js'
+import { assembleEventStore, type EventStore } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import type { PeerAddress, PeerHandshake, PeerInfo, PeerLink } from '../../../src/peers/index.js'
 import { Journal } from '../../../src/storage/index.js'

@@ -159,9 +159,9 @@ t.test('no power cut during a removal loses a file', async t => {
     const tiered = await filled(t, { a: 'PRIMARY', b: 'PASSIVE_BACKUP' })
     const { disk, eventStore } = tiered.nodes.node('b')
     corrupt(tiered.nodes.node('a').disk)
-    const quarantine = eventStore.quarantineContext.bind(eventStore)
+    const quarantine = eventStore.removal.quarantineContext.bind(eventStore.removal)
     const outcome = new Promise<boolean>(resolve => {
-      eventStore.quarantineContext = async (...args) => {
+      eventStore.removal.quarantineContext = async (...args) => {
         disk.fs.stopAfter(operations)
         await quarantine(...args).then(
           () => resolve(true),

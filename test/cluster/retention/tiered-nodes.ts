@@ -1,7 +1,6 @@
 import type { Test } from 'tap'
 import { DELETES_LAST_COPY, RETENTION_TIME } from '../../../src/cluster/index.js'
-import type { ContextStore } from '../../../src/eventstore/index.js'
-import { aggregateFeature, retentionFeature } from '../../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, retentionFeature } from '../../../src/eventstore/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import { scanEvent } from '../../../src/wire/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'

@@ -1,6 +1,5 @@
 import t from 'tap'
-import type { ContextStore } from '../../../src/eventstore/index.js'
-import { dcbFeature } from '../../../src/eventstore/index.js'
+import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { StorageFullError } from '../../../src/storage/index.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'

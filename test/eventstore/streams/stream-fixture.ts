@@ -3,8 +3,12 @@ import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { OpenStreamCall } from '../../../plugins/eventstore/streams/open-stream-call.js'
 import { DEFAULT_STREAM_OPTIONS } from '../../../src/eventstore/features/streams/stream-options.js'
 import { STREAM_FEATURE_VERSION } from '../../../src/eventstore/features/streams/stream-state.js'
-import type { ContextStore, StreamOptions } from '../../../src/eventstore/index.js'
-import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  type ContextStore,
+  type StreamOptions,
+  streamFeature
+} from '../../../src/eventstore/index.js'
 import type { InitializationProperties } from '../../../src/wire/generated/persistent-streams.js'
 import { Caller } from '../../peers/caller.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'

@@ -1,5 +1,4 @@
-import type { ContextStore } from '../../../src/eventstore/index.js'
-import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, transformationFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { Event } from '../../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'

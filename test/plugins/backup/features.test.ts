@@ -1,9 +1,9 @@
 import t, { type Test } from 'tap'
 import { verifyCommand } from '../../../plugins/backup/commands/verify-command.js'
 import { restoreIntoCluster } from '../../../plugins/backup/restore-into-cluster.js'
-import type { ContextStore } from '../../../src/eventstore/index.js'
 import {
   aggregateFeature,
+  type ContextStore,
   dcbFeature,
   keyedSnapshotFeature,
   scheduleFeature,

@@ -1,6 +1,11 @@
 import type { Consensus, GroupPosition, StateMachine } from '../../../src/consensus/index.js'
-import type { ContextStore, EventStore, Sequencer } from '../../../src/eventstore/index.js'
-import { aggregateFeature, assembleEventStore } from '../../../src/eventstore/index.js'
+import {
+  aggregateFeature,
+  assembleEventStore,
+  type ContextStore,
+  type EventStore,
+  type Sequencer
+} from '../../../src/eventstore/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import type { KeyValueStore, LogStorage } from '../../../src/storage/index.js'
 import { TAG_LIMITS } from '../../support/tag-limits.js'

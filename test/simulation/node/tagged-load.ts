@@ -1,6 +1,5 @@
 import assert from 'node:assert'
-import type { ContextStore } from '../../../src/eventstore/index.js'
-import { dcbFeature } from '../../../src/eventstore/index.js'
+import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
 import { PlainStore } from '../../eventstore/dcb/plain-store.js'
 import { type PlainSelection, tagsRequest } from '../../support/dcb-messages.js'

@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import type { Logger } from '../../../kernel/index.js'
-import type { KeyValueBatch } from '../../../storage/index.js'
 import {
   findUncheckpointedTransactions,
+  type KeyValueBatch,
   type KeyValueStore,
   parseSegmentFileName,
   REJOIN_ADVICE,

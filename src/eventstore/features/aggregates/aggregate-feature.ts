@@ -1,8 +1,7 @@
 import { checkEvents, markSnapshot } from '../../../wire/index.js'
 import { checkAggregates, checkSize, mayExist } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
-import type { StoreCore } from '../../core/feature.js'
-import { defineFeature } from '../../core/feature.js'
+import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { Caller } from '../../core/read/pace.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
@@ -11,11 +10,9 @@ import {
   firstRemainingSequence,
   readAggregateEvents
 } from './aggregate-reader.js'
-import type { AggregateStateNeeds } from './aggregate-state.js'
-import { AggregateState, CONVERTED, classicEndAt } from './aggregate-state.js'
+import { AggregateState, type AggregateStateNeeds, CONVERTED, classicEndAt } from './aggregate-state.js'
 import { AggregateEntry, appendOf, encodeAppendEntry } from './append-entry.js'
-import type { ConditionalAppender } from './positioned-append.js'
-import { PositionedAppend } from './positioned-append.js'
+import { type ConditionalAppender, PositionedAppend } from './positioned-append.js'
 import { invalidSequence, type Reserved, SequenceCheck } from './sequence-check.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 

@@ -2,10 +2,8 @@ import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../.
 import { type AppendLimits, checkSize } from '../../core/append/append-limits.js'
 import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import type { Condition } from '../../core/tags/criteria.js'
-import { readSelection } from '../../core/tags/criteria.js'
-import type { DcbOptions } from './tag-limits.js'
-import { checkTagged } from './tag-limits.js'
+import { type Condition, readSelection } from '../../core/tags/criteria.js'
+import { checkTagged, type DcbOptions } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto: only nodes send it. */
 const RequestField = { condition: 10, event: 18, repeatedFrom: 80_000 } as const

@@ -7,12 +7,17 @@ import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore } from '../../core/feature.js'
 import { Cost, Pace } from '../../core/read/pace.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
-import type { Checked, DeletedEvents } from '../../core/tags/criteria.js'
-import { type Criteria, matches, readSelection, type Selection } from '../../core/tags/criteria.js'
+import {
+  type Checked,
+  type Criteria,
+  type DeletedEvents,
+  matches,
+  readSelection,
+  type Selection
+} from '../../core/tags/criteria.js'
 import { DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
-import type { AppliedTransformations } from './index/index-versions.js'
-import { IndexVersions } from './index/index-versions.js'
+import { type AppliedTransformations, IndexVersions } from './index/index-versions.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
 import { keysWithValue } from './tag-keys.js'

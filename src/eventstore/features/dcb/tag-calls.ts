@@ -6,8 +6,7 @@ import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
 import { eventAt } from './match-reader.js'
-import type { DcbOptions } from './tag-limits.js'
-import { checkTagged } from './tag-limits.js'
+import { checkTagged, type DcbOptions } from './tag-limits.js'
 
 /** dcb.proto: protobuf tag of the field `sequence` in all three requests. */
 const SEQUENCE = 8

@@ -1,5 +1,6 @@
 import { checkMessage, DCB_EVENT_SHAPE, FieldReader, ServerError } from '../../../wire/index.js'
 import { TaggedEventField, tagBytes } from '../../core/tags/terms.js'
+
 export interface DcbOptions {
   /** myelin.dcb.max-tags-per-event */
   readonly eventTagsMax: number

@@ -1,7 +1,6 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
-import type { FoundEvent } from '../../core/tags/criteria.js'
-import { type Criteria, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
+import { type Criteria, type FoundEvent, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
 import { type Term, termsOf } from '../../core/tags/terms.js'
 import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
 import { possibleIn, SourceSearch } from './index/source-search.js'

@@ -1,13 +1,11 @@
 import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
 import { checkSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import type { StateCore, StoreCore } from '../../core/feature.js'
-import { defineFeature } from '../../core/feature.js'
+import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { encodeSequence, idOf, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
-import type { KeyedSnapshot } from './keyed-snapshot-state.js'
-import { KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
+import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
 /** After a larger snapshot, the next one is read alone. */

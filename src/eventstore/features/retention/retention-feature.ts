@@ -1,6 +1,5 @@
 import { encodeEntry } from '../../core/entry.js'
-import type { StoreCore } from '../../core/feature.js'
-import { defineFeature } from '../../core/feature.js'
+import { defineFeature, type StoreCore } from '../../core/feature.js'
 import { encodeOrdered } from '../../core/state/keys.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { SavedFeatures } from '../../core/state-schema.js'
@@ -13,8 +12,13 @@ import {
   RetentionEntry,
   type TimeMark
 } from './retention-entries.js'
-import type { RetentionStateNeeds } from './retention-state.js'
-import { deletedWithoutTrace, RetentionKey, RetentionState, type SavedRetention } from './retention-state.js'
+import {
+  deletedWithoutTrace,
+  RetentionKey,
+  RetentionState,
+  type RetentionStateNeeds,
+  type SavedRetention
+} from './retention-state.js'
 
 const NAME = 'retention'
 

@@ -1,14 +1,18 @@
 import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
 import { checkAggregate, checkSize, mayExist } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
-import type { StoreCore } from '../../core/feature.js'
-import { defineFeature } from '../../core/feature.js'
+import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import type { SnapshotOptions, SnapshotStateNeeds } from './snapshot-state.js'
-import { CHECK_IN_ENTRY, invalidSnapshot, SnapshotEntry, SnapshotState } from './snapshot-state.js'
-import type { SnapshotRange, StoredSnapshot } from './snapshot-store.js'
-import { SnapshotKey } from './snapshot-store.js'
+import {
+  CHECK_IN_ENTRY,
+  invalidSnapshot,
+  SnapshotEntry,
+  type SnapshotOptions,
+  SnapshotState,
+  type SnapshotStateNeeds
+} from './snapshot-state.js'
+import { SnapshotKey, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
 export interface SnapshotNeeds {
   readonly options: SnapshotOptions

@@ -1,7 +1,6 @@
 import { sleep, type Throttle, token } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
-import type { StateCore, StoreCore } from '../../core/feature.js'
-import { defineFeature } from '../../core/feature.js'
+import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { type CheckedChange, changeOf } from './event-change.js'
@@ -15,8 +14,11 @@ import {
   type Transformation
 } from './transformation.js'
 import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
-import type { TransformationStateNeeds } from './transformation-state.js'
-import { type SavedTransformations, TransformationState } from './transformation-state.js'
+import {
+  type SavedTransformations,
+  TransformationState,
+  type TransformationStateNeeds
+} from './transformation-state.js'
 import { TransformationKey } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
 

@@ -10,8 +10,7 @@ import {
   type NodeDescription
 } from '../../../../src/cluster/index.js'
 import { Consensus } from '../../../../src/consensus/index.js'
-import type { EventStore } from '../../../../src/eventstore/index.js'
-import { assembleEventStore } from '../../../../src/eventstore/index.js'
+import { assembleEventStore, type EventStore } from '../../../../src/eventstore/index.js'
 import { settingsFrom } from '../../../../src/kernel/config/index.js'
 import type { Settings } from '../../../../src/kernel/index.js'
 import { type FileSystem, Journal } from '../../../../src/storage/index.js'

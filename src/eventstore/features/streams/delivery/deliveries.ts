@@ -4,8 +4,7 @@ import { notServedHere, unknownStream } from '../stream-errors.js'
 import type { StreamOptions } from '../stream-options.js'
 import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
-import type { DeliveryNeeds } from './delivery.js'
-import { Delivery } from './delivery.js'
+import { Delivery, type DeliveryNeeds } from './delivery.js'
 
 /** The streams of a context that have clients. None of this is replicated: it ends with the leadership, and clients come again. */
 export class Deliveries implements DeliveryNeeds {

@@ -4,11 +4,9 @@ import { encodeMessage, ServerError } from '../../../../wire/index.js'
 import { quoted } from '../stream-errors.js'
 import { type StreamRecord, withProgress } from '../stream-record.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
-import type { FeedNeeds } from './feed.js'
-import { Feed } from './feed.js'
+import { Feed, type FeedNeeds } from './feed.js'
 import { Lease } from './lease.js'
-import type { ProgressWriterNeeds } from './progress-writer.js'
-import { ProgressWriter } from './progress-writer.js'
+import { ProgressWriter, type ProgressWriterNeeds } from './progress-writer.js'
 import { spread } from './spread.js'
 
 export type DeliveryNeeds = FeedNeeds &

@@ -1,0 +1,146 @@
+import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
+import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import type { ContextDefinition, CorePorts } from '../event-store-options.js'
+import { preserve } from '../preserved/preserve.js'
+import { replayOnly } from '../recovery/replay-only.js'
+import type { RunningContext } from '../running-context.js'
+import type { KeySpacePurger } from '../state/purge.js'
+import type { UnavailableContexts } from '../unavailable-contexts.js'
+import type { QuarantinedRemoval, ReplicaFiles } from './replica-files.js'
+import { readLabel } from './replica-label.js'
+import type { ResidueEraser } from './residue-eraser.js'
+
+/** What a removal needs from the event store of the node. */
+export interface ContextRemovalNeeds {
+  readonly ports: CorePorts
+  readonly checkpointer: Checkpointer
+  readonly files: ReplicaFiles
+  readonly erasure: ResidueEraser
+  readonly unavailable: UnavailableContexts
+  readonly purger: KeySpacePurger
+  running(definition: ContextDefinition): Pick<RunningContext, 'store'> | undefined
+  hasFailed(definition: ContextDefinition): boolean
+  hasState(group: number): boolean
+  /** Opens a context with these ports, without serving it. */
+  openContext(
+    definition: ContextDefinition,
+    ports: CorePorts
+  ): Promise<Pick<RunningContext, 'state' | 'close'>>
+  closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
+}
+
+/** Removes the replica of a context from this node. The methods differ in what becomes of its data (ADR 25). */
+export class ContextRemoval {
+  constructor(private readonly needs: ContextRemovalNeeds) {}
+
+  /**
+   * Carries out an operator's order to delete a context: destroys its files, its log and its keys, and then erases
+   * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
+   * Like the other removals, this can be repeated after a failure or a crash.
+   */
+  async eraseContext(definition: ContextDefinition): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#remove(definition, () => this.needs.files.erase(definition, isCertain))
+  }
+
+  /** Removes a context, and leaves all its data in its directory, as a preserved store. */
+  async preserveContext(definition: ContextDefinition): Promise<void> {
+    await this.#halt(definition)
+    await this.needs.files.requireMounted(definition)
+    if (this.needs.hasFailed(definition)) await this.#writeOutLog(definition, 0)
+    const { checkpointer, ports } = this.needs
+    await preserve(definition, { ...ports, ...(await this.needs.files.locate(definition)), checkpointer })
+    await this.#remove(definition, () => this.needs.files.keepPreserved(definition))
+  }
+
+  /** Removes a context, and moves its data to quarantine. */
+  async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
+    const isCertain = await this.#ownsFiles(definition)
+    await this.#halt(definition)
+    if (removal.reason === 'superseded') await this.needs.files.requireMounted(definition)
+    await this.#writeOutLog(definition).catch((error: unknown) => {
+      // Unless the replica is superseded, its group has every committed entry.
+      if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
+    })
+    await this.#remove(
+      definition,
+      await this.needs.files.prepareQuarantine(definition, { ...removal, isCertain })
+    )
+  }
+
+  /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
+  async discardState(contextId: number): Promise<void> {
+    await this.needs.erasure.after(contextId, `with id ${contextId}`, () =>
+      this.#removeState({ contextId, group: contextId }, async () => {})
+    )
+  }
+
+  /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
+  async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
+    const { group } = definition
+    const { recoveredLog: found } = this.needs.ports.sequencer
+    if (
+      found === undefined ||
+      this.needs.unavailable.is('damaged', definition) ||
+      this.needs.checkpointer.isBeingRemoved(group)
+    )
+      return
+    if (found.lastIndex(group) <= (this.needs.checkpointer.newest(group)?.position.index ?? 0)) return
+    try {
+      const open = await this.needs.openContext(definition, {
+        ...this.needs.ports,
+        sequencer: replayOnly(found, upTo)
+      })
+      await open.state.syncEvents().finally(() => open.close())
+    } catch (error) {
+      if (!(error instanceof StorageCorruptionError)) throw error
+    }
+  }
+
+  /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
+  async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
+    if (this.needs.running(definition) !== undefined) return true
+    const { group, contextId, cluster } = definition
+    const label = await readLabel(await this.needs.files.locate(definition))
+    const isLabelled = label?.contextId === contextId && label.cluster === cluster
+    return isLabelled && (this.needs.hasState(group) || !this.needs.unavailable.is('damaged', definition))
+  }
+
+  /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
+  async #halt(definition: ContextDefinition): Promise<void> {
+    const { group } = definition
+    const { sequencer } = this.needs.ports
+    const open = this.needs.running(definition)
+    open?.store.closeStreams()
+    if (open !== undefined) await this.needs.checkpointer.reach(group, sequencer.applied(group).index)
+    await this.needs.closeContext(definition, async () => sequencer.halt?.(group))
+    const newest = this.needs.checkpointer.newest(group)
+    if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
+  }
+
+  async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
+    // Also if the context lives on: it may be deleted at a time when this node is in no cluster, and then no order reaches the remains.
+    await this.needs.erasure.after(definition.contextId, definition.name, async () => {
+      this.needs.running(definition)?.store.closeStreams()
+      await this.needs.closeContext(definition, async () =>
+        this.needs.ports.sequencer.halt?.(definition.group)
+      )
+      await this.needs.files.returnUnused(definition)
+      await this.#removeState(definition, disposeOfFiles)
+    })
+    this.needs.unavailable.clear(definition)
+  }
+
+  async #removeState(
+    { group, contextId }: Pick<ContextDefinition, 'group' | 'contextId'>,
+    disposeOfFiles: () => Promise<void>
+  ): Promise<void> {
+    const { sequencer } = this.needs.ports
+    // Without this mark, a start after a crash would find a state whose log is lost.
+    if (this.needs.hasState(group)) await this.needs.checkpointer.beginRemoval(group)
+    sequencer.remove(group)
+    await disposeOfFiles()
+    await this.needs.purger.purgeContext(contextId)
+    this.needs.checkpointer.remove(group)
+  }
+}
