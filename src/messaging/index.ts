@@ -17,12 +17,12 @@ export {
   type MessagingOptions,
   MessagingToken
 } from './messaging.js'
-export type { ClientNode, MessagingPeers } from './peers/messaging-peers.js'
 export { DEFAULT_PEER_OPTIONS, type PeerOptions } from './peers/peer-options.js'
+export type { ClientNode, MessagingPeers } from './peers/served-contexts.js'
 export type { ClientSession } from './platform/client-session.js'
 export type { InstructionOutcome } from './platform/instructions.js'
 export type { Platform } from './platform/platform.js'
-export { encodePlatformInfo } from './platform/platform-info.js'
+export { encodePlatformInfo } from './platform/platform.js'
 export { BALANCING_STRATEGIES } from './processor/event-processors.js'
 export { type BalancingPlan, STRATEGY_NAMES } from './processor/processor-balancer.js'
 export { processorOverview, processorWarnings } from './processor/processor-overview.js'
@@ -35,6 +35,6 @@ export type {
 export { isSameProcessor } from './processor/processor-status.js'
 export type { ActiveQuery } from './query/active-query.js'
 export type { QueryHandlerStream } from './query/query-handler-stream.js'
-export { DEFAULT_QUERY_OPTIONS, type QueryOptions } from './query/query-options.js'
 export { QueryRouter } from './query/query-router.js'
+export { DEFAULT_QUERY_OPTIONS, type QueryOptions } from './query/shared-query-state.js'
 export type { SubscriptionCounts } from './subscription/subscription-stats.js'

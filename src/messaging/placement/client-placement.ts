@@ -1,8 +1,7 @@
 import { ServerError } from '../../wire/index.js'
 import { type Admission, nodeStoppingError } from '../admission.js'
 import type { ClientDescription, ClientRegistry } from '../clients/client-registry.js'
-import type { ClientNode } from '../peers/messaging-peers.js'
-import type { ServedContexts } from '../peers/served-contexts.js'
+import type { ClientNode, ServedContexts } from '../peers/served-contexts.js'
 import { chooseNode, type NodeCandidate } from './choose-node.js'
 import { countClients, type NodeLoads } from './node-loads.js'
 

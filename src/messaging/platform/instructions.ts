@@ -1,8 +1,15 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 import type { InstructionAck, InstructionResult } from '../../wire/generated/common.js'
-import { isErrorCode, ServerError } from '../../wire/index.js'
+import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
+import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
 import { reportsResults } from './client-version.js'
-import { encodeInstruction, type InstructionRequest } from './outbound-instruction.js'
+
+export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
+
+/** Encodes a `PlatformOutboundInstruction`. Pass an id if the client is expected to respond. */
+export function encodeInstruction(request: InstructionRequest, instructionId = ''): Buffer {
+  return encodeMessage(PlatformOutboundInstruction, { request, instructionId })
+}
 
 /** The outcome of an instruction. `accepted` means that an older client has received it but cannot report the result. */
 export type InstructionOutcome = 'success' | 'accepted'

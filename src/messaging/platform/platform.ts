@@ -1,5 +1,6 @@
 import type { Clock } from '../../kernel/index.js'
-import { ServerError } from '../../wire/index.js'
+import { PlatformInfo } from '../../wire/generated/control.js'
+import { encodeMessage, ServerError } from '../../wire/index.js'
 import { type Admission, nodeStoppingError } from '../admission.js'
 import type { ClientRegistry, ConnectedClient } from '../clients/client-registry.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
@@ -7,7 +8,7 @@ import type { ProcessorReports } from '../processor/processor-reports.js'
 import { ClientSession } from './client-session.js'
 import { HeartbeatMonitor, type HeartbeatOptions } from './heartbeat-monitor.js'
 import type { InstructionOutcome, Instructions } from './instructions.js'
-import { encodeInstruction, type InstructionRequest } from './outbound-instruction.js'
+import { encodeInstruction, type InstructionRequest } from './instructions.js'
 import type { Topology } from './topology.js'
 
 /** Receives the client events that are logged for operators. */
@@ -128,4 +129,20 @@ export class Platform {
     if (this.ports.clients.streams(client.context, client.clientId).size > 0) return
     this.ports.closeHandlers(client.context, client.clientId, 'inactivity timeout', error)
   }
+}
+
+export interface AdvertisedNode {
+  readonly name: string
+  readonly hostName: string
+  readonly grpcPort: number
+  readonly httpPort: number
+}
+
+/** Encodes the response to `GetPlatformServer`. `sameConnection` means that `node` is the one that the client has called. */
+export function encodePlatformInfo(node: AdvertisedNode, sameConnection: boolean): Buffer {
+  const { name, hostName, grpcPort, httpPort } = node
+  return encodeMessage(PlatformInfo, {
+    primary: { nodeName: name, hostName, grpcPort, httpPort, version: 0 },
+    sameConnection
+  })
 }

@@ -1,6 +1,6 @@
 import { UpdateType } from '../../wire/generated/control.js'
 import type { HandlerDirectory, HandlerListener, HandlerRegistration } from '../handlers/handler.js'
-import { encodeInstruction } from './outbound-instruction.js'
+import { encodeInstruction } from './instructions.js'
 
 /** A client that subscribes to the handler topology of its context. */
 export interface TopologySubscriber {

@@ -1,7 +1,6 @@
 import { ServerError } from '../../wire/index.js'
 import type { ConnectedClient } from '../clients/client-registry.js'
-import type { InstructionOutcome } from '../platform/instructions.js'
-import type { InstructionRequest } from '../platform/outbound-instruction.js'
+import type { InstructionOutcome, InstructionRequest } from '../platform/instructions.js'
 import { type ClaimedSegment, claimedSegments } from './processor-overview.js'
 import type { ProcessorReports, ReportedProcessor } from './processor-reports.js'
 import {

@@ -42,7 +42,7 @@ export class ActiveQueries implements QueryOwner {
     this.shared.stats.received(this.context)
     const registrations = this.#select(head, request)
     const isHandled = registrations.length > 0 || this.awaited.canHold(head.query)
-    const failure = isHandled ? this.#checkAdmission(head, request) : noHandler(head)
+    const failure = isHandled ? this.#checkAdmission(head, request) : noHandler(head.query)
     if (failure !== undefined) {
       this.#reject(head, caller, failure)
       return undefined
@@ -179,7 +179,7 @@ export class ActiveQueries implements QueryOwner {
   retry(query: ActiveQuery, isLate: boolean): void {
     const registrations = isLate ? [] : this.routes.select(query.head.query, query.request)
     if (registrations.length > 0) query.dispatch(registrations)
-    else if (isLate || !this.awaited.hold(query.head.query, query)) query.reject(noHandler(query.head))
+    else if (isLate || !this.awaited.hold(query.head.query, query)) query.reject(noHandler(query.head.query))
   }
 
   #select(head: QueryRequestHead, request: Buffer): QueryRegistration[] {

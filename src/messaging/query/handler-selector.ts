@@ -1,4 +1,3 @@
-import { RoundRobin } from '../routing/round-robin.js'
 import type { QueryRegistration } from './query-registration.js'
 
 /** Selects one instance of a component to handle a query. */
@@ -36,4 +35,16 @@ function fastest(candidates: readonly QueryRegistration[]): readonly QueryRegist
 
 function expectedMs({ averageMs, stream }: QueryRegistration): number {
   return averageMs * (1 + stream.tasks.size)
+}
+
+/** Round-robin selection from a list of candidates that may change between calls. */
+export class RoundRobin {
+  #counter = 0
+
+  /** Returns the next candidate, or undefined if the list is empty. */
+  next<C>(candidates: readonly C[]): C | undefined {
+    if (candidates.length === 0) return undefined
+    this.#counter = (this.#counter + 1) % Number.MAX_SAFE_INTEGER
+    return candidates[this.#counter % candidates.length]
+  }
 }

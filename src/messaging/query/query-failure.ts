@@ -3,7 +3,7 @@ import { type Failure, limitExceeded } from '../handlers/error-response.js'
 import type { QueryHandler } from './query-handler.js'
 
 /** Returns the failure for a query name that has no handler (AXONIQ-5000). Clients match its text. */
-export function noHandler({ query }: Pick<QueryRequestHead, 'query'>): Failure {
+export function noHandler(query: string): Failure {
   return { code: 'AXONIQ-5000', message: `No handler for query: ${query}` }
 }
 

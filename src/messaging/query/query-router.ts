@@ -7,8 +7,8 @@ import type { ActiveQuery } from './active-query.js'
 import { QueryContext } from './query-context.js'
 import type { QueryHandler } from './query-handler.js'
 import type { QueryHandlerStream } from './query-handler-stream.js'
-import type { QueryOptions } from './query-options.js'
 import type { QueryRegistration } from './query-registration.js'
+import type { QueryOptions } from './shared-query-state.js'
 import { SharedQueryState } from './shared-query-state.js'
 
 /** Forwards each query to one handler per component, and the responses and updates to the caller, without decoding payloads. */

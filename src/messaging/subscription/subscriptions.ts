@@ -9,6 +9,7 @@ import {
 import { BoundedOutput } from '../flow/bounded-output.js'
 import type { OutboundStream } from '../flow/outbound-stream.js'
 import type { AwaitedHandlers } from '../handlers/awaited-handlers.js'
+import { noHandler } from '../query/query-failure.js'
 import type { QueryHandler } from '../query/query-handler.js'
 import type { QueryRoutes } from '../query/query-routes.js'
 import type { SharedQueryState } from '../query/shared-query-state.js'
@@ -121,7 +122,7 @@ export class Subscriptions implements SubscriptionHost {
     if (waitingRequest === undefined) return
     subscription.waitingRequest = undefined
     if (!isLate) this.requestInitialResult(subscription, waitingRequest)
-    else subscriber.initialResultFailed('AXONIQ-5000', `No handler for query: ${query}`)
+    else subscriber.initialResultFailed('AXONIQ-5000', noHandler(query).message)
   }
 
   /** Forwards a `SubscriptionQueryResponse` to its subscriber. If the subscription query is unknown, unsubscribes it at the handler. */
@@ -202,7 +203,7 @@ export class Subscriptions implements SubscriptionHost {
     const { subscriptionsMax } = this.shared.options
     if (handlers === 0 && !this.awaited.canHold(query)) {
       // Clients recognize this error by its description and by the status CANCELLED, which is not the usual status for this code.
-      throw new ServerError('AXONIQ-5000', `No handler for query: ${query}`, {
+      throw new ServerError('AXONIQ-5000', noHandler(query).message, {
         status: GrpcStatus.CANCELLED,
         description: 'AXONIQ-5000'
       })

@@ -1,8 +1,8 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import t from 'tap'
+import { RoundRobin } from '../../../src/messaging/query/handler-selector.js'
 import { HashRing, VIRTUAL_NODES_MAX } from '../../../src/messaging/routing/consistent-hash.js'
-import { RoundRobin } from '../../../src/messaging/routing/round-robin.js'
 import { preferredByTags } from '../../../src/messaging/routing/tag-preference.js'
 
 const md5 = (text: string) => createHash('md5').update(text, 'utf8').digest('hex')
