@@ -2,9 +2,9 @@ import type { Logger } from '../../src/kernel/index.js'
 import {
   type CallMetadata,
   type ContextGate,
+  contextRefusal,
   type GrpcMethod,
   type MemoryQuota,
-  refusalOf,
   type ServerCall,
   toCallStatus
 } from '../../src/wire/grpc/index.js'
@@ -204,7 +204,7 @@ export abstract class Exchange implements ServerCall, CallListener {
 
   #admit(identity: Identity | undefined): void {
     if (identity !== undefined) this.#checkRights(identity)
-    const refusal = refusalOf(this.subject, this.context, this.options.gate)
+    const refusal = contextRefusal(this.subject, this.context, this.options.gate)
     if (refusal !== undefined) throw refusal
     this.onAdmitted()
   }

@@ -10,12 +10,12 @@ import {
 import type { Forwarding } from '../../src/peers/index.js'
 import {
   type ContextGate,
+  contextRefusal,
   type GrpcEndpoint,
   type GrpcMethod,
   type GrpcService,
   type LocalCaller,
-  type LocalCalls,
-  refusalOf
+  type LocalCalls
 } from '../../src/wire/grpc/index.js'
 import { type AccessGate, ServerError } from '../../src/wire/index.js'
 import { grpcMetrics } from './grpc-metrics.js'
@@ -100,7 +100,7 @@ export class Gateway implements GrpcEndpoint, LocalCalls, MetricsSource {
         'AXONIQ-2001',
         `The message exceeds the maximum of ${messageBytesMax} bytes (axoniq.axonserver.max-message-size)`
       )
-    const refusal = refusalOf(method, context, this.#gate)
+    const refusal = contextRefusal(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
     return new LocalExchange(method, caller).run(requests)
   }

@@ -1,8 +1,8 @@
 import { ObservedStream } from '../../src/peers/index.js'
 import {
   type ContextGate,
+  contextRefusal,
   type GrpcMethod,
-  refusalOf,
   type StreamCall,
   type StreamListener,
   type StreamMethod
@@ -46,7 +46,7 @@ class NamedContextStream implements StreamListener {
   #open(context: string): StreamListener {
     const { call, method } = this
     call.rights.check(context)
-    const refusal = refusalOf(method, context, this.gate)
+    const refusal = contextRefusal(method, context, this.gate)
     if (refusal !== undefined) throw refusal
     this.#unwatchRights = call.rights.hold(context, error => {
       call.fail(error)

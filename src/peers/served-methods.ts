@@ -1,5 +1,5 @@
 import { token } from '../kernel/index.js'
-import { type ContextGate, type GrpcMethod, refusalOf } from '../wire/grpc/index.js'
+import { type ContextGate, contextRefusal, type GrpcMethod } from '../wire/grpc/index.js'
 import {
   type AccessGate,
   ALL_RIGHTS,
@@ -56,7 +56,7 @@ export class ServedMethods implements ClientMethods {
     this.#forNodes ??= indexByPath(this.#nodeMethods())
     const method = this.#forNodes?.get(path) ?? this.#forClients?.get(path)
     if (method === undefined) throw this.#missing(path)
-    const refusal = refusalOf(method, context, this.#gate)
+    const refusal = contextRefusal(method, context, this.#gate)
     if (refusal !== undefined) throw refusal
     return method
   }

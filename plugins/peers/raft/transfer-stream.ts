@@ -1,8 +1,8 @@
 import type { PeerStream } from '../../../src/consensus/index.js'
 import { Mutex } from '../../../src/kernel/index.js'
 import {
-  encodeEnd,
   encodeStreamChunk,
+  encodeStreamEnd,
   FRAME_BYTES_MAX,
   FrameKind,
   type OpenedFrame
@@ -55,7 +55,7 @@ export class TransferStream implements PeerStream {
   end(): void {
     if (this.#hasEnded) return
     this.#hasEnded = true
-    this.#enqueue(encodeEnd()).then(
+    this.#enqueue(encodeStreamEnd()).then(
       () => {
         this.#hasSentEnd = true
         this.#closeIfDone()

@@ -171,7 +171,7 @@ export function encodeStreamChunk(chunk: Buffer): Buffer {
 }
 
 /** Encodes the frame that follows the last chunk of a stream. A connection that closes without it was interrupted. */
-export function encodeEnd(): Buffer {
+export function encodeStreamEnd(): Buffer {
   return beginFrame(FrameKind.end, 0).finish()
 }
 

@@ -14,7 +14,7 @@ export interface ContextGate {
 export const ContextGate = token<ContextGate>('wire/ContextGate@2')
 
 /** Returns the error with which `gate` rejects a call to the method in `context`, or undefined if the call is allowed. */
-export function refusalOf(
+export function contextRefusal(
   { anyContext, place }: Pick<GrpcMethod, 'anyContext' | 'place'>,
   context: string,
   gate: ContextGate | undefined

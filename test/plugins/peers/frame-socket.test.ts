@@ -2,7 +2,7 @@ import type { Socket } from 'node:net'
 import { Duplex } from 'node:stream'
 import t from 'tap'
 import { FrameSocket } from '../../../plugins/peers/sockets/frame-socket.js'
-import { encodeEnd, encodePing, lengthPrefix } from '../../../src/peers/index.js'
+import { encodePing, encodeStreamEnd, lengthPrefix } from '../../../src/peers/index.js'
 import { until } from './transports.js'
 
 const KiB = 1024
@@ -45,7 +45,7 @@ t.test(
 
 t.test('pings from a peer that does not read cannot exhaust memory', async t => {
   const { frames, received, leaving, receive } = slowConnection()
-  receive(...Array<Buffer>(10_000).fill(encodePing()), encodeEnd())
+  receive(...Array<Buffer>(10_000).fill(encodePing()), encodeStreamEnd())
   await until('all pings are read', () => received.frames === 1)
   t.ok(frames.unsentBytes < KiB, `${frames.unsentBytes} bytes are unsent`)
   leaving.shift()!()
@@ -65,7 +65,7 @@ t.test('a paused connection keeps sending pongs', async t => {
 
 t.test('ignores frames after the one that closed the connection', async t => {
   const { received, receive } = slowConnection(frames => frames.destroy())
-  receive(encodeEnd(), encodeEnd())
+  receive(encodeStreamEnd(), encodeStreamEnd())
   await until('the connection has closed', () => received.isOver)
   t.equal(received.frames, 1)
 })

@@ -6,10 +6,10 @@ import { packFrames } from '../../../src/consensus/index.js'
 import { silentLogger } from '../../../src/kernel/index.js'
 import {
   callNode,
-  encodeEnd,
   encodeHello,
   encodePing,
   encodeStreamChunk,
+  encodeStreamEnd,
   FrameReader,
   InboundCalls,
   type Lane,
@@ -78,7 +78,7 @@ function helloFrame(lane: number): Buffer {
 async function validStream(lane: number): Promise<Buffer> {
   if (lane >= 4) return Buffer.concat([helloFrame(lane), await callBytes(3000), framed(encodePing())])
   if (lane === 3)
-    return Buffer.concat([helloFrame(lane), framed(encodeStreamChunk(Buffer.alloc(5000)), encodeEnd())])
+    return Buffer.concat([helloFrame(lane), framed(encodeStreamChunk(Buffer.alloc(5000)), encodeStreamEnd())])
   const messages = [vote(1, 2), heartbeat(2, 3), append(1, 5, Buffer.alloc(2000)), append(3, 1)]
   return Buffer.concat([helloFrame(lane), framed(...packFrames(messages))])
 }
