@@ -10,7 +10,7 @@ import {
 import { refuseForeignHost } from './access/foreign-host.js'
 import { refuseForeignPage } from './access/foreign-page.js'
 import { auditRequests } from './audit.js'
-import { ErrorReplies } from './error-replies.js'
+import { ErrorResponses } from './error-responses.js'
 import type { IncomingRequest } from './incoming-request.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
@@ -62,7 +62,7 @@ const PROXIES = 'loopback, linklocal, uniquelocal'
 
 /** Creates an HTTP server with these routes, and with the conventions that scripts and tools rely on. */
 export function createHttpServer(options: HttpServerOptions, routes: readonly Routes[]): FastifyInstance {
-  const replies = new ErrorReplies(options)
+  const replies = new ErrorResponses(options)
   const { headersTimeoutMs = HEADERS_TIMEOUT_MS, tls } = options
   const patience = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: headersTimeoutMs / 2 }
   const app = Fastify({

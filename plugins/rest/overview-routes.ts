@@ -1,7 +1,7 @@
 import { ADMIN_CONTEXT, type Administration } from '../../src/cluster/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import type { CallRights } from '../../src/wire/index.js'
-import { visibleRows } from './cluster-rows.js'
+import { visibleRows } from '../messaging/routes/cluster-lists.js'
 import { ACCESS } from './descriptions/access.js'
 import { CLIENTS } from './descriptions/clients.js'
 import { NODE } from './descriptions/cluster.js'

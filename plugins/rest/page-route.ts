@@ -1,7 +1,7 @@
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { BrowserPages } from '../../src/wire/index.js'
 import { NODE } from './descriptions/cluster.js'
-import { isBrowser } from './error-replies.js'
+import { isBrowser } from './error-responses.js'
 import type { Routes } from './http-server.js'
 import { needs } from './needs.js'
 

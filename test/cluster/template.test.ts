@@ -1,5 +1,5 @@
 import t from 'tap'
-import { clusterTemplate } from '../../plugins/rest/cluster-template.js'
+import { clusterTemplate } from '../../plugins/cluster/routes/cluster-template.js'
 import { hashToken, Passwords } from '../../src/access/index.js'
 import { type ClusterAdministration, readTemplate } from '../../src/cluster/index.js'
 import { ServerProcess } from '../support/server-process.js'

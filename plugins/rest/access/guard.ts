@@ -9,7 +9,7 @@ import {
   type Operation,
   ServerError
 } from '../../../src/wire/index.js'
-import { isBrowser } from '../error-replies.js'
+import { isBrowser } from '../error-responses.js'
 import { relativeBase } from '../page-route.js'
 import { BadRequest, query } from '../parameters.js'
 import { basicOf, tokenOf } from './credentials.js'

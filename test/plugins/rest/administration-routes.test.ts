@@ -1,9 +1,9 @@
 import t, { type Test } from 'tap'
 import { parse } from 'yaml'
-import { raftRoutes } from '../../../plugins/cluster/raft-routes.js'
-import { clusterRoutes } from '../../../plugins/rest/cluster-routes.js'
-import { contextRoutes } from '../../../plugins/rest/context-routes.js'
-import { groupRoutes } from '../../../plugins/rest/group-routes.js'
+import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
+import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
+import { groupRoutes } from '../../../plugins/cluster/routes/group-routes.js'
+import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { ask, contributed, serve } from './fixtures.js'
 

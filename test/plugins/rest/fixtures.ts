@@ -1,8 +1,8 @@
 import type { FastifyInstance, InjectOptions } from 'fastify'
 import type { Test } from 'tap'
-import { contributedRoutes } from '../../../plugins/rest/contributed-routes.js'
 import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
 import { createHttpServer, type HttpServerOptions, type Routes } from '../../../plugins/rest/http-server.js'
+import { contributedRoutes } from '../../../plugins/rest/run-route.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
 import type { HttpRoutes } from '../../../src/wire/index.js'
 

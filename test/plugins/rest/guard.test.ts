@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
-import { clusterRoutes } from '../../../plugins/rest/cluster-routes.js'
+import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { serve } from './fixtures.js'

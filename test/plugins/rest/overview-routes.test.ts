@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { nodeRoutes } from '../../../plugins/rest/node-routes.js'
+import { nodeRoutes } from '../../../plugins/cluster/routes/node-routes.js'
 import { overviewRoutes } from '../../../plugins/rest/overview-routes.js'
 import { messagingWith } from '../../messaging/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'

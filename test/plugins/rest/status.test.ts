@@ -1,6 +1,6 @@
 import t from 'tap'
+import { statusRoutes } from '../../../plugins/cluster/routes/status-route.js'
 import { eventStoreMetrics } from '../../../plugins/eventstore/metrics.js'
-import { statusRoutes } from '../../../plugins/rest/status-routes.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { CommandResponses, command, messagingWith } from '../../messaging/fixtures.js'
 import { Handler, Subscriber } from '../../messaging/query/fixtures.js'

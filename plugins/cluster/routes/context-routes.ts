@@ -5,21 +5,14 @@ import {
   DELETES_LAST_COPY,
   RETENTION_TIME,
   unreadProperties
-} from '../../src/cluster/index.js'
-import { ServerError } from '../../src/wire/index.js'
-import {
-  type GivenRoles,
-  memberOf,
-  readMetaData,
-  readRoles,
-  removalOf,
-  success
-} from './administration-requests.js'
-import { CONTEXT_PROPERTIES } from './context-properties.js'
-import { CONTEXTS } from './descriptions/contexts.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { objectBody, pathParameter, visible } from './parameters.js'
+} from '../../../src/cluster/index.js'
+import { ServerError } from '../../../src/wire/index.js'
+import { CONTEXT_PROPERTIES } from '../../rest/context-properties.js'
+import { CONTEXTS } from '../../rest/descriptions/contexts.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { objectBody, pathParameter, visible } from '../../rest/parameters.js'
+import { type GivenRoles, memberOf, readMetaData, readRoles, removalOf, success } from './changes.js'
 
 export interface ContextRoutesOptions {
   readonly developmentMode: boolean

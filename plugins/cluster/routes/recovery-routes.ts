@@ -1,5 +1,5 @@
-import type { QuorumRecovery } from '../../src/cluster/index.js'
-import type { HttpRoutes } from '../../src/wire/index.js'
+import type { QuorumRecovery } from '../../../src/cluster/index.js'
+import type { HttpRoutes } from '../../../src/wire/index.js'
 
 const TEXT = { type: 'string' }
 const INTEGER = { type: 'integer' }

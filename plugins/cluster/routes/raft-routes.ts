@@ -1,5 +1,5 @@
-import type { Administration } from '../../src/cluster/index.js'
-import { type HttpRoutes, type RouteDescription, ServerError } from '../../src/wire/index.js'
+import type { Administration } from '../../../src/cluster/index.js'
+import { type HttpRoutes, type RouteDescription, ServerError } from '../../../src/wire/index.js'
 
 const MEMBERS = [{ node: 'node-1', role: 'PRIMARY' }]
 const NAME = { in: 'path', description: 'Its name', schema: { type: 'string' }, example: 'default' } as const

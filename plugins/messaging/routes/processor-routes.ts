@@ -7,13 +7,13 @@ import {
   type ProcessorIdentity,
   type ProcessorStatus,
   processorOverview
-} from '../../src/messaging/index.js'
-import { ERROR_CODES, ServerError } from '../../src/wire/index.js'
-import { nameMissingNodes } from './cluster-rows.js'
-import { PROCESSORS } from './descriptions/processors.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { contextFilter, pathParameter, query, requiredQuery, visible } from './parameters.js'
+} from '../../../src/messaging/index.js'
+import { ERROR_CODES, ServerError } from '../../../src/wire/index.js'
+import { PROCESSORS } from '../../rest/descriptions/processors.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { contextFilter, pathParameter, query, requiredQuery, visible } from '../../rest/parameters.js'
+import { nameMissingNodes } from './cluster-lists.js'
 
 const PROCESSOR = '/v1/components/:component/processors/:processor'
 const INSTRUCTIONS = [

@@ -1,8 +1,8 @@
-import { ADMIN_CONTEXT, type Administration, type NodeInfo } from '../../src/cluster/index.js'
-import { CLUSTER, NODE } from './descriptions/cluster.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { visible } from './parameters.js'
+import { ADMIN_CONTEXT, type Administration, type NodeInfo } from '../../../src/cluster/index.js'
+import { CLUSTER, NODE } from '../../rest/descriptions/cluster.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { visible } from '../../rest/parameters.js'
 
 /** The description of a node for clients and scripts. */
 export type NodeDescription = Omit<NodeInfo, 'connected' | 'tags'>

@@ -1,10 +1,10 @@
-import { ServerError } from '../../src/wire/index.js'
-import { visibleRows } from './cluster-rows.js'
-import { clusterStatus, gatherStatus, type StatusSources } from './context-status.js'
-import { CONTEXTS } from './descriptions/contexts.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { query, visible } from './parameters.js'
+import { ServerError } from '../../../src/wire/index.js'
+import { visibleRows } from '../../messaging/routes/cluster-lists.js'
+import { clusterStatus, gatherStatus, type StatusSources } from '../../rest/context-status.js'
+import { CONTEXTS } from '../../rest/descriptions/contexts.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { query, visible } from '../../rest/parameters.js'
 
 export interface StatusRoutesOptions extends StatusSources {
   readonly contexts: () => readonly string[]

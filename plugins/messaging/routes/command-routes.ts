@@ -1,8 +1,8 @@
-import type { Messaging } from '../../src/messaging/index.js'
-import { nameMissingNodes, visibleRows } from './cluster-rows.js'
-import { COMMANDS, QUERIES } from './descriptions/clients.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
+import type { Messaging } from '../../../src/messaging/index.js'
+import { COMMANDS, QUERIES } from '../../rest/descriptions/clients.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { nameMissingNodes, visibleRows } from './cluster-lists.js'
 
 /** Handlers of commands and queries on all nodes, and the number of waiting messages. */
 export function messageRoutes({ activity, node: self }: Messaging): Routes {

@@ -8,11 +8,11 @@ import {
   requireRemainingAdministrator
 } from '../../../src/access/index.js'
 import { ROLES, ServerError } from '../../../src/wire/index.js'
-import { readMetaData } from '../administration-requests.js'
-import { ACCESS } from '../descriptions/access.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { objectBody, pathParameter } from '../parameters.js'
+import { ACCESS } from '../../rest/descriptions/access.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { objectBody, pathParameter } from '../../rest/parameters.js'
+import { readMetaData } from './changes.js'
 
 interface ApplicationBody {
   readonly name: string

@@ -1,10 +1,10 @@
-import type { ListedClient, ListedStream, Messaging } from '../../src/messaging/index.js'
-import { ALL_RIGHTS } from '../../src/wire/index.js'
-import { visibleRows } from './cluster-rows.js'
-import { CLIENTS } from './descriptions/clients.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { contextFilter, pathParameter, requiredQuery } from './parameters.js'
+import type { ListedClient, ListedStream, Messaging } from '../../../src/messaging/index.js'
+import { ALL_RIGHTS } from '../../../src/wire/index.js'
+import { CLIENTS } from '../../rest/descriptions/clients.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { contextFilter, pathParameter, requiredQuery } from '../../rest/parameters.js'
+import { visibleRows } from './cluster-lists.js'
 
 /** The applications that are connected to any node. */
 export function clientRoutes(messaging: Messaging): Routes {

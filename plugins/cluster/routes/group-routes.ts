@@ -1,10 +1,10 @@
-import { type Administration, type GroupInfo, NODE_ROLES } from '../../src/cluster/index.js'
-import { ServerError } from '../../src/wire/index.js'
-import { type GivenRoles, memberOf, readRoles, removalOf, success } from './administration-requests.js'
-import { GROUPS } from './descriptions/contexts.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { objectBody, pathParameter, query } from './parameters.js'
+import { type Administration, type GroupInfo, NODE_ROLES } from '../../../src/cluster/index.js'
+import { ServerError } from '../../../src/wire/index.js'
+import { GROUPS } from '../../rest/descriptions/contexts.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { objectBody, pathParameter, query } from '../../rest/parameters.js'
+import { type GivenRoles, memberOf, readRoles, removalOf, success } from './changes.js'
 
 const GROUP = '/v1/replicationgroups/:group'
 

@@ -1,7 +1,7 @@
-import { EMPTY_ACCESS_STATE } from '../../src/access/index.js'
-import { ADMIN_CONTEXT, type Administration, type NodeAndRole } from '../../src/cluster/index.js'
-import { formatAddress } from '../../src/kernel/index.js'
-import { ServerError } from '../../src/wire/index.js'
+import { EMPTY_ACCESS_STATE } from '../../../src/access/index.js'
+import { ADMIN_CONTEXT, type Administration, type NodeAndRole } from '../../../src/cluster/index.js'
+import { formatAddress } from '../../../src/kernel/index.js'
+import { ServerError } from '../../../src/wire/index.js'
 
 /** Describes the cluster as `cluster-template.yml`, without tokens and passwords. The text depends neither on leaders nor on who joined first. */
 export async function clusterTemplate(

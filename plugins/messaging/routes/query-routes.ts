@@ -1,10 +1,10 @@
 import type { FastifyReply } from 'fastify'
-import type { HandledCount, Messaging } from '../../src/messaging/index.js'
-import { visibleRows } from './cluster-rows.js'
-import { COMMANDS, QUERIES } from './descriptions/clients.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { contextFilter, pathParameter } from './parameters.js'
+import type { HandledCount, Messaging } from '../../../src/messaging/index.js'
+import { COMMANDS, QUERIES } from '../../rest/descriptions/clients.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { contextFilter, pathParameter } from '../../rest/parameters.js'
+import { visibleRows } from './cluster-lists.js'
 
 /** The commands and queries that the applications of all nodes handle, with counts. */
 export function handlerRoutes({ activity }: Messaging): Routes {

@@ -1,7 +1,7 @@
 import type { FastifyReply } from 'fastify'
-import type { ClusterRows, MissingNodes } from '../../src/messaging/index.js'
-import { MISSING_NODE_HEADERS } from '../../src/wire/index.js'
-import { visible } from './parameters.js'
+import type { ClusterRows, MissingNodes } from '../../../src/messaging/index.js'
+import { MISSING_NODE_HEADERS } from '../../../src/wire/index.js'
+import { visible } from '../../rest/parameters.js'
 
 /** The rows of the whole cluster in the contexts that the caller may see. The answer gets headers that name missing nodes. */
 export async function visibleRows<Row extends { readonly context: string }>(

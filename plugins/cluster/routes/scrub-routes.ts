@@ -1,7 +1,7 @@
 import { resolve } from 'node:path'
-import type { ClusterRepair } from '../../src/cluster/index.js'
-import { formatRanges } from '../../src/eventstore/index.js'
-import type { HttpRoutes } from '../../src/wire/index.js'
+import type { ClusterRepair } from '../../../src/cluster/index.js'
+import { formatRanges } from '../../../src/eventstore/index.js'
+import type { HttpRoutes } from '../../../src/wire/index.js'
 
 const TEXT = { type: 'string' }
 const INTEGER = { type: 'integer' }

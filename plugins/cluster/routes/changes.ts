@@ -1,6 +1,6 @@
 import type { FastifyRequest } from 'fastify'
-import type { NodeAndRole, Removal } from '../../src/cluster/index.js'
-import { query } from './parameters.js'
+import type { NodeAndRole, Removal } from '../../../src/cluster/index.js'
+import { query } from '../../rest/parameters.js'
 
 /** An answer with exactly the two members that command line clients read. */
 export function success(message: string): { readonly success: true; readonly message: string } {

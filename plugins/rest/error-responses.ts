@@ -3,15 +3,15 @@ import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
 import type { Logger } from '../../src/kernel/index.js'
 import { ERROR_CODES, html, ServerError } from '../../src/wire/index.js'
 
-export interface ErrorRepliesOptions {
+export interface ErrorResponseOptions {
   readonly product: string
   readonly version: string
   readonly log: Logger
 }
 
 /** Answers for failed requests: a text with a code for errors of the server, otherwise a JSON object, or a page for browsers. */
-export class ErrorReplies {
-  constructor(private readonly options: ErrorRepliesOptions) {}
+export class ErrorResponses {
+  constructor(private readonly options: ErrorResponseOptions) {}
 
   send(error: FastifyError, request: FastifyRequest, reply: FastifyReply): FastifyReply {
     if (error instanceof ServerError) {

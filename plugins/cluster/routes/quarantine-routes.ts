@@ -1,5 +1,5 @@
-import type { QuarantineKeeper } from '../../src/cluster/index.js'
-import { BadRequest, type HttpRoutes } from '../../src/wire/index.js'
+import type { QuarantineKeeper } from '../../../src/cluster/index.js'
+import { BadRequest, type HttpRoutes } from '../../../src/wire/index.js'
 
 const TEXT = { type: 'string' }
 const INTEGER = { type: 'integer' }

@@ -1,14 +1,14 @@
-import type { AccessAdministration } from '../../src/access/index.js'
-import type { Administration, JoinRequest } from '../../src/cluster/index.js'
-import { bareHost, formatAddress } from '../../src/kernel/index.js'
-import { ServerError } from '../../src/wire/index.js'
-import { success } from './administration-requests.js'
+import type { AccessAdministration } from '../../../src/access/index.js'
+import type { Administration, JoinRequest } from '../../../src/cluster/index.js'
+import { bareHost, formatAddress } from '../../../src/kernel/index.js'
+import { ServerError } from '../../../src/wire/index.js'
+import { CLUSTER } from '../../rest/descriptions/cluster.js'
+import type { Routes } from '../../rest/http-server.js'
+import { needs } from '../../rest/needs.js'
+import { BadRequest, objectBody, pathParameter, query } from '../../rest/parameters.js'
+import { success } from './changes.js'
 import { clusterTemplate } from './cluster-template.js'
-import { CLUSTER } from './descriptions/cluster.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
 import { describeNode, type NodeList } from './node-routes.js'
-import { BadRequest, objectBody, pathParameter, query } from './parameters.js'
 
 const INTERNAL_PORT = 8224
 
