@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
-import type { ScrubStatus } from '../src/cluster/index.js'
+import type { ScrubStatus } from '../src/api/index.js'
 import { ServerProcess } from '../test/support/server-process.js'
 import { BytesClient } from './client.js'
 import { median } from './raft/figures.js'

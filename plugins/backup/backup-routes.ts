@@ -1,92 +1,41 @@
-import type { HttpRoute } from '../../src/wire/index.js'
-import type { BackupRequest, Backups } from './backups.js'
-import { GAP_CAUSES } from './gaps.js'
+import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import { BackupRequest, BackupStarted, BackupStatus } from './backup-status.js'
+import type { Backups } from './backups.js'
 
-const TEXT = { type: 'string' }
-const INTEGER = { type: 'integer' }
-const BOOLEAN = { type: 'boolean' }
-const TEXTS = { type: 'array', items: TEXT }
-const PROGRESS = { folder: TEXT, writtenBytes: INTEGER, reusedBytes: INTEGER }
-const objectOf = (properties: object) => ({ type: 'object', properties })
+const COMMON = { path: '/v1/backups', operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups' } as const
 
-/** The routes of `myelin backup create`. A backup can take hours, so one route begins it and the other says how far it is. */
+/** Returns the routes behind `myelin backup create`. A backup can take hours, so one route starts it and the other reports its progress. */
 export function backupRoutes(backups: Backups): HttpRoute[] {
   return [
-    {
+    defineRoute({
+      ...COMMON,
       method: 'POST',
-      path: '/v1/backups',
-      operation: 'CREATE_CONTROLDB_BACKUP',
-      description: {
-        group: 'Backups',
-        summary: 'Begin a backup of this node, or continue an interrupted one',
-        details: 'The node writes to its own disk. `GET /v1/backups` tells when it has finished.',
-        body: {
-          description:
-            '`folder` is below `axoniq.axonserver.controldb-backup-location`. With `keep`, so many backups stay, and older ones that hold data which no other does; with `pruneExpired`, events that retention has deleted do not count. With `storedOnly`, the backup is current without the contexts that the node does not store.',
-          required: true,
-          schema: {
-            ...objectOf({
-              folder: TEXT,
-              keep: { ...INTEGER, minimum: 1 },
-              pruneExpired: BOOLEAN,
-              storedOnly: BOOLEAN
-            }),
-            required: ['folder']
-          },
-          example: { folder: 'backups/monday', keep: 7 }
-        },
-        answers: {
-          202: {
-            description: 'The backup runs in this folder.',
-            schema: objectOf({ folder: TEXT }),
-            example: { folder: '/data/backups/monday' }
-          },
-          400: { description: 'The folder is not allowed, or the body is wrong.' },
-          409: { description: 'The folder holds a complete backup, or other data.' }
-        },
-        errors: ['AXONIQ-7000']
+      summary: 'Start a backup of this node, or resume an interrupted one',
+      details: 'The node writes to its own disk. Poll `GET /v1/backups` to see when it has finished.',
+      body: BackupRequest,
+      responses: {
+        202: { description: 'The backup has started', schema: BackupStarted },
+        400: { description: 'The directory is not allowed.' },
+        409: { description: 'The directory already holds a complete backup, or other data' }
       },
-      handle: async ({ json }) => {
-        const request = json() as unknown as BackupRequest
-        // JSON may have null.
-        const { progress } = await backups.begin({ ...request, keep: request.keep ?? undefined })
+      errors: ['AXONIQ-7000'],
+      async handle({ body }) {
+        const { progress } = await backups.begin(body)
         return { status: 202, json: { folder: progress.folder } }
       }
-    },
-    {
+    }),
+    defineRoute({
+      ...COMMON,
       method: 'GET',
-      path: '/v1/backups',
-      operation: 'CREATE_CONTROLDB_BACKUP',
-      description: {
-        group: 'Backups',
-        summary: 'Show the running backup of this node, and its last one',
-        answers: {
-          200: {
-            description:
-              '`last` is the last backup that was written, and `failed` an attempt after it. Unless `last.current` is true, `last.gaps` says which acknowledged data it may lack. What does not exist is left out.',
-            example: { running: { folder: '/data/backups/monday', writtenBytes: 1024, reusedBytes: 0 } },
-            schema: objectOf({
-              running: objectOf(PROGRESS),
-              last: objectOf({
-                ...PROGRESS,
-                takenAtMs: INTEGER,
-                current: BOOLEAN,
-                gaps: {
-                  type: 'array',
-                  items: objectOf({ context: TEXT, cause: { ...TEXT, enum: GAP_CAUSES }, detail: TEXT })
-                },
-                lastCurrentAtMs: INTEGER,
-                contexts: { type: 'array', items: objectOf({ name: TEXT, lastToken: INTEGER }) },
-                removed: TEXTS,
-                kept: { type: 'array', items: objectOf({ folder: TEXT, reasons: TEXTS }) },
-                warnings: TEXTS
-              }),
-              failed: objectOf({ folder: TEXT, reason: TEXT })
-            })
-          }
+      summary: 'Get the running and the last backup of this node',
+      responses: {
+        200: {
+          description:
+            '`last` is the last backup written, even before a restart. `failed` is present if the last attempt failed.',
+          schema: BackupStatus
         }
       },
       handle: () => ({ json: backups.status })
-    }
+    })
   ]
 }

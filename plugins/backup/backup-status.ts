@@ -1,40 +1,85 @@
-import type { Gap } from './gaps.js'
+import { ContextName, EpochMs, type Infer, Type } from '../../src/api/index.js'
+import { GAP_CAUSES } from './gaps.js'
 
-/** The answer of `GET /v1/backups`. Folders are absolute paths on the node. */
-export interface BackupStatus {
-  readonly running: BackupProgress | undefined
-  /** The last backup that was written, also before a restart. It may not be current. */
-  readonly last: BackupReport | undefined
-  /** The last attempt, if it has failed. */
-  readonly failed: { readonly folder: string; readonly reason: string } | undefined
-}
+const Directory = Type.String({
+  description: 'Absolute path on the node',
+  examples: ['/data/backups/monday']
+})
 
-export interface BackupProgress {
-  readonly folder: string
-  writtenBytes: number
-  /** Shared with an earlier backup, or kept from an interrupted run. */
-  reusedBytes: number
-}
+export const BackupRequest = Type.Object(
+  {
+    folder: Type.String({
+      description:
+        'A directory below `axoniq.axonserver.controldb-backup-location`, either relative or absolute'
+    }),
+    keep: Type.Optional(
+      Type.Integer({
+        description:
+          'Number of backups to retain, including this one. Older ones that hold unique data are retained too. Defaults to all.',
+        minimum: 1
+      })
+    ),
+    pruneExpired: Type.Optional(
+      Type.Boolean({ description: 'Do not retain a backup only for events that retention has deleted' })
+    ),
+    storedOnly: Type.Optional(
+      Type.Boolean({
+        description: 'Count the backup as current without the contexts that this node does not store'
+      })
+    )
+  },
+  {
+    description: 'Where to write the backup, and which ones to retain',
+    examples: [{ folder: 'backups/monday', keep: 7 }]
+  }
+)
+export type BackupRequest = Infer<typeof BackupRequest>
 
-export interface BackupReport extends BackupProgress {
-  /** Milliseconds since the epoch. */
-  readonly takenAtMs: number
-  /** The backup holds everything that was acknowledged before `takenAtMs`. Otherwise `gaps` says what it may lack. */
-  readonly current: boolean
-  readonly gaps: readonly Gap[]
-  /** `takenAtMs` of the last current backup, which may be this one. Absent if the node has made none. */
-  readonly lastCurrentAtMs?: number
-  readonly contexts: readonly { readonly name: string; readonly lastToken: number }[]
-  /** The older backups that were removed. */
-  readonly removed: readonly string[]
-  /** The older backups that stay although they exceed `keep`. */
-  readonly kept: readonly KeptBackup[]
-  /** Sentences for the operator, which also cover `gaps` and `kept`. */
-  readonly warnings: readonly string[]
-}
+export const BackupStarted = Type.Object({ folder: Directory })
+export type BackupStarted = Infer<typeof BackupStarted>
 
-export interface KeptBackup {
-  readonly folder: string
-  /** Each completes the sentence "It is kept because …". */
-  readonly reasons: readonly string[]
-}
+const BackupProgress = Type.Object({
+  folder: Directory,
+  writtenBytes: Type.Int64(),
+  reusedBytes: Type.Int64({ description: 'Shared with an earlier backup, or left by an interrupted run' })
+})
+export type BackupProgress = Infer<typeof BackupProgress>
+
+const KeptBackup = Type.Object({
+  folder: Directory,
+  reasons: Type.Array(Type.String(), { description: 'Each completes the sentence "It is kept because …"' })
+})
+export type KeptBackup = Infer<typeof KeptBackup>
+
+const BackupReport = Type.Object({
+  ...BackupProgress.properties,
+  takenAtMs: EpochMs,
+  current: Type.Boolean({ description: 'Whether it holds everything acknowledged before `takenAtMs`' }),
+  gaps: Type.Array(
+    Type.Object({
+      context: ContextName,
+      cause: Type.StringEnum(GAP_CAUSES),
+      detail: Type.Optional(Type.String())
+    }),
+    { description: 'Which acknowledged data it may lack' }
+  ),
+  lastCurrentAtMs: Type.Optional(
+    Type.Int64({ description: '`takenAtMs` of the last current backup, possibly this one' })
+  ),
+  contexts: Type.Array(Type.Object({ name: ContextName, lastToken: Type.Int64() })),
+  removed: Type.Array(Directory, { description: 'Older backups that were removed' }),
+  kept: Type.Array(KeptBackup, {
+    description: 'Older backups that were retained although they exceed `keep`'
+  }),
+  warnings: Type.Array(Type.String(), {
+    description: 'Messages for the operator, which also cover `gaps` and `kept`'
+  })
+})
+export type BackupReport = Infer<typeof BackupReport>
+
+export const BackupStatus = Type.Object({
+  running: Type.Optional(BackupProgress),
+  last: Type.Optional(BackupReport),
+  failed: Type.Optional(Type.Object({ folder: Directory, reason: Type.String() }))
+})
+export type BackupStatus = Infer<typeof BackupStatus>

@@ -1,7 +1,7 @@
 import { type Logger, reasonOf } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { ServerError } from '../../src/wire/index.js'
-import type { BackupProgress, BackupReport, BackupStatus } from './backup-status.js'
+import type { BackupProgress, BackupReport, BackupRequest, BackupStatus } from './backup-status.js'
 import { BackupWriter } from './create/backup-writer.js'
 import type { Backup } from './create/earlier-backups.js'
 import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
@@ -20,18 +20,6 @@ export interface BackupsOptions extends NodeStateOptions, ThrottleOptions {
   readonly freeBytesMin: number
   readonly fs: FileSystem
   readonly log: Logger
-}
-
-/** The body of `POST /v1/backups`. */
-export interface BackupRequest {
-  /** Relative to the backup location, or an absolute path below it. */
-  readonly folder: string
-  /** Afterwards so many backups stay, including this one, and any that hold something unique. Absent: all stay. */
-  readonly keep?: number | undefined
-  /** Events that retention has deleted are no reason to keep an older backup. */
-  readonly pruneExpired?: boolean | undefined
-  /** The backup counts as current without the contexts that this node does not store. */
-  readonly storedOnly?: boolean | undefined
 }
 
 export interface BackupRun {

@@ -7,7 +7,7 @@ export interface Gap {
   readonly context: string
   readonly cause: GapCause
   /** The underlying error, for a context that is missing. */
-  readonly detail?: string
+  readonly detail?: string | undefined
 }
 
 /** With `unconfirmed` and `noCheckpoint`, the backup holds a state of the context that may be stale. With the others it holds none. */

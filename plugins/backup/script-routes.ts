@@ -1,152 +1,137 @@
 import { join } from 'node:path'
-import type { HttpRoute, RouteDescription } from '../../src/wire/index.js'
+import { Type } from '../../src/api/index.js'
+import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { sha256Of } from './files.js'
 import { MANIFEST_FILES } from './manifest.js'
-import type { ListRequest, ScriptBackups } from './script-backups.js'
+import type { ScriptBackups } from './script-backups.js'
 
-/** Names of the parameters, which differ between the two routes that list the files of a context. */
-interface ListParameters {
-  readonly context: string
-  readonly after: string
-}
-
-const OLDER: ListParameters = { context: 'context', after: 'lastSegmentBackedUp' }
-const NEWER: ListParameters = { context: 'targetContext', after: 'lastClosedSegmentBackedUp' }
-const PATHS = { type: 'array', items: { type: 'string' } }
-const EXAMPLE_PATHS = ['/data/controldb-backups/…']
-const PATHS_ANSWER = {
-  200: { description: 'Absolute paths on the node.', schema: PATHS, example: EXAMPLE_PATHS }
-}
-const SAME_BACKUP =
-  'The files are those of the backup that one of these routes has made in the last 30 minutes. Without one, or if the same list was asked for already, a backup is made first.'
-const ALLOW_STALE = {
-  name: 'allowStale',
-  in: 'query',
-  description:
-    'Accepts a backup that is not current. Otherwise it is written, but the answer is AXONIQ-7000.',
-  schema: { type: 'boolean', default: false }
+/** Every one of these routes may create a backup, so all of them need that permission. */
+const COMMON = { operation: 'CREATE_CONTROLDB_BACKUP', group: 'Backups', errors: ['AXONIQ-7000'] } as const
+const LIST = {
+  ...COMMON,
+  method: 'GET',
+  details:
+    'Lists the backup that one of these routes created in the last 30 minutes. If there is none, or if the same list has already been requested, a new backup is created first.'
+} as const
+const LIST_CONTEXT = {
+  ...LIST,
+  summary: 'List the files of a context in a backup',
+  errors: ['AXONIQ-1302', 'AXONIQ-7000']
 } as const
 
-/** The backup routes of Axon Server. Each of them may make a backup, so all need the right for that. */
+const Paths = Type.Array(Type.String({ examples: ['/data/controldb-backups/…'] }))
+const PATHS = { 200: { description: 'Absolute paths on the node', schema: Paths } }
+const AllowStale = Type.Boolean({
+  description:
+    'Accept a backup that is not current. Otherwise it is written, but the request fails with AXONIQ-7000.',
+  default: false
+})
+const Context = Type.String({ description: 'Context name', default: 'default' })
+const FileType = Type.StringEnum(['EVENT', 'SNAPSHOT'], {
+  description: 'EVENT lists the events, and SNAPSHOT all other data. A restore needs both.',
+  default: 'EVENT'
+})
+const LastSegment = Type.Integer({
+  description: 'Omit full segments up to this one, unless a transformation has rewritten them',
+  default: -1
+})
+
+/** Returns the backup routes of Axon Server, which existing backup scripts use. */
 export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
-  const operation = 'CREATE_CONTROLDB_BACKUP'
-  const create = (path: string): HttpRoute => ({
-    method: 'POST',
-    path,
-    operation,
-    description: {
-      group: 'Backups',
-      summary: 'Make a whole backup of this node, and wait for it',
-      details: 'It is written to `controldb-backups` in the backup location, where the last two stay.',
-      parameters: [ALLOW_STALE],
-      answers: {
-        200: {
-          description: 'The absolute path of its folder.',
-          type: 'text/plain',
-          schema: { type: 'string' }
-        }
-      },
-      errors: ['AXONIQ-7000']
-    },
-    handle: async ({ query }) => ({ body: await backups.create(allowsStale(query)) })
-  })
-  return [
-    create('/createControlDbBackup'),
-    create('/v1/backup/createControlDbBackup'),
+  /** `route` identifies the calling route, so that each of the two can list the same backup once. */
+  const listFiles = async (
+    route: string,
     {
-      method: 'GET',
-      path: '/v1/backup/filenames',
-      operation,
-      description: describeList(OLDER, PATHS_ANSWER),
-      handle: async ({ query }) => ({ json: (await list(backups, query, OLDER)).filenames })
-    },
-    {
-      method: 'GET',
-      path: '/v1/backup/eventstore',
-      operation,
-      description: describeList(NEWER, {
-        200: {
-          description: 'Absolute paths on the node, and the first token of the last full segment, or -1.',
-          example: { lastClosedSegment: -1, filenames: EXAMPLE_PATHS },
-          schema: { type: 'object', properties: { lastClosedSegment: { type: 'integer' }, filenames: PATHS } }
-        }
-      }),
-      handle: async ({ query }) => ({ json: await list(backups, query, NEWER) })
-    },
-    {
-      method: 'GET',
-      path: '/v1/backup/log/filenames',
-      operation,
-      description: {
-        group: 'Backups',
-        summary: 'List the manifests of a backup, which take the place of log files',
-        details: SAME_BACKUP,
-        parameters: [ALLOW_STALE],
-        answers: PATHS_ANSWER,
-        errors: ['AXONIQ-7000']
-      },
-      handle: async ({ query }) => {
-        // Scripts ask for the log of each replication group.
-        const folder = await backups.folder(
-          listRequest(query, 'log', query.get('context') ?? query.get('targetContext'))
-        )
-        return { json: MANIFEST_FILES.map(name => join(folder, name)) }
-      }
+      context,
+      type,
+      after,
+      allowStale
+    }: { context: string; type: string; after: number; allowStale: boolean }
+  ) => {
+    const { folder, saved } = await backups.context(context, {
+      list: listId(route, context, type),
+      allowStale
+    })
+    const { segments, keys } = saved
+    // The active segment, and segments rewritten by a transformation, may differ from the script's copy, so they are always listed.
+    const newer = segments.filter(
+      file => file.summary.segment > after || (file.summary.version ?? 0) > 0 || file === segments.at(-1)
+    )
+    return {
+      lastClosedSegment: type === 'EVENT' ? (segments.at(-2)?.summary.segment ?? -1) : -1,
+      filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(folder, path))
     }
+  }
+  return [
+    ...['/createControlDbBackup', '/v1/backup/createControlDbBackup'].map(path =>
+      defineRoute({
+        ...COMMON,
+        method: 'POST',
+        path,
+        summary: 'Create a full backup of this node, and wait for it',
+        details:
+          'The backup is written to `controldb-backups` in the backup location, where the last two are retained.',
+        query: Type.Object({ allowStale: AllowStale }),
+        responses: {
+          200: {
+            description: 'The absolute path of its directory',
+            type: 'text/plain',
+            schema: Type.String()
+          }
+        },
+        handle: async ({ query }) => ({ body: await backups.create(query.allowStale) })
+      })
+    ),
+    defineRoute({
+      ...LIST_CONTEXT,
+      path: '/v1/backup/filenames',
+      query: Type.Object({
+        context: Context,
+        type: FileType,
+        lastSegmentBackedUp: LastSegment,
+        allowStale: AllowStale
+      }),
+      responses: PATHS,
+      handle: async ({ query }) => ({
+        json: (await listFiles('filenames', { ...query, after: query.lastSegmentBackedUp })).filenames
+      })
+    }),
+    defineRoute({
+      ...LIST_CONTEXT,
+      path: '/v1/backup/eventstore',
+      query: Type.Object({
+        targetContext: Context,
+        type: FileType,
+        lastClosedSegmentBackedUp: LastSegment,
+        allowStale: AllowStale
+      }),
+      responses: {
+        200: {
+          description: 'Absolute paths on the node, and the first token of the last full segment, or -1',
+          schema: Type.Object({ lastClosedSegment: Type.Int64(), filenames: Paths })
+        }
+      },
+      handle: async ({ query: { targetContext: context, lastClosedSegmentBackedUp: after, ...query } }) => ({
+        json: await listFiles('eventstore', { ...query, context, after })
+      })
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/backup/log/filenames',
+      summary: 'List the manifests of a backup, which replace the log files of Axon Server',
+      query: Type.Object({ allowStale: AllowStale }),
+      responses: PATHS,
+      async handle({ url, query: { allowStale } }) {
+        // Scripts request the log once per replication group. That selects no files, but must not count as a repeated request.
+        const sent = new URLSearchParams(url.split('?')[1])
+        const list = listId('log', sent.get('context') ?? sent.get('targetContext'))
+        const directory = await backups.folder({ list, allowStale })
+        return { json: MANIFEST_FILES.map(name => join(directory, name)) }
+      }
+    })
   ]
 }
 
-async function list(backups: ScriptBackups, query: URLSearchParams, names: ListParameters) {
-  const type = query.get('type') || 'EVENT'
-  const after = Number(query.get(names.after) || -1)
-  const context = query.get(names.context) || 'default'
-  const { folder, saved } = await backups.context(context, listRequest(query, names.context, context, type))
-  const { segments, keys } = saved
-  // The active segment and those that a transformation has rewritten may differ from the script's copy, so they are always listed.
-  const newer = segments.filter(
-    file => file.summary.segment > after || (file.summary.version ?? 0) > 0 || file === segments.at(-1)
-  )
-  return {
-    lastClosedSegment: type === 'EVENT' ? (segments.at(-2)?.summary.segment ?? -1) : -1,
-    filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(folder, path))
-  }
-}
-
-function listRequest(query: URLSearchParams, ...identity: (string | null)[]): ListRequest {
-  return { list: sha256Of(JSON.stringify(identity)), allowStale: allowsStale(query) }
-}
-
-function allowsStale(query: URLSearchParams): boolean {
-  return query.get(ALLOW_STALE.name) === 'true'
-}
-
-function describeList(names: ListParameters, answers: RouteDescription['answers']): RouteDescription {
-  return {
-    group: 'Backups',
-    summary: 'List the files of a context in a backup',
-    details: SAME_BACKUP,
-    parameters: [
-      {
-        name: names.context,
-        in: 'query',
-        description: 'The context.',
-        schema: { type: 'string', default: 'default' }
-      },
-      {
-        name: 'type',
-        in: 'query',
-        description: 'EVENT: its events. SNAPSHOT: all its other data. A restore needs both.',
-        schema: { type: 'string', enum: ['EVENT', 'SNAPSHOT'], default: 'EVENT' }
-      },
-      {
-        name: names.after,
-        in: 'query',
-        description: 'Leaves out full segments up to this one, unless a transformation has rewritten them.',
-        schema: { type: 'integer', default: -1 }
-      },
-      ALLOW_STALE
-    ],
-    answers,
-    errors: ['AXONIQ-1302', 'AXONIQ-7000']
-  }
+function listId(...identity: (string | null)[]): string {
+  return sha256Of(JSON.stringify(identity))
 }

@@ -30,7 +30,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
-import { HttpRoutes, tlsDemand } from '../../src/wire/index.js'
+import { HttpEndpoint, type HttpRoute, HttpRoutes, tlsDemand } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
 import { configurationFindings } from './configuration-findings.js'
@@ -45,10 +45,16 @@ import { warnOfOpenFiles } from './open-files.js'
 import { quarantineMetrics } from './quarantine-metrics.js'
 import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
+import { accountRoutes } from './routes/account-routes.js'
+import { clusterRoutes } from './routes/cluster-routes.js'
+import { contextRoutes } from './routes/context-routes.js'
+import { groupRoutes } from './routes/group-routes.js'
+import { nodeRoutes } from './routes/node-routes.js'
 import { quarantineRoutes } from './routes/quarantine-routes.js'
 import { raftRoutes } from './routes/raft-routes.js'
 import { recoveryRoutes } from './routes/recovery-routes.js'
 import { scrubRoutes } from './routes/scrub-routes.js'
+import { type StatusSources, statusRoute, statusService } from './routes/status-route.js'
 import { scrubMetrics } from './scrub-metrics.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -97,18 +103,14 @@ export default definePlugin({
     services.bind(ContextGate, bound => bound.get(ClusterToken).router)
     services.bind(RouteResolver, bound => bound.get(ClusterToken).router)
     services.add(NodeService, bound => bound.get(ClusterToken).service)
-    services.add(HttpRoutes, bound =>
-      scrubRoutes(bound.get(ClusterToken).repair, settings.string(`${PREFIX}.controldb-backup-location`)!)
-    )
+    services.add(NodeService, bound => statusService(statusSources(bound)))
+    services.add(HttpRoutes, bound => ({ routes: httpRoutes(bound, settings) }))
     services.add(MetricsSource, bound => scrubMetrics(bound.get(ClusterToken).repair))
     services.add(HealthCheck, bound => retentionHealth(bound.get(ClusterToken)))
     services.add(MetricsSource, bound => retentionMetrics(bound.get(ClusterToken)))
     services.add(GrpcService, licenseService)
     services.add(GrpcService, bound => contextAdminService(bound.get(Administration)))
     services.add(GrpcService, bound => groupAdminService(bound.get(Administration)))
-    services.add(HttpRoutes, bound => raftRoutes(bound.get(Administration)))
-    services.add(HttpRoutes, bound => recoveryRoutes(bound.get(ClusterToken).quorumRecovery))
-    services.add(HttpRoutes, bound => quarantineRoutes(bound.get(ClusterToken).quarantine))
     services.add(MetricsSource, bound =>
       quarantineMetrics(bound.get(ClusterToken).quarantine, bound.get(EventStoreToken))
     )
@@ -175,6 +177,37 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
     backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })
+}
+
+function httpRoutes(services: Services, settings: Settings): HttpRoute[] {
+  const { repair, quorumRecovery, quarantine } = services.get(ClusterToken)
+  const administration = services.get(Administration)
+  const access = services.get(AccessAdministration)
+  const { node } = services.get(MessagingToken)
+  const developmentMode = settings.boolean(`${PREFIX}.devmode.enabled`)
+  return [
+    ...nodeRoutes({
+      administration,
+      self: () => ({ ...node, httpPort: services.find(HttpEndpoint)?.port ?? node.httpPort }),
+      authentication: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
+      ssl: settings.boolean(`${PREFIX}.ssl.enabled`),
+      developmentMode,
+      pluginsEnabled: settings.boolean(`${PREFIX}.plugins-enabled`)
+    }),
+    ...clusterRoutes(administration, access),
+    ...contextRoutes(administration, { developmentMode }),
+    statusRoute(statusSources(services), () => administration.contexts().map(({ context }) => context)),
+    ...groupRoutes(administration),
+    ...accountRoutes(access),
+    ...scrubRoutes(repair, settings.string(`${PREFIX}.controldb-backup-location`)!),
+    ...recoveryRoutes(quorumRecovery),
+    ...quarantineRoutes(quarantine),
+    ...raftRoutes(administration)
+  ]
+}
+
+function statusSources(services: Services): StatusSources {
+  return { messaging: services.get(MessagingToken), eventStore: services.get(EventStoreToken) }
 }
 
 function defaultRetentionMs(settings: Settings): number {

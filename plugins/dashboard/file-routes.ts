@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
+import { Type } from '../../src/api/index.js'
 import { readProduct } from '../../src/kernel/index.js'
-import type { HttpRoute } from '../../src/wire/index.js'
+import { defineRoute, type HttpRoute } from '../../src/wire/index.js'
 
 const TYPES = {
   'main.js': 'text/javascript',
@@ -12,21 +13,19 @@ const TYPES = {
   'icon.svg': 'image/svg+xml'
 }
 
-/** Serves the files that the build makes of `page/`. They hold no data, and the login page needs them, so they are open to all. */
+/** Returns the routes for the files built from `page/`. They need no credentials, because they hold no data and the login page uses them. */
 export function fileRoutes(): HttpRoute[] {
   return Object.entries(TYPES).map(([name, type]) => {
     let file: Awaited<ReturnType<typeof load>> | undefined
-    return {
+    return defineRoute({
       method: 'GET',
       path: `/dashboard/${name}`,
       operation: 'OPEN',
-      description: {
-        summary: `The file ${name} of the dashboard`,
-        group: 'Pages',
-        answers: {
-          200: { description: 'The file.', type, schema: { type: 'string' }, example: '…' },
-          304: { description: 'The browser has this version already.' }
-        }
+      group: 'Pages',
+      summary: `Get the dashboard file ${name}`,
+      responses: {
+        200: { description: 'The file', type, schema: Type.String() },
+        304: { description: "The browser's cached copy is current" }
       },
       handle: async request => {
         file ??= await load(name)
@@ -40,13 +39,13 @@ export function fileRoutes(): HttpRoute[] {
         if (!request.headers['accept-encoding']?.includes('gzip')) return { headers, type, body: file.plain }
         return { headers: { ...headers, 'Content-Encoding': 'gzip' }, type, body: file.gzipped }
       }
-    }
+    })
   })
 }
 
 async function load(name: string) {
   const plain = await readFile(join(readProduct().directory, 'dist/bundle/dashboard', name)).catch(cause => {
-    throw new Error(`The file ${name} of the dashboard cannot be read. In a checkout, run "npm run bundle"`, {
+    throw new Error(`Cannot read the dashboard file ${name}. In a checkout, run "npm run bundle"`, {
       cause
     })
   })

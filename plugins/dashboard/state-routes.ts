@@ -1,11 +1,12 @@
+import { Type } from '../../src/api/index.js'
 import { counter, gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import {
   BadRequest,
-  type HttpRequest,
+  defineRoute,
   type HttpResponse,
   type HttpRoute,
   type HttpRoutes,
-  type ParameterDescription
+  type RouteRequest
 } from '../../src/wire/index.js'
 import type { Gatherer } from './gatherer.js'
 import type { State } from './state.js'
@@ -16,54 +17,44 @@ const STREAMS_MAX = 100
 const STATES_PER_STREAM = 60
 /** The second header tells nginx to pass each event on at once. */
 const HEADERS = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }
-const DETAILS: ParameterDescription = {
-  name: 'details',
-  in: 'query',
-  description: 'Adds the lists of all clients and handlers.',
-  schema: { type: 'boolean' },
-  example: false
-}
+const StateQuery = Type.Object({
+  details: Type.Optional(Type.Boolean({ description: 'Include all clients and handlers', examples: [false] }))
+})
+const COMMON = { method: 'GET', operation: 'AUTHENTICATED', query: StateQuery } as const
 const EXAMPLE = { node: 'node-1', verdict: { severity: 'works', findings: [] } }
+
+type StateRequest = RouteRequest<unknown, typeof StateQuery>
 
 /** Serves the state of the cluster to pages, once or as a stream. */
 export class StateRoutes implements HttpRoutes, MetricsSource {
   readonly routes: readonly HttpRoute[] = [
-    {
-      method: 'GET',
+    defineRoute({
+      ...COMMON,
       path: '/internal/dashboard/state',
-      operation: 'AUTHENTICATED',
-      description: {
-        summary: 'The state of the cluster, as the dashboard shows it to the caller',
-        parameters: [DETAILS],
-        answers: {
-          200: {
-            description: 'Verdict, nodes, contexts, applications and processors.',
-            schema: { type: 'object' },
-            example: EXAMPLE
-          }
+      summary: 'Get the cluster state that the dashboard shows to the caller',
+      responses: {
+        200: {
+          description: 'Health report, nodes, contexts, applications and event processors',
+          schema: Type.Unsafe<State>({ type: 'object' }),
+          example: EXAMPLE
         }
       },
       handle: async request => ({ headers: HEADERS, json: await this.#state(request) })
-    },
-    {
-      method: 'GET',
+    }),
+    defineRoute({
+      ...COMMON,
       path: '/internal/dashboard/stream',
-      operation: 'AUTHENTICATED',
-      description: {
-        summary: 'The state of the cluster, each second for a minute',
-        parameters: [DETAILS],
-        answers: {
-          200: {
-            description: 'One server-sent event for each state.',
-            type: 'text/event-stream',
-            schema: { type: 'string' },
-            example: `data:${JSON.stringify(EXAMPLE)}\n\n`
-          },
-          429: { description: 'Too many streams are open.' }
-        }
+      summary: 'Stream the cluster state once per second, for a minute',
+      responses: {
+        200: {
+          description: 'One server-sent event per state',
+          type: 'text/event-stream',
+          schema: Type.String({ examples: [`data:${JSON.stringify(EXAMPLE)}\n\n`] })
+        },
+        429: { description: 'Too many streams are open' }
       },
       handle: request => this.#open(request)
-    }
+    })
   ]
   #streams = 0
 
@@ -78,10 +69,10 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     yield counter('myelin.dashboard.rounds', 'Times that figures were gathered', this.gatherer.rounds, {})
   }
 
-  #open(request: HttpRequest): HttpResponse {
+  #open(request: StateRequest): HttpResponse<never> {
     if (this.#streams >= this.streamsMax)
       throw new BadRequest(
-        `This node serves ${this.streamsMax} dashboards already: ask for /internal/dashboard/state`,
+        `This node is already streaming to ${this.streamsMax} dashboards: poll /internal/dashboard/state instead`,
         429
       )
     request.signal.throwIfAborted()
@@ -91,15 +82,15 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   }
 
   /** A state is made only when the connection takes it, so a slow reader skips states and nothing queues up. */
-  async *#states(request: HttpRequest): AsyncGenerator<string> {
+  async *#states(request: StateRequest): AsyncGenerator<string> {
     for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
       yield `data:${JSON.stringify(await this.#state(request))}\n\n`
       await this.gatherer.roundOver()
     }
   }
 
-  async #state({ rights, query }: HttpRequest): Promise<State> {
+  async #state({ rights, query }: StateRequest): Promise<State> {
     const figures = await this.gatherer.newest()
-    return userState(this.sources, figures, { rights, wantsDetails: query.get('details') === 'true' })
+    return userState(this.sources, figures, { rights, wantsDetails: query.details === true })
   }
 }

@@ -3,7 +3,7 @@ import { Clock, definePlugin, HealthCheck, Logger, MetricsSource } from '../../s
 import { Messaging, MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService } from '../../src/peers/index.js'
 import { GrpcService } from '../../src/wire/grpc/index.js'
-import { createInterception } from '../../src/wire/index.js'
+import { createInterception, HttpRoutes } from '../../src/wire/index.js'
 import { commandService } from './command-service.js'
 import { connectedApplicationsService } from './connected-applications.js'
 import { logConnections } from './connection-log.js'
@@ -16,10 +16,14 @@ import { processorAdminService } from './processor-admin-service.js'
 import { queryService } from './query-service.js'
 import { routerHealth } from './router-health.js'
 import { commandMetrics, queryMetrics } from './router-metrics.js'
+import { clientRoutes } from './routes/client-routes.js'
+import { commandRoutes } from './routes/command-routes.js'
+import { processorRoutes } from './routes/processor-routes.js'
+import { queryRoutes } from './routes/query-routes.js'
 
 const GRPC_LOGGER = 'io.axoniq.axonserver.grpc'
 
-/** Provides the gRPC services, health checks and metrics for commands, queries, platform streams and event processors. */
+/** Provides the gRPC services, HTTP routes, health checks and metrics for commands, queries, platform streams and event processors. */
 export default definePlugin({
   name: 'messaging',
   version: '1.0.0',
@@ -27,7 +31,7 @@ export default definePlugin({
   provides: [MessagingToken],
   requires: [Clock, Logger],
   optional: [NodeCalls],
-  extends: [GrpcService, NodeService, HealthCheck, MetricsSource],
+  extends: [GrpcService, HttpRoutes, NodeService, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
     services.bind(MessagingToken, bound => {
       const messaging = new Messaging(messagingOptions(settings), {
@@ -62,6 +66,11 @@ export default definePlugin({
       )
     )
     services.add(GrpcService, bound => processorAdminService(bound.get(MessagingToken)))
+    services.add(HttpRoutes, bound => ({
+      routes: [clientRoutes, commandRoutes, queryRoutes, processorRoutes].flatMap(routes =>
+        routes(bound.get(MessagingToken))
+      )
+    }))
     services.add(NodeService, bound => bound.get(MessagingToken).peers ?? { methods: [] })
     services.add(HealthCheck, bound => routerHealth('command', bound.get(MessagingToken).commands))
     services.add(HealthCheck, bound => routerHealth('query', bound.get(MessagingToken).queries))

@@ -1,11 +1,11 @@
-import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { LogRateLimiter, networkOf } from '../../src/access/index.js'
 import { type Logger, type PropertyName, type Settings, systemClock } from '../../src/kernel/index.js'
+import { type IncomingRequest, requestPath } from './incoming-request.js'
 
 const READING_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 const SECRET_PARAMETER = /token|password|secret|credential/i
 
-/** Logs at the start whether TLS, access control and development mode are on. */
+/** Logs whether TLS, access control and development mode are enabled. Called at startup. */
 export function auditProtection(settings: Settings, audit: Logger): void {
   const state = (property: PropertyName) => (settings.boolean(property) ? 'enabled' : 'disabled')
   audit.info(
@@ -19,37 +19,39 @@ export function auditProtection(settings: Settings, audit: Logger): void {
 const LIMITED_PATH_MAX = 200
 
 /**
- * Logs every request for a change: caller, path, address and status. With access control, the lines that a caller can
- * cause without any right are limited: refusals, logins and logouts.
+ * Returns a function that logs a completed mutating request with its caller, path, address and status. With access control, it
+ * rate-limits the lines that need no permission to trigger: rejections, logins and logouts.
  */
-export function auditRequests(app: FastifyInstance, audit: Logger, isGuarded: boolean): void {
-  const strangers = new LogRateLimiter(systemClock)
-  const known = new LogRateLimiter(systemClock)
-  const limitedLine = (request: FastifyRequest) => {
-    if (!request.rights.isIdentified) return strangers.next(networkOf(request.ip))
-    const line = known.next(request.rights.identity.id)
-    return line && request.url.length <= LIMITED_PATH_MAX ? { ...parametersOf(request), ...line } : line
+export function requestAuditor(
+  audit: Logger,
+  isGuarded: boolean
+): (request: IncomingRequest, status: number) => void {
+  const byNetwork = new LogRateLimiter(systemClock)
+  const byIdentity = new LogRateLimiter(systemClock)
+  const limitedFields = (request: IncomingRequest) => {
+    if (!request.rights.isIdentified) return byNetwork.next(networkOf(request.ip))
+    const fields = byIdentity.next(request.rights.identity.id)
+    return fields && request.url.length <= LIMITED_PATH_MAX
+      ? { ...maskedParameters(request), ...fields }
+      : fields
   }
-  app.addHook('onResponse', (request, reply, done) => {
-    const { method, ip: from, rights, routeOptions } = request
-    const { statusCode: status } = reply
-    const [path = ''] = request.url.split('?')
-    // This GET makes a leader step down, so it is a change.
-    const isReading = READING_METHODS.has(method) && routeOptions.config?.operation !== 'RAFT_STEPDOWN'
-    done()
-    if (isReading) return
-    const isRefused = status >= 400 && status < 500
-    const isLimited =
-      isGuarded && (!rights.isIdentified || isRefused || routeOptions.config?.operation === 'OPEN')
-    const line = isLimited ? limitedLine(request) : parametersOf(request)
-    if (line === undefined) return
-    const shown = isLimited ? path.slice(0, LIMITED_PATH_MAX) : path
-    audit.info({ ...line, from, status }, `[${rights.identity.name}] ${method} ${shown}`)
-  })
+  return (request, status) => {
+    const { method, ip: from, rights, route } = request
+    // The step-down route is a GET, but it changes the leader.
+    if (READING_METHODS.has(method) && route?.operation !== 'RAFT_STEPDOWN') return
+    const isRejected = status >= 400 && status < 500
+    const isLimited = isGuarded && (!rights.isIdentified || isRejected || route?.operation === 'OPEN')
+    const fields = isLimited ? limitedFields(request) : maskedParameters(request)
+    if (fields === undefined) return
+    const path = requestPath(request).slice(0, isLimited ? LIMITED_PATH_MAX : undefined)
+    audit.info({ ...fields, from, status }, `[${rights.identity.name}] ${method} ${path}`)
+  }
 }
 
-function parametersOf({ query }: FastifyRequest): Record<string, unknown> {
-  const given = Object.entries(query as Record<string, unknown>)
-  const shown = given.map(([name, value]) => [name, SECRET_PARAMETER.test(name) ? '******' : value])
-  return given.length === 0 ? {} : { parameters: Object.fromEntries(shown) }
+function maskedParameters({ query }: IncomingRequest): Record<string, unknown> {
+  const masked = Object.entries(query).map(([name, value]) => [
+    name,
+    SECRET_PARAMETER.test(name) ? '******' : value
+  ])
+  return masked.length === 0 ? {} : { parameters: Object.fromEntries(masked) }
 }

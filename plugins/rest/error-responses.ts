@@ -1,63 +1,88 @@
 import { STATUS_CODES } from 'node:http'
-import type { FastifyError, FastifyReply, FastifyRequest } from 'fastify'
+import { EpochMs, type Infer, Type } from '../../src/api/index.js'
 import type { Logger } from '../../src/kernel/index.js'
-import { ERROR_CODES, html, ServerError } from '../../src/wire/index.js'
+import { ERROR_CODES, type HttpResponse, type HttpRoute, html, ServerError } from '../../src/wire/index.js'
+import { type IncomingRequest, isBrowser, requestPath } from './incoming-request.js'
 
 export interface ErrorResponseOptions {
   readonly product: string
   readonly version: string
+  readonly contextPath: string
   readonly log: Logger
 }
 
-/** Answers for failed requests: a text with a code for errors of the server, otherwise a JSON object, or a page for browsers. */
+/** The body of an error response that has no error code, in the format of Spring Boot. */
+export const ProblemJson = Type.Object({
+  timestamp: EpochMs,
+  status: Type.Integer(),
+  error: Type.String(),
+  message: Type.String(),
+  path: Type.String({ examples: ['/v1/context'] }),
+  asVersion: Type.String({ examples: ['4.6.11'] }),
+  product: Type.String({ examples: ['Myelin'] })
+})
+
+/** Builds the responses to failed requests: plain text with a code for a `ServerError`, otherwise JSON, or HTML for browsers. */
 export class ErrorResponses {
-  constructor(private readonly options: ErrorResponseOptions) {}
+  #patterns: readonly { readonly method: string; readonly pattern: RegExp }[] | undefined
 
-  send(error: FastifyError, request: FastifyRequest, reply: FastifyReply): FastifyReply {
+  constructor(
+    private readonly options: ErrorResponseOptions,
+    private readonly routes: readonly HttpRoute[]
+  ) {}
+
+  /** An error without a 4xx `statusCode` or an error code is logged, and results in status 500. */
+  forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
     if (error instanceof ServerError) {
-      return reply
-        .code(ERROR_CODES[error.code].httpStatus)
-        .header('AxonIQ-ErrorCode', error.code)
-        .type('text/plain; charset=utf-8')
-        .send(`[${error.code}] ${error.message}`)
+      const { code, message } = error
+      return {
+        status: ERROR_CODES[code].httpStatus,
+        headers: { 'AxonIQ-ErrorCode': code },
+        body: `[${code}] ${message}`
+      }
     }
-    const status = error.statusCode !== undefined && error.statusCode < 500 ? error.statusCode : 500
+    const status = Math.min(error.statusCode ?? 500, 500)
     if (status === 500) {
-      const path = request.routeOptions.url
-      this.options.log.error({ method: request.method, path, error }, 'an HTTP request failed')
+      const path = request.route && this.options.contextPath + request.route.path
+      this.options.log.error({ method: request.method, path, error }, 'HTTP request failed')
     }
-    return this.problem(request, reply, status, error.message)
+    return this.#problem(request, status, error.message)
   }
 
-  problem(request: FastifyRequest, reply: FastifyReply, status: number, message?: string): FastifyReply {
-    const reason = STATUS_CODES[status] ?? 'Error'
+  /** Returns 405 if the path exists for other methods, and 404 otherwise. */
+  forUnmatched(request: IncomingRequest): HttpResponse {
+    const { contextPath } = this.options
+    this.#patterns ??= this.routes.map(({ method, path }) => ({
+      method,
+      pattern: toPattern(contextPath + path)
+    }))
+    // The start page is also served without its trailing slash.
+    const path = requestPath(request) === contextPath ? `${contextPath}/` : requestPath(request)
+    const methods = this.#patterns
+      .filter(({ pattern }) => pattern.test(path))
+      .flatMap(({ method }) => (method === 'GET' ? [method, 'HEAD'] : method))
+    if (methods.length === 0 || methods.includes(request.method)) return this.#problem(request, 404)
+    return { ...this.#problem(request, 405), headers: { Allow: [...new Set(methods)].sort().join(', ') } }
+  }
+
+  #problem(
+    request: IncomingRequest,
+    status: number,
+    detail?: string
+  ): HttpResponse<Infer<typeof ProblemJson>> {
+    const error = STATUS_CODES[status] ?? 'Error'
+    const message = detail ?? error
     if (isBrowser(request)) {
-      return reply
-        .code(status)
-        .type('text/html; charset=utf-8')
-        .send(page(status, reason, message ?? reason))
+      const page = html`<!doctype html><title>${status} ${error}</title><h1>${status} ${error}</h1><p>${message}</p>\n`
+      return { status, type: 'text/html; charset=utf-8', body: page.text }
     }
-    return reply
-      .code(status)
-      .type('application/json; charset=utf-8')
-      .send({
-        timestamp: Date.now(),
-        status,
-        error: reason,
-        message: message ?? reason,
-        path: request.url.split('?')[0],
-        asVersion: this.options.version,
-        product: this.options.product
-      })
+    const { version: asVersion, product } = this.options
+    const path = requestPath(request)
+    return { status, json: { timestamp: Date.now(), status, error, message, path, asVersion, product } }
   }
 }
 
-/** Whether the client prefers HTML. Other tools send no such Accept header. */
-export function isBrowser({ headers }: FastifyRequest): boolean {
-  return headers.accept?.startsWith('text/html') === true
-}
-
-function page(status: number, reason: string, message: string): string {
-  return html`<!doctype html><title>${status} ${reason}</title><h1>${status} ${reason}</h1><p>${message}</p>
-`.text
+function toPattern(path: string): RegExp {
+  const escaped = path.replace(/[.+*^${}()|[\]\\]/g, '\\$&')
+  return new RegExp(`^${escaped.replace(/:[^/]+/g, '[^/]+').replace(/\\\*$/, '.*')}$`)
 }

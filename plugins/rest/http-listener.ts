@@ -1,9 +1,8 @@
 import { type AddressInfo, isIPv6 } from 'node:net'
 import type { Server as TlsServer } from 'node:tls'
-import type { FastifyInstance } from 'fastify'
 import { counter, gauge, type MetricsSource } from '../../src/kernel/index.js'
-import { ConnectionLimit, connectionBudget } from '../../src/wire/index.js'
-import { createHttpServer, type HttpServerOptions, type Routes } from './http-server.js'
+import { ConnectionLimit, connectionBudget, type HttpRoute } from '../../src/wire/index.js'
+import { createHttpServer, type HttpServer, type HttpServerOptions } from './http-server.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
@@ -22,7 +21,7 @@ const WILDCARDS = ['::', '0.0.0.0']
 
 /** Opens an HTTP port, and closes it. */
 export class HttpListener implements MetricsSource {
-  #app: FastifyInstance | undefined
+  #app: HttpServer | undefined
   #limit: ConnectionLimit | undefined
   readonly #limitMeters = new LimitMeters()
 
@@ -57,7 +56,7 @@ export class HttpListener implements MetricsSource {
     if (this.options.guard !== undefined) yield* this.#limitMeters.measurements(tags)
   }
 
-  async listen(routes: readonly Routes[]): Promise<void> {
+  async listen(routes: readonly HttpRoute[]): Promise<void> {
     const { log } = this.options
     const hosts = this.options.hosts.flatMap(host => (host === 'localhost' ? LOOPBACK : host))
     for (const host of hosts) {
@@ -67,7 +66,7 @@ export class HttpListener implements MetricsSource {
   }
 
   /** False: this machine does not have the address, and the next one is to be tried. */
-  async #listenOn(host: string, routes: readonly Routes[], isLast: boolean): Promise<boolean> {
+  async #listenOn(host: string, routes: readonly HttpRoute[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
     // Fails for a wrong route, which another address or port would not mend.
     await app.ready()

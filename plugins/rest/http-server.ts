@@ -1,132 +1,174 @@
-import Fastify, { type FastifyError, type FastifyInstance, type FastifyRequest } from 'fastify'
-import { type Logger, systemClock } from '../../src/kernel/index.js'
+// The only file that knows Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
+
+import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
+import { type Clock, type Logger, reasonOf, systemClock } from '../../src/kernel/index.js'
 import {
   ALL_RIGHTS,
-  type CallRights,
+  type HttpResponse,
+  type HttpRoute,
   NO_RIGHTS,
-  type PortTls,
-  type RouteInput
+  OPERATIONS,
+  type PortTls
 } from '../../src/wire/index.js'
 import { refuseForeignHost } from './access/foreign-host.js'
 import { refuseForeignPage } from './access/foreign-page.js'
-import { auditRequests } from './audit.js'
+import { type Guard, recheckAfterBody } from './access/guard.js'
+import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
 import type { IncomingRequest } from './incoming-request.js'
 import type { LimitMeters } from './meters/limit-meters.js'
 import type { RequestMeters } from './meters/request-meters.js'
-import { validateRequest } from './openapi/validate-request.js'
-import { limitRequests } from './request-limits.js'
-import { RouteTable } from './route-table.js'
+import { RequestLimits } from './request-limits.js'
+import { runRoute } from './run-route.js'
 
-declare module 'fastify' {
-  interface FastifyRequest {
-    /** All rights without access control. With it, none until the guard has identified the caller. */
-    rights: CallRights
-    input: RouteInput
-  }
-}
+export type HttpServer = FastifyInstance
 
 export interface HttpServerOptions {
-  /** Undefined: plain HTTP. */
+  /** Undefined for plain HTTP. */
   readonly tls?: PortTls | undefined
   readonly product: string
   readonly version: string
-  /** Prefix of every path: empty, or with a slash at its beginning and none at its end. */
+  /** The prefix of every path: either empty, or with a leading slash and no trailing one. */
   readonly contextPath: string
-  /** Whether X-Forwarded headers of a proxy are trusted. */
+  /** Whether to trust the X-Forwarded headers of a proxy. */
   readonly trustProxy: boolean
-  /** Measures every request that was answered. */
   readonly requests?: RequestMeters
   readonly limitMeters?: LimitMeters
-  /** Gets a line for every request for a change. */
+  /** Receives a line for every mutating request. */
   readonly audit?: Logger
   readonly log: Logger
-  /** Absent: access control is off. */
-  readonly guard?: ((app: FastifyInstance) => void) | undefined
-  /** Without access control: the public names under which browsers may call this node over plain HTTP. */
+  /** Absent if access control is off. */
+  readonly guard?: Guard | undefined
+  /** The public host names that browsers may use over plain HTTP while access control is off. */
   readonly allowedHosts?: readonly string[]
-  /** How long a client may take to send the headers of a request, also the first one on a new connection. */
+  /** How long a client may take to send the headers of a request, including the first request on a connection. */
   readonly headersTimeoutMs?: number
+  readonly clock?: Clock
 }
-
-export type Routes = (app: FastifyInstance) => void
 
 const BODY_BYTES_MAX = 1024 * 1024
 const CONNECTION_IDLE_MS = 60_000
 const REQUEST_RECEIVE_MS = 60_000
 const HEADERS_TIMEOUT_MS = 10_000
-/** Names of components, processors and queries are full class names with generic parameters. */
+/** Component, processor and query names can be fully qualified class names with type arguments. */
 const PATH_PARAMETER_MAX = 2000
-/** Only proxies in private networks are trusted, as in Tomcat: any client could send false X-Forwarded headers. */
+/** As in Tomcat, only proxies in private networks are trusted, because any client can forge X-Forwarded headers. */
 const PROXIES = 'loopback, linklocal, uniquelocal'
 
-/** Creates an HTTP server with these routes, and with the conventions that scripts and tools rely on. */
-export function createHttpServer(options: HttpServerOptions, routes: readonly Routes[]): FastifyInstance {
-  const replies = new ErrorResponses(options)
+/** Creates an HTTP server for these routes. Its `ready()` rejects if a route is invalid, or conflicts with another one. */
+export function createHttpServer(options: HttpServerOptions, routes: readonly HttpRoute[]): HttpServer {
+  const errors = new ErrorResponses(options, routes)
+  const sendError = (error: Error, request: FastifyRequest, reply: FastifyReply) =>
+    void send(reply, errors.forError(error, incoming(request)))
   const { headersTimeoutMs = HEADERS_TIMEOUT_MS, tls } = options
-  const patience = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: headersTimeoutMs / 2 }
+  const timeouts = { headersTimeout: headersTimeoutMs, connectionsCheckingInterval: headersTimeoutMs / 2 }
   const app = Fastify({
     bodyLimit: BODY_BYTES_MAX,
     keepAliveTimeout: CONNECTION_IDLE_MS,
     requestTimeout: REQUEST_RECEIVE_MS,
-    http: patience,
-    // Fastify has different types for servers with and without TLS. The cast makes them equal.
-    ...(tls && { https: { ...tls.options, ...patience } as unknown as null }),
+    http: timeouts,
+    // Fastify types servers with and without TLS differently. The cast unifies them.
+    ...(tls && { https: { ...tls.options, ...timeouts } as unknown as null }),
     forceCloseConnections: true,
     trustProxy: options.trustProxy && PROXIES,
     routerOptions: { maxParamLength: PATH_PARAMETER_MAX },
-    frameworkErrors: (error, request, reply) => {
-      void replies.send(error, request as FastifyRequest, reply)
-    }
+    frameworkErrors: sendError
   })
-  keepBodiesUnread(app)
-  startWithRights(app, options.guard === undefined ? ALL_RIGHTS : NO_RIGHTS)
-  const table = new RouteTable(app)
-  options.requests?.watch(app)
-  if (options.audit !== undefined) auditRequests(app, options.audit, options.guard !== undefined)
-  if (options.guard === undefined) trustEverybody(app, options.allowedHosts ?? [])
-  else {
-    limitRequests(app, systemClock, options.limitMeters)
-    options.guard(app)
-  }
-  app.addHook('preHandler', async request => {
-    const incoming = Object.assign(request, { route: request.routeOptions.config })
-    request.input = await validateRequest(incoming as unknown as IncomingRequest)
-  })
-  app.setErrorHandler((error, request, reply) => replies.send(error as FastifyError, request, reply))
-  app.setNotFoundHandler((request, reply) => {
-    const methods = table.methodsOf(request.url)
-    if (methods.length === 0 || methods.includes(request.method)) return replies.problem(request, reply, 404)
-    return replies.problem(request, reply.header('Allow', methods.join(', ')), 405)
-  })
+  // Bodies stay unparsed until a route needs them, because clients send empty bodies and wrong content types.
+  app.removeAllContentTypeParsers()
+  app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
+  observeRequests(app, options)
+  protectRoutes(app, options)
+  app.setErrorHandler(sendError)
+  app.setNotFoundHandler((request, reply) => send(reply, errors.forUnmatched(incoming(request))))
   app.register(
-    // Async, so that an error from `RouteTable` makes the start fail.
     async scope => {
-      for (const add of routes) add(scope)
+      for (const route of routes) mount(scope, route, options.log)
     },
     { prefix: options.contextPath }
   )
   return app
 }
 
-function startWithRights(app: FastifyInstance, rights: CallRights): void {
-  app.decorateRequest('rights')
+/** Completes each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
+function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpServerOptions): void {
+  const auditRequest = audit && requestAuditor(audit, guard !== undefined)
+  app.decorateRequest('route').decorateRequest('rights')
   app.addHook('onRequest', (request, _reply, done) => {
-    request.rights = rights
+    const { route } = (request.routeOptions.config ?? {}) as { route?: HttpRoute }
+    Object.assign(request, { route, rights: guard === undefined ? ALL_RIGHTS : NO_RIGHTS })
+    done()
+  })
+  app.addHook('onResponse', (request, { statusCode, elapsedTime }, done) => {
+    requests?.record(request.method, request.routeOptions.url ?? 'NOT_FOUND', statusCode, elapsedTime)
+    auditRequest?.(incoming(request), statusCode)
     done()
   })
 }
 
-/** Without access control every client may do everything, except for pages of other servers in the browser of a user. */
-function trustEverybody(app: FastifyInstance, allowedHosts: readonly string[]): void {
-  app.addHook('onRequest', async request => {
-    refuseForeignHost(request.headers, allowedHosts)
-    refuseForeignPage(request)
+function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
+  const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
+  if (guard === undefined) {
+    // Without access control, every client may do anything, except a foreign page running in a user's browser.
+    app.addHook('onRequest', async request => {
+      refuseForeignHost(request.headers, allowedHosts)
+      refuseForeignPage(incoming(request))
+    })
+    return
+  }
+  const limits = new RequestLimits(clock, limitMeters)
+  limits.limitPipelining(app.server)
+  app.addHook('onRequest', ({ socket }, _reply, done) => limits.throttle(socket, done))
+  app.addHook('onRequest', async (request, reply) => {
+    const challenge = await guard(incoming(request))
+    return challenge && send(reply, challenge)
+  })
+  app.addHook('preParsing', (request, _reply, payload, done) => {
+    limits.limitBody(request.raw, incoming(request).rights)
+    done(null, payload)
+  })
+  app.addHook('preHandler', async request => recheckAfterBody(incoming(request)))
+  // Otherwise Node would read the rest of an unwanted chunked body, however long it is.
+  app.addHook('onSend', ({ raw, headers }, reply, payload, done) => {
+    if (!raw.complete && headers['transfer-encoding'] !== undefined) reply.header('Connection', 'close')
+    done(null, payload)
+  })
+  app.addHook('onResponse', (request, { statusCode }, done) => {
+    limits.recordResponse(incoming(request), statusCode)
+    done()
   })
 }
 
-/** Leaves bodies unparsed until a route calls `objectBody`: clients also send empty bodies, and types that no route reads. */
-function keepBodiesUnread(app: FastifyInstance): void {
-  app.removeAllContentTypeParsers()
-  app.addContentTypeParser('*', { parseAs: 'string' }, (_request, body, done) => done(null, body))
+function mount(app: FastifyInstance, route: HttpRoute, log: Logger): void {
+  const { method, path, operation } = route
+  try {
+    if (!Object.hasOwn(OPERATIONS, operation))
+      throw new Error(
+        `its operation is ${operation}, but must be one of ${Object.keys(OPERATIONS).join(', ')}`
+      )
+    app.route({
+      method,
+      url: path,
+      config: { route },
+      async handler(request, reply) {
+        const response = await runRoute(incoming(request), reply.raw, log)
+        return response === undefined ? reply.hijack() : send(reply, response)
+      }
+    })
+  } catch (cause) {
+    throw new Error(`Cannot serve the route ${method} ${path}: ${reasonOf(cause)}`, { cause })
+  }
+}
+
+function send(reply: FastifyReply, { status = 200, headers = {}, json, type, body }: HttpResponse) {
+  // JSON is sent as bytes, because Fastify would append a charset to a custom media type if it were a string.
+  const content = json === undefined ? body : Buffer.from(JSON.stringify(json))
+  const defaultType = json === undefined ? 'text/plain; charset=utf-8' : 'application/json; charset=utf-8'
+  if (content !== undefined || type !== undefined) reply.type(type ?? defaultType)
+  return reply.code(status).headers(headers).send(content)
+}
+
+/** A Fastify request has all members of `IncomingRequest` once the hook of `observeRequests` has run. */
+function incoming(request: FastifyRequest): IncomingRequest {
+  return request as unknown as IncomingRequest
 }

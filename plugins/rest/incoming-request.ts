@@ -1,12 +1,14 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import type { Socket } from 'node:net'
-import { BadRequest, type CallRights, type HttpRoute } from '../../src/wire/index.js'
+import { BadRequest, type CallRights, type HttpRequest, type HttpRoute } from '../../src/wire/index.js'
 
 /** A request as the guard, the audit log and validation see it, before it reaches the handler of its route. */
 export interface IncomingRequest {
   readonly method: string
   /** The path and query string exactly as sent. */
   readonly url: string
+  readonly protocol: 'http' | 'https'
+  readonly host: string
   readonly headers: IncomingHttpHeaders
   readonly params: Record<string, string>
   readonly query: Record<string, string | string[] | undefined>
@@ -21,6 +23,28 @@ export interface IncomingRequest {
 }
 
 const JSON_TYPE = /^application\/([\w.-]+\+)?json\s*(;|$)/i
+
+export function requestPath({ url }: { readonly url: string }): string {
+  return url.split('?')[0]!
+}
+
+/** Returns the first value of a query parameter. */
+export function queryValue({ query }: IncomingRequest, name: string): string | undefined {
+  const value = query[name]
+  return Array.isArray(value) ? value[0] : value
+}
+
+/** Returns the value of `HttpRequest.context`. */
+export function requestContext(request: IncomingRequest): string {
+  const header = request.headers['axoniq-context'] as string | undefined
+  const named = queryValue(request, 'context') || queryValue(request, 'AxonIQ-Context') || header
+  return request.params.context ?? (named || 'default')
+}
+
+/** Returns whether the client prefers HTML, which only browsers do. */
+export function isBrowser({ headers }: Pick<HttpRequest, 'headers'>): boolean {
+  return String(headers.accept).startsWith('text/html')
+}
 
 /** Parses the body as JSON. Throws a `BadRequest` if it is missing, malformed, or of another media type. */
 export function parseJsonBody({ body, headers }: IncomingRequest): unknown {

@@ -1,9 +1,6 @@
 import type { Socket } from 'node:net'
 import { hostname } from 'node:os'
-import type { FastifyInstance } from 'fastify'
-import { AccessAdministration } from '../../src/access/index.js'
 import { Administration } from '../../src/cluster/index.js'
-import { EventStoreToken } from '../../src/eventstore/index.js'
 import {
   Clock,
   ConfigurationReport,
@@ -18,36 +15,25 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
-import { NodeService } from '../../src/peers/index.js'
 import { journalDirectory } from '../../src/storage/index.js'
 import {
   AccessGate,
   activeAccessGate,
   BrowserPages,
   checkPort,
+  HttpEndpoint,
+  type HttpRoute,
   HttpRoutes,
   Interceptor,
   resolvePortTls,
   Tls
 } from '../../src/wire/index.js'
-import { accountRoutes } from '../cluster/routes/account-routes.js'
-import { clusterRoutes } from '../cluster/routes/cluster-routes.js'
-import { contextRoutes } from '../cluster/routes/context-routes.js'
-import { groupRoutes } from '../cluster/routes/group-routes.js'
-import { nodeRoutes } from '../cluster/routes/node-routes.js'
-import { statusRoutes } from '../cluster/routes/status-route.js'
-import { clientRoutes } from '../messaging/routes/client-routes.js'
-import { messageRoutes } from '../messaging/routes/command-routes.js'
-import { processorRoutes } from '../messaging/routes/processor-routes.js'
-import { handlerRoutes } from '../messaging/routes/query-routes.js'
-import { guard } from './access/guard.js'
-import { loginRoutes, plainLoginPage } from './access/login-routes.js'
+import { createGuard } from './access/guard.js'
+import { callerRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
 import { auditProtection } from './audit.js'
-import { statusService } from './context-status.js'
 import { HttpListener } from './http-listener.js'
-import type { Routes } from './http-server.js'
 import { diskMeters } from './meters/disk-meters.js'
 import { logMeters } from './meters/log-meters.js'
 import { processMeters } from './meters/process-meters.js'
@@ -55,39 +41,24 @@ import { RequestMeters } from './meters/request-meters.js'
 import { always, diskSpace } from './node-health.js'
 import { documentRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
-import { overviewRoutes } from './overview-routes.js'
-import { NO_PAGES, pageRoute } from './page-route.js'
+import { NO_PAGES, rootRoutes, versionRoute } from './page-route.js'
 import { readiness } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
-import { contributedRoutes } from './run-route.js'
 
 const PREFIX = 'axoniq.axonserver'
 
-/** The HTTP port: health, metrics, contexts, applications. */
+/** Opens the HTTP port, and serves the routes of all plugins along with login, OpenAPI and the actuator. */
 export default definePlugin({
   name: 'rest',
   version: '1.0.0',
   kernel: '*',
-  provides: [DashboardAddress],
-  requires: [
-    Administration,
-    AccessAdministration,
-    EventStoreToken,
-    MessagingToken,
-    Clock,
-    KernelInfo,
-    Logger,
-    LoggerControl,
-    ConfigurationReport
-  ],
+  provides: [DashboardAddress, HttpEndpoint],
+  requires: [Administration, MessagingToken, Clock, KernelInfo, Logger, LoggerControl, ConfigurationReport],
   optional: [Tls, AccessGate, BrowserPages],
   collects: [Interceptor, HttpRoutes, HealthCheck, MetricsSource],
-  extends: [NodeService],
   register: ({ services }) => {
     services.bind(DashboardAddress, () => ({}))
-    services.add(NodeService, bound =>
-      statusService({ messaging: bound.get(MessagingToken), eventStore: bound.get(EventStoreToken) })
-    )
+    services.bind(HttpEndpoint, () => ({}))
   },
   check: checkPort('http'),
   start: async ({ services, settings, log }) => {
@@ -110,7 +81,7 @@ export default definePlugin({
     const { hostName, internalHostName } = services.get(MessagingToken).node
     const common = {
       allowedHosts: [hostName, internalHostName, hostname(), ...settings.list('myelin.http.allowed-hosts')],
-      guard: gate && ((app: FastifyInstance) => guard(app, { gate, sessions, clientOf })),
+      guard: gate && createGuard({ gate, sessions, clientOf }),
       product: productName(services, settings),
       version: productVersion(services, settings),
       trustProxy,
@@ -125,15 +96,18 @@ export default definePlugin({
     const pages = services.find(BrowserPages)
     if (pages === undefined) log.info({}, NO_PAGES)
     const hasDocument = settings.boolean('springdoc.api-docs.enabled')
-    const routes = [
-      ...(hasDocument ? [documentRoutes(common)] : []),
-      ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? [swaggerRoutes()] : []),
-      pageRoute(product, pages),
-      ...apiRoutes(services, settings, () => main.port),
-      ...(gate === undefined ? [] : [loginRoutes(pages ?? plainLoginPage(product), gate, sessions)])
+    const routes: readonly HttpRoute[] = [
+      ...(actuatorPort === undefined ? actuator : []),
+      ...(hasDocument ? documentRoutes(common, () => routes) : []),
+      ...(hasDocument && settings.boolean('springdoc.swagger-ui.enabled') ? swaggerRoutes() : []),
+      ...rootRoutes(product, contextPath, pages),
+      versionRoute(common),
+      callerRoute(),
+      ...(gate === undefined ? [] : loginRoutes(pages ?? plainLoginPage(product), gate, sessions)),
+      ...services.all(HttpRoutes).flatMap(contribution => contribution.routes)
     ]
-    routes.push(contributedRoutes(services.all(HttpRoutes), { log: common.log }))
-    await main.listen(actuatorPort === undefined ? [actuator, ...routes] : routes)
+    await main.listen(routes)
+    services.get(HttpEndpoint).port = main.port
     if (pages !== undefined) services.get(DashboardAddress).url = main.url(hostName)
     if (actuatorPort === undefined) return open
     const portProperty = 'management.server.port'
@@ -146,7 +120,7 @@ export default definePlugin({
       contextPath: ''
     })
     open.push(own)
-    await own.listen([actuator]).catch(async error => {
+    await own.listen(actuator).catch(async error => {
       await main.close()
       throw error
     })
@@ -197,42 +171,6 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
     configuration: services.get(ConfigurationReport),
     profiles: settings.list('spring.profiles.active')
   }
-}
-
-function apiRoutes(services: Services, settings: Settings, port: () => number): Routes[] {
-  const administration = services.get(Administration)
-  const messaging = services.get(MessagingToken)
-  // The configured port may be 0 (any free port), so this node is listed with the port in use.
-  const nodes = () =>
-    administration
-      .nodes()
-      .map(node => (node.name === administration.node ? { ...node, httpPort: port() } : node))
-      .sort((one, other) => (one.name < other.name ? -1 : 1))
-  const contextNames = () => administration.contexts().map(({ context }) => context)
-  const developmentMode = settings.boolean(`${PREFIX}.devmode.enabled`)
-  return [
-    nodeRoutes({
-      administration,
-      self: () => ({ ...messaging.node, httpPort: port() }),
-      nodes,
-      authentication: settings.boolean(`${PREFIX}.accesscontrol.enabled`),
-      ssl: settings.boolean(`${PREFIX}.ssl.enabled`),
-      developmentMode,
-      pluginsEnabled: settings.boolean(`${PREFIX}.plugins-enabled`),
-      product: productName(services, settings),
-      version: productVersion(services, settings)
-    }),
-    overviewRoutes(messaging, administration),
-    statusRoutes({ messaging, eventStore: services.get(EventStoreToken), contexts: contextNames }),
-    clusterRoutes(administration, nodes, services.get(AccessAdministration)),
-    contextRoutes(administration, { developmentMode }),
-    groupRoutes(administration),
-    accountRoutes(services.get(AccessAdministration)),
-    clientRoutes(messaging),
-    handlerRoutes(messaging),
-    messageRoutes(messaging),
-    processorRoutes(messaging)
-  ]
 }
 
 function productName(services: Services, settings: Settings): string {

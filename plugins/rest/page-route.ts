@@ -1,44 +1,94 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import type { BrowserPages } from '../../src/wire/index.js'
-import { NODE } from './descriptions/cluster.js'
-import { isBrowser } from './error-responses.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
+import { Type } from '../../src/api/index.js'
+import { type BrowserPages, defineRoute, type HttpRoute } from '../../src/wire/index.js'
+import { isBrowser, requestPath } from './incoming-request.js'
 
-export const NO_PAGES = 'there are no pages for browsers: add dashboard to myelin.plugins'
+export const NO_PAGES = 'the dashboard is not available: add dashboard to myelin.plugins'
 
-/** `/`: the start page for browsers, and a fixed text for load balancers and start scripts. */
-export function pageRoute(product: string, pages: BrowserPages | undefined): Routes {
-  return app => {
-    const api = `${app.prefix}/v1/public`
-    const hint = pages === undefined ? `But ${NO_PAGES}` : 'The overview is a page for browsers'
-    const greeting = `${product} is running. ${hint}. ${api} (nodes) and ${api}/context answer with JSON.\n`
-    app.options('/', needs('OPEN', NODE.root), async (_request, reply) =>
-      reply.header('Allow', 'GET, HEAD, OPTIONS').send(greeting)
-    )
-    app.get(
-      '/',
-      { config: { operation: 'AUTHENTICATED', description: NODE.root, isPage: true } },
-      async (request, reply) => {
-        reply.header('Cache-Control', 'no-store')
-        if (!isBrowser(request) || pages === undefined) return reply.send(greeting)
-        const base = relativeBase(request)
-        return base === '' ? sendPage(reply, pages.policy, pages.start()) : reply.redirect(base, 302)
+/** The documented response of a route that serves a page. */
+export const HTML_PAGE = {
+  description: 'The page',
+  type: 'text/html',
+  schema: Type.String({ examples: ['<!doctype html>'] })
+}
+
+/** Returns the routes of `/`, which serve the dashboard to browsers, and a fixed text to load balancers and start scripts. */
+export function rootRoutes(
+  product: string,
+  contextPath: string,
+  pages: BrowserPages | undefined
+): HttpRoute[] {
+  const api = `${contextPath}/v1/public`
+  const hint = pages === undefined ? `However, ${NO_PAGES}` : 'Open this URL in a browser for the dashboard'
+  const body = `${product} is running. ${hint}. For JSON, see ${api} (nodes) and ${api}/context.\n`
+  const root = {
+    path: '/',
+    group: 'Node',
+    summary: 'Check that the server is running',
+    responses: {
+      200: {
+        description: 'Browsers get the dashboard instead',
+        type: 'text/plain',
+        schema: Type.String({ examples: ['Myelin is running.'] })
       }
-    )
+    }
   }
+  return [
+    defineRoute({
+      ...root,
+      method: 'OPTIONS',
+      operation: 'OPEN',
+      handle: () => ({ headers: { Allow: 'GET, HEAD, OPTIONS' }, body })
+    }),
+    defineRoute({
+      ...root,
+      method: 'GET',
+      operation: 'AUTHENTICATED',
+      handle(request) {
+        const headers = { 'Cache-Control': 'no-store' }
+        if (!isBrowser(request) || pages === undefined) return { headers, body }
+        const base = relativeBase(request)
+        return base === '' ? pageResponse(pages.policy, pages.start()) : redirect(base, headers)
+      }
+    })
+  ]
 }
 
-export function sendPage(reply: FastifyReply, policy: string, text: string): FastifyReply {
-  return reply
-    .type('text/html; charset=utf-8')
-    .header('Content-Security-Policy', policy)
-    .header('Cache-Control', 'no-store')
-    .send(text)
+/** Returns the route that reports the product name and the protocol version. */
+export function versionRoute({
+  product,
+  version
+}: {
+  readonly product: string
+  readonly version: string
+}): HttpRoute {
+  return defineRoute({
+    method: 'GET',
+    path: '/v1/public/version',
+    operation: 'AUTHENTICATED',
+    group: 'Node',
+    summary: 'Get the product name and version',
+    responses: {
+      200: {
+        description: 'The version is that of the protocol',
+        schema: Type.Object({ productName: Type.String(), version: Type.String() }),
+        example: { productName: product, version }
+      }
+    },
+    handle: () => ({ json: { productName: product, version } })
+  })
 }
 
-/** For a request of the start page: `axon/` if it named the context path `/axon` without the slash that relative URLs need; else empty. */
-export function relativeBase({ url }: FastifyRequest): string {
-  const last = url.split('?')[0]!.split('/').at(-1)
+export function pageResponse(policy: string, body: string) {
+  const headers = { 'Content-Security-Policy': policy, 'Cache-Control': 'no-store' }
+  return { type: 'text/html; charset=utf-8', headers, body }
+}
+
+export function redirect(location: string, headers: Readonly<Record<string, string>> = {}) {
+  return { status: 302, headers: { ...headers, Location: location } }
+}
+
+/** Returns `axon/` for a request of the start page at `/axon`, which lacks the trailing slash that relative URLs need. Otherwise returns ''. */
+export function relativeBase(request: { readonly url: string }): string {
+  const last = requestPath(request).split('/').at(-1)
   return last ? `${last}/` : ''
 }

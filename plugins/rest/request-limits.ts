@@ -1,113 +1,109 @@
-import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { Socket } from 'node:net'
-import type { FastifyInstance, FastifyRequest } from 'fastify'
-import { type Clock, systemClock } from '../../src/kernel/index.js'
+import type { Clock } from '../../src/kernel/index.js'
 import { MemoryQuota } from '../../src/wire/grpc/index.js'
+import type { CallRights } from '../../src/wire/index.js'
+import type { IncomingRequest } from './incoming-request.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
-/** Enough for the form of the login page. */
-const STRANGER_BODY_BYTES_MAX = 16 * 1024
-/** The bodies of all known callers together. */
+/** Enough for the login form. */
+const ANONYMOUS_BODY_BYTES_MAX = 16 * 1024
+/** Shared by the bodies that authenticated callers are currently sending. */
 const BODIES_BYTES_MAX = 64 * 1024 * 1024
-/** Requests that a connection may send ahead of their answers. */
+/** Maximum number of outstanding requests on one connection. */
 const PIPELINED_MAX = 64
-/** Answers that need no right, and slow nobody down. */
-const PROMPT_PER_SECOND = 200
+/** Responses per second that need no permission, above which throttling starts. */
+const UNTHROTTLED_PER_SECOND = 200
 const DELAY_MS = 100
 const LINGER_MS = 10_000
 
-/** With access control: bounds what requests may cost, whatever their route. Add it before the guard. */
-export function limitRequests(app: FastifyInstance, clock = systemClock, meters = new LimitMeters()): void {
-  const bodies = new MemoryQuota(BODIES_BYTES_MAX)
-  limitPipelining(app, meters)
-  slowFloods(app, clock, meters)
-  app.addHook('preParsing', (request, _reply, payload, done) => {
-    countBody(request, bodies, meters)
-    done(null, payload)
-  })
-  // Node would read the rest of a body that nobody wants, however many pieces it has.
-  app.addHook('onSend', ({ raw, headers }, reply, payload, done) => {
-    if (!raw.complete && headers['transfer-encoding'] !== undefined) reply.header('Connection', 'close')
-    done(null, payload)
-  })
-}
+/** Bounds the resources that requests can consume on one port, regardless of their route. Used only with access control. */
+export class RequestLimits {
+  readonly #bodies = new MemoryQuota(BODIES_BYTES_MAX)
+  readonly #throttled = new WeakSet<Socket>()
+  #second = 0
+  #responses = 0
 
-/**
- * While there are very many refusals and answers of open routes, the next request of a connection that got one waits. So a caller in a
- * loop leaves time for others.
- */
-function slowFloods(app: FastifyInstance, clock: Clock, { limited }: LimitMeters): void {
-  const slowed = new WeakSet<Socket>()
-  let second = 0
-  let answers = 0
-  app.addHook('onRequest', ({ socket }, _reply, done) => {
-    if (slowed.delete(socket)) {
-      limited.flood++
-      clock.after(DELAY_MS, () => socket.destroyed || done())
-    } else done()
-  })
-  app.addHook('onResponse', ({ routeOptions, socket }, { statusCode }, done) => {
-    const now = Math.floor(clock.monotonicMs() / 1000)
-    if (now !== second) answers = 0
-    second = now
-    const needsNoRight = statusCode >= 400 || routeOptions.config?.operation === 'OPEN'
-    if (needsNoRight && ++answers > PROMPT_PER_SECOND) slowed.add(socket)
-    done()
-  })
-}
+  constructor(
+    private readonly clock: Clock,
+    private readonly meters = new LimitMeters()
+  ) {}
 
-function limitPipelining({ server }: FastifyInstance, { limited }: LimitMeters): void {
-  const unanswered = new WeakMap<Socket, number>()
-  server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
-    const count = (unanswered.get(socket) ?? 0) + 1
-    unanswered.set(socket, count)
-    response.once('close', () => unanswered.set(socket, unanswered.get(socket)! - 1))
-    if (count <= PIPELINED_MAX) return
-    limited.pipelining++
-    socket.destroy()
-  })
-}
+  /** Closes connections that pipeline too many requests. */
+  limitPipelining(server: Server): void {
+    const outstanding = new WeakMap<Socket, number>()
+    server.prependListener('request', ({ socket }: IncomingMessage, response: ServerResponse) => {
+      const count = (outstanding.get(socket) ?? 0) + 1
+      outstanding.set(socket, count)
+      response.once('close', () => outstanding.set(socket, outstanding.get(socket)! - 1))
+      if (count <= PIPELINED_MAX) return
+      this.meters.limited.pipelining++
+      socket.destroy()
+    })
+  }
 
-function countBody({ raw, rights }: FastifyRequest, bodies: MemoryQuota, meters: LimitMeters): void {
-  const hasBody = 'transfer-encoding' in raw.headers || Number(raw.headers['content-length']) > 0
-  if (!hasBody || raw.socket.destroyed) return
-  const caller = rights.isIdentified ? rights.identity.id : undefined
-  let bytes = 0
-  const count = ({ length }: Buffer | string) => {
-    if (
-      caller === undefined ? bytes + length <= STRANGER_BODY_BYTES_MAX : bodies.tryAcquire(caller, length)
-    ) {
-      bytes += length
-      meters.bodyBytes = bodies.usedBytes
-      return
+  /** Calls `proceed`, after a delay if the connection is part of a flood, so that a caller in a tight loop cannot starve the others. */
+  throttle(socket: Socket, proceed: () => void): void {
+    if (this.#throttled.delete(socket)) {
+      this.meters.limited.flood++
+      this.clock.after(DELAY_MS, () => socket.destroyed || proceed())
+    } else proceed()
+  }
+
+  /** Counts errors and responses of open routes. Above the limit, the connection's next request is throttled. */
+  recordResponse({ route, socket }: IncomingRequest, status: number): void {
+    const second = Math.floor(this.clock.monotonicMs() / 1000)
+    if (second !== this.#second) this.#responses = 0
+    this.#second = second
+    const needsNoPermission = status >= 400 || route?.operation === 'OPEN'
+    if (needsNoPermission && ++this.#responses > UNTHROTTLED_PER_SECOND) this.#throttled.add(socket)
+  }
+
+  /** Counts a body as it arrives, and rejects the request with 413 or 429 once it exceeds the caller's budget. */
+  limitBody(request: IncomingMessage, rights: CallRights): void {
+    const { headers, socket } = request
+    const hasBody = 'transfer-encoding' in headers || Number(headers['content-length']) > 0
+    if (!hasBody || socket.destroyed) return
+    const { meters } = this
+    const bodies = this.#bodies
+    const caller = rights.isIdentified ? rights.identity.id : undefined
+    let bytes = 0
+    const count = ({ length }: Buffer | string) => {
+      if (
+        caller === undefined ? bytes + length <= ANONYMOUS_BODY_BYTES_MAX : bodies.tryAcquire(caller, length)
+      ) {
+        bytes += length
+        meters.bodyBytes = bodies.usedBytes
+        return
+      }
+      request.removeAllListeners('data').removeAllListeners('end')
+      release()
+      meters.limited[caller === undefined ? 'strangerBody' : 'bodies']++
+      if (caller === undefined)
+        reject(
+          socket,
+          '413 Content Too Large',
+          `Without a login, the body is limited to ${ANONYMOUS_BODY_BYTES_MAX} bytes`
+        )
+      else reject(socket, '429 Too Many Requests', 'Too many bodies are being received; try again later')
     }
-    raw.removeAllListeners('data').removeAllListeners('end')
-    release()
-    meters.limited[caller === undefined ? 'strangerBody' : 'bodies']++
-    if (caller === undefined)
-      refuse(
-        raw.socket,
-        '413 Content Too Large',
-        `Without a login, a body may have ${STRANGER_BODY_BYTES_MAX} bytes`
-      )
-    else refuse(raw.socket, '429 Too Many Requests', 'Too many bodies are being received; try again later')
+    const release = () => {
+      socket.off('close', release)
+      if (caller !== undefined) bodies.release(caller, bytes)
+      meters.bodyBytes = bodies.usedBytes
+      bytes = 0
+    }
+    request.on('data', count).once('end', release)
+    // Once the response has been sent, Node no longer notifies the request when its connection closes.
+    socket.setMaxListeners(0).once('close', release)
   }
-  const release = () => {
-    raw.socket.off('close', release)
-    if (caller !== undefined) bodies.release(caller, bytes)
-    meters.bodyBytes = bodies.usedBytes
-    bytes = 0
-  }
-  raw.on('data', count).once('end', release)
-  // Node tells a request nothing of the end of its connection once it has been answered.
-  raw.socket.setMaxListeners(0).once('close', release)
 }
 
 /**
- * Answers, and discards what still arrives without parsing it. If the connection were closed at once, a client that is still sending
- * would lose the answer (RFC 9112 9.6).
+ * Responds, and discards the rest of the request without parsing it. Closing the connection immediately could make a client that is
+ * still sending lose the response (RFC 9112 §9.6).
  */
-function refuse(socket: Socket, status: string, text: string): void {
+function reject(socket: Socket, status: string, text: string): void {
   socket.removeAllListeners('data').on('data', () => {})
   socket.write(
     `HTTP/1.1 ${status}\r\nConnection: close\r\nContent-Type: text/plain\r\nContent-Length: ${text.length}\r\n\r\n${text}`

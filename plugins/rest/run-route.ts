@@ -1,142 +1,97 @@
 import { once } from 'node:events'
-import { type ParsedUrlQuery, stringify } from 'node:querystring'
+import type { ServerResponse } from 'node:http'
+import { stringify } from 'node:querystring'
 import { Readable } from 'node:stream'
-import type { FastifyReply, FastifyRequest } from 'fastify'
-import { type Logger, reasonOf } from '../../src/kernel/index.js'
-import {
-  type CallRights,
-  type HttpRequest,
-  type HttpResponse,
-  type HttpRoute,
-  type HttpRoutes,
-  OPERATIONS,
-  type RouteInput
-} from '../../src/wire/index.js'
-import type { Routes } from './http-server.js'
-import { needs } from './needs.js'
-import { objectBody, query } from './parameters.js'
+import type { Logger } from '../../src/kernel/index.js'
+import { BadRequest, type HttpRequest, type HttpResponse, type RouteInput } from '../../src/wire/index.js'
+import { checkPermission, contextsToCheck } from './access/guard.js'
+import { type IncomingRequest, parseJsonBody, requestContext } from './incoming-request.js'
+import { validateRequest } from './openapi/validate-request.js'
 
-export interface ContributedRoutesOptions {
-  readonly log: Logger
-}
+const RESPONSE_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
 
-const ANSWER_MEMBERS: readonly string[] = ['status', 'headers', 'json', 'type', 'body']
-
-/** Serves the routes that plugins add to `HttpRoutes`, with the same guard, audit, metrics and errors as all others. */
-export function contributedRoutes(
-  contributions: readonly HttpRoutes[],
-  options: ContributedRoutesOptions
-): Routes {
-  return app => {
-    for (const route of contributions.flatMap(({ routes }) => routes)) {
-      const { method, path, operation, description } = route
-      try {
-        if (!Object.hasOwn(OPERATIONS, operation))
-          throw new Error(
-            `its operation is ${operation}, and must be one of ${Object.keys(OPERATIONS).join(', ')}`
-          )
-        app.route({
-          method,
-          url: path,
-          config: {
-            ...needs(operation, description).config,
-            checkedContext: request => checkedContext(route, request)
-          },
-          handler: (_request, reply) => serve(route, reply, options.log)
-        })
-      } catch (error) {
-        throw new Error(`The route ${method} ${path} of a plugin cannot be served: ${reasonOf(error)}`, {
-          cause: error
-        })
-      }
-    }
+/**
+ * Validates a request that the guard has admitted, and calls the handler of its route. Returns the response to send, or undefined if the
+ * caller has disconnected. A streamed body is destroyed when the caller disconnects or loses its permission.
+ */
+export async function runRoute(
+  request: IncomingRequest,
+  raw: ServerResponse,
+  log: Logger
+): Promise<HttpResponse | undefined> {
+  const input = await validateRequest(request)
+  // A pipelined request waits until its response has the socket. Before that, no `close` event could stop its handler.
+  if (raw.socket === null) {
+    await once(raw, 'socket')
+    checkPermission(request)
   }
-}
-
-async function serve(route: HttpRoute, reply: FastifyReply, log: Logger): Promise<FastifyReply> {
-  const { request, raw: response } = reply
-  const { rights } = request
-  // A pipelined request waits for its turn: until then its response gets no `close`, so nothing would end its work.
-  if (response.socket === null) {
-    await once(response, 'socket')
-    if (route.operation !== 'OPEN') rights.check(checkedContext(route, request))
-  }
-  // The caller has gone while it was identified, so no `close` would follow.
-  if (response.destroyed || request.socket.destroyed) return reply.hijack()
+  // If the caller disconnected during authentication, `close` has already been emitted.
+  if (raw.destroyed || request.socket.destroyed) return undefined
   const closed = new AbortController()
   const { signal } = closed
-  response.once('close', () => closed.abort())
-  const {
-    status = 200,
-    headers = {},
-    json,
-    type = 'text/plain; charset=utf-8',
-    body
-  } = await answerOf(route, requestOf(request, rights, signal), request.input)
-  if (signal.aborted) return reply.hijack()
-  reply
-    .code(status)
-    .type(json === undefined ? type : 'application/json; charset=utf-8')
-    .headers(headers)
-  if (json !== undefined) return reply.send(JSON.stringify(json))
-  if (body === undefined || typeof body === 'string' || Buffer.isBuffer(body)) return reply.send(body)
+  raw.once('close', () => closed.abort())
+  const result = await callHandler(request, input, signal)
+  if (signal.aborted) return undefined
+  const { body, ...response } = result
+  if (response.json !== undefined || body === undefined || typeof body === 'string' || Buffer.isBuffer(body))
+    return result
 
   const stream = body instanceof Readable ? body : Readable.from(body, { highWaterMark: 1 })
-  response.once('close', () => stream.destroy())
+  raw.once('close', () => stream.destroy())
   stream.on('error', error => {
-    if (response.headersSent && !signal.aborted)
-      log.error({ path: route.path, error }, 'an HTTP answer broke off')
+    if (raw.headersSent && !signal.aborted)
+      log.error({ path: request.route?.path, error }, 'failed to stream an HTTP response')
   })
-  // Fastify would read the stream to its end, which may never come.
-  if (request.method === 'HEAD') return reply.send()
-  // `hold` reports only later losses, not one while the route made its answer.
-  if (route.operation !== 'OPEN') rights.check(checkedContext(route, request))
-  response.once(
-    'close',
-    rights.hold(checkedContext(route, request), () => response.destroy())
-  )
-  return reply.send(stream)
+  // Otherwise Fastify would drain the stream, which may never end.
+  if (request.method === 'HEAD') return { type: 'text/plain; charset=utf-8', ...response }
+  // `hold` reports only future revocations, not one that happened while the handler was running.
+  checkPermission(request)
+  for (const context of contextsToCheck(request))
+    raw.once(
+      'close',
+      request.rights.hold(context, () => raw.destroy())
+    )
+  return { ...response, body: stream }
 }
 
-async function answerOf(route: HttpRoute, request: HttpRequest, input: RouteInput): Promise<HttpResponse> {
+async function callHandler(request: IncomingRequest, input: RouteInput, signal: AbortSignal) {
+  const route = request.route!
   try {
-    const answer = await route.handle(request, input)
-    if (answer?.constructor === Object && Object.keys(answer).every(name => ANSWER_MEMBERS.includes(name)))
-      return answer
+    const response = await route.handle(toHttpRequest(request, signal), input)
+    if (
+      response?.constructor === Object &&
+      Object.keys(response).every(key => RESPONSE_MEMBERS.includes(key))
+    )
+      return response
     throw new Error(
-      `The route ${route.path} must return an object with no other members than ${ANSWER_MEMBERS.join(', ')}`
+      `The route ${route.path} must return an object with only these members: ${RESPONSE_MEMBERS.join(', ')}`
     )
   } catch (error) {
-    // A route that ends because its caller has gone has not failed.
-    if (request.signal.aborted && (error as Error | undefined)?.name === 'AbortError') return {}
+    // A handler that aborts because its caller has disconnected has not failed.
+    if (signal.aborted && (error as Error | undefined)?.name === 'AbortError') return {}
     throw error
   }
 }
 
-function requestOf(request: FastifyRequest, rights: CallRights, signal: AbortSignal): HttpRequest {
+function toHttpRequest(request: IncomingRequest, signal: AbortSignal): HttpRequest {
+  const { url, protocol, host, params, headers, rights } = request
   return {
-    url: request.url,
-    protocol: request.protocol,
-    host: request.host,
-    params: request.params as Record<string, string>,
-    query: new URLSearchParams(stringify(request.query as ParsedUrlQuery)),
-    headers: request.headers,
-    context: contextOf(request),
+    url,
+    protocol,
+    host,
+    params,
+    query: new URLSearchParams(stringify(request.query)),
+    headers,
+    context: requestContext(request),
     rights,
     from: request.ip,
     signal,
-    text: typeof request.body === 'string' ? request.body : '',
-    json: () => objectBody(request)
+    text: request.body ?? '',
+    json() {
+      const body = parseJsonBody(request)
+      if (body === null || typeof body !== 'object' || Array.isArray(body))
+        throw new BadRequest('The request body must be a JSON object')
+      return body as Record<string, unknown>
+    }
   }
-}
-
-/** The context in which the caller needs the right. Undefined: in any one. */
-function checkedContext({ anyContext, operation }: HttpRoute, request: FastifyRequest): string | undefined {
-  return anyContext || operation === 'AUTHENTICATED' || operation === 'OPEN' ? undefined : contextOf(request)
-}
-
-function contextOf(request: FastifyRequest): string {
-  const { context } = request.params as { context?: string }
-  const header = request.headers['axoniq-context'] as string | undefined
-  return context ?? (query(request, 'context') || query(request, 'AxonIQ-Context') || header || 'default')
 }

@@ -11,3 +11,26 @@ export const ContextHeader = Type.Object({
     default: 'default'
   })
 })
+
+/** The response to an administrative change. It has exactly these two members, because Axon Server's CLI fails on any others. */
+export const ChangeResult = Type.Object({
+  success: Type.Boolean({ examples: [true] }),
+  message: Type.String({ description: 'What happened', examples: ['Accepted'] })
+})
+
+/** The error codes with which any change to the cluster metadata can fail. */
+export const CHANGE_ERRORS = [
+  'AXONIQ-1100',
+  'AXONIQ-1400',
+  'AXONIQ-2100',
+  'AXONIQ-2502',
+  'AXONIQ-10003'
+] as const
+
+/** Free-form properties in a request. The server stores each value as a string. */
+export const Properties = Type.Dictionary(
+  Type.Unsafe<string | number | boolean | null>({ type: ['string', 'number', 'boolean', 'null'] })
+)
+
+/** Free-form properties in a response. */
+export const StringMap = Type.Dictionary(Type.String(), { examples: [{ team: 'sales' }] })

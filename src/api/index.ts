@@ -1,3 +1,8 @@
+export * from './accounts.js'
+export * from './actuator.js'
+export * from './cluster.js'
 export * from './common.js'
 export type { Infer, RequestBody } from './infer.js'
+export * from './messaging.js'
+export * from './repair.js'
 export * as Type from './type.js'

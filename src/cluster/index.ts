@@ -34,11 +34,7 @@ export { refoundedPosition, SavedCluster } from './metadata/saved-cluster.js'
 export { type ReadTemplate, readTemplate } from './metadata/template/read-template.js'
 export type { RecoveryPreview } from './recovery/preview.js'
 export type { QuorumRecovery } from './recovery/quorum-recovery.js'
-export type { ClusterRepair, ScrubStatus } from './repair/cluster-repair.js'
-export type {
-  QuarantineKeeper,
-  QuarantineStatus,
-  RestoredEntry
-} from './replicas/quarantine/quarantine-keeper.js'
+export type { ClusterRepair } from './repair/cluster-repair.js'
+export type { QuarantineKeeper } from './replicas/quarantine/quarantine-keeper.js'
 export { LATE_MS } from './routing/node-reports.js'
 export type { ReplicaSummary } from './rpc/protocol.js'

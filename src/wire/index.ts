@@ -30,13 +30,14 @@ export { defineRoute, type RouteRequest } from './http/define-route.js'
 export { type Html, html } from './http/html.js'
 export {
   BadRequest,
+  HttpEndpoint,
   type HttpRequest,
   type HttpResponse,
   type HttpRoute,
   HttpRoutes,
   type RouteInput
 } from './http/http-routes.js'
-export { MISSING_NODE_HEADERS } from './http/missing-nodes.js'
+export { clusterWideResponse, MISSING_NODE_HEADERS, missingNodeHeaders } from './http/missing-nodes.js'
 export type {
   BodyDescription,
   ContentDescription,

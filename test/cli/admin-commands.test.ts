@@ -5,10 +5,9 @@ import t, { type Test } from 'tap'
 import { clusterRoutes } from '../../plugins/cluster/routes/cluster-routes.js'
 import { contextRoutes } from '../../plugins/cluster/routes/context-routes.js'
 import { groupRoutes } from '../../plugins/cluster/routes/group-routes.js'
-import { nodeRoutes } from '../../plugins/cluster/routes/node-routes.js'
 import { isThisMachine } from '../../src/cli/verbs/admin/access-token.js'
 import { AdminCall } from '../../src/cli/verbs/admin/admin-call.js'
-import { serve } from '../plugins/rest/fixtures.js'
+import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
 import { myelin } from '../support/command-line.js'
 import { MemoryAdministration } from '../support/memory-administration.js'
 import { repository } from '../support/repository.js'
@@ -19,12 +18,9 @@ async function startNodes(t: Test, ...names: string[]) {
   const nodes = await Promise.all(
     names.map(async name => {
       const administration = new MemoryAdministration(name, network)
-      const nodes = () => administration.nodes()
-      const self = () => nodes()[0]!
-      const state = { authentication: false, ssl: false, developmentMode: false, pluginsEnabled: true }
       const app = await serve(t, [
-        nodeRoutes({ ...state, administration, self, nodes, product: 'Product', version: '1.2.3' }),
-        clusterRoutes(administration, nodes),
+        plainNodeRoutes(administration),
+        clusterRoutes(administration),
         contextRoutes(administration, { developmentMode: false }),
         groupRoutes(administration)
       ])
@@ -127,7 +123,7 @@ t.test('context commands pass every option to the server', async t => {
   ]
   t.match(await run('register-context', '-c', 'orders', '-g', 'sales', ...options), {
     ...done(),
-    complaint: /kept, but nothing reads them yet: x, y, z/
+    complaint: /stored, but currently ignored: x, y, z/
   })
   const orders = () => administration.contexts().find(({ context }) => context === 'orders')
   const roles = [
@@ -143,7 +139,7 @@ t.test('context commands pass every option to the server', async t => {
   t.same(await run('register-context', '-c', 'plain'), done())
   t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
     ...done(),
-    complaint: /nothing reads them yet: x/
+    complaint: /currently ignored: x/
   })
   t.match(orders(), { metaData: { x: '2', y: 'a=b' } })
   t.match(

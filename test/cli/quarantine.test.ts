@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { QuarantineStatus } from '../../src/cluster/index.js'
+import type { QuarantineStatus } from '../../src/api/index.js'
 import { ClusterProcesses, runMyelin, until } from '../support/cluster-processes.js'
 import { EventClient } from '../support/event-client.js'
 

@@ -35,7 +35,7 @@ t.test('a template forms its cluster in any order of joining, and its export for
     for (const name of order) await join(await nodes.start(name), a, [])
     await nodes.settled()
     await until('the founder has handed the context over', () => !a.eventStore.has('orders'))
-    await t.rejects(clusterTemplate(nodes.node('c').administration), /c is no node of _admin/)
+    await t.rejects(clusterTemplate(nodes.node('c').administration), /c is not a member of _admin/)
     const { access } = a.cluster.admin.metadata
     const result = {
       access,

@@ -4,22 +4,22 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import t from 'tap'
 import { ListEventsCall } from '../../plugins/eventstore/list-events.js'
 import { ReadLimits } from '../../plugins/eventstore/read-limits.js'
-import { needs } from '../../plugins/rest/needs.js'
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import { type CallRights, wrapMessage } from '../../src/wire/index.js'
 import { serveEvents } from '../plugins/eventstore/service-fixture.js'
-import { listener } from '../plugins/rest/fixtures.js'
+import { listener, textRoute } from '../plugins/rest/fixtures.js'
 
 const MIB = 1024 * 1024
 
 t.test('unfinished HTTP bodies take at most 64 MiB, keep no other caller out, and are released', async t => {
   const http = listener(t, {
-    guard: app =>
-      app.addHook('onRequest', async request => {
-        request.rights = { isIdentified: true, identity: { id: request.headers.from } } as CallRights
-      })
+    async guard(request) {
+      const identity = { id: request.headers.from }
+      request.rights = { isIdentified: true, identity, check() {} } as unknown as CallRights
+      return undefined
+    }
   })
-  await http.listen([app => app.post('/', needs('AUTHENTICATED'), async () => 'taken')])
+  await http.listen([textRoute('/', 'taken', { method: 'POST', operation: 'AUTHENTICATED' })])
   const metric = (wanted: string, limit?: string) =>
     [...http.measurements()].find(({ name, tags }) => name === wanted && tags?.limit === limit)?.value
   const holds = async (bytes: number) => {

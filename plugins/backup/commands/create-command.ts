@@ -1,6 +1,12 @@
 import { setTimeout } from 'node:timers/promises'
 import type { NamedCommand } from '../../../src/cli/index.js'
-import type { BackupProgress, BackupReport, BackupStatus } from '../backup-status.js'
+import type {
+  BackupProgress,
+  BackupReport,
+  BackupRequest,
+  BackupStarted,
+  BackupStatus
+} from '../backup-status.js'
 import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { describeContext, lines } from './texts.js'
 
@@ -13,13 +19,13 @@ const ADVICE = 'The same command continues the backup'
 /** Begins a backup on the node, and waits for its end. */
 export const createCommand: NamedCommand['run'] = async (given, server, warn) => {
   const keep = given.text('keep')
-  const request = {
-    folder: given.operands[0],
+  const request: BackupRequest = {
+    folder: given.operands[0]!,
     ...(keep !== undefined && { keep: Number(keep) }),
     ...(given.has('prune-expired') && { pruneExpired: true }),
     ...(given.has('stored-only') && { storedOnly: true })
   }
-  const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as { folder: string }
+  const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as BackupStarted
   for (let polls = 1; ; polls++) {
     await setTimeout(POLL_MS)
     const { running, last, failed } = await server

@@ -7,92 +7,161 @@ import {
   requireOtherAccount,
   requireRemainingAdministrator
 } from '../../../src/access/index.js'
-import { ROLES, ServerError } from '../../../src/wire/index.js'
-import { ACCESS } from '../../rest/descriptions/access.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { objectBody, pathParameter } from '../../rest/parameters.js'
-import { readMetaData } from './changes.js'
+import {
+  ApplicationJson,
+  CHANGE_ERRORS,
+  SaveApplicationBody,
+  SaveUserBody,
+  Type,
+  UserJson
+} from '../../../src/api/index.js'
+import { defineRoute, type HttpRoute, ROLES, ServerError } from '../../../src/wire/index.js'
+import { stringifyValues } from './changes.js'
 
-interface ApplicationBody {
-  readonly name: string
-  readonly roles: readonly { readonly context: string; readonly roles?: string[] | null }[]
-  readonly description?: string | null
-  readonly token?: string | null
-  readonly metaData?: object | null
-}
-
-interface UserBody {
-  readonly userName: string
-  readonly password?: string | null
-  readonly roles?: string[] | null
-}
-
-/** Applications with their tokens, and users. */
-export function accountRoutes(access: AccessAdministration): Routes {
-  return app => {
-    app.get('/v1/public/applications', needs('LIST_APPS', ACCESS.applications), async () =>
-      access.state.applications.map(describe)
-    )
-    app.get('/v1/applications/:name', needs('GET_APP_DETAILS', ACCESS.application), async request => {
-      const name = pathParameter(request, 'name')
-      const found = access.state.applications.find(application => application.name === name)
-      if (found === undefined) throw new ServerError('AXONIQ-1300', `There is no application ${name}`)
-      return describe(found)
-    })
-    app.post('/v1/applications', needs('CREATE_APP', ACCESS.saveApplication), async (request, reply) => {
-      const { name, description, token, roles: given, metaData } = objectBody<ApplicationBody>(request)
-      const application = {
-        name,
-        description: description ?? '',
-        token: token || undefined,
-        grants: mergeGrants(given.map(({ context, roles }) => ({ context, roles: roles ?? [] }))),
-        metaData: metaData == null ? {} : readMetaData(metaData)
-      }
-      requireRemainingAdministrator(access.state, request.rights.identity, application)
-      const created = await access.saveApplication(application)
-      return reply.type('text/plain; charset=utf-8').send(created)
-    })
-    app.patch('/v1/applications/:name', needs('RENEW_APP_TOKEN', ACCESS.renewToken), async (request, reply) =>
-      reply.type('text/plain; charset=utf-8').send(await access.renewToken(pathParameter(request, 'name')))
-    )
-    app.delete(
-      '/v1/applications/:name',
-      needs('DELETE_APP', ACCESS.deleteApplication),
-      async (request, reply) => {
-        const name = pathParameter(request, 'name')
-        requireRemainingAdministrator(access.state, request.rights.identity, { name })
-        await access.deleteApplication(name)
-        return reply.send()
-      }
-    )
-
-    app.get('/v1/public/users', needs('LIST_USERS', ACCESS.users), async () =>
-      access.state.users.map(({ name, grants }) => ({
-        userName: name,
-        password: null,
-        roles: formatGrants(grants)
-      }))
-    )
-    app.post('/v1/users', needs('MERGE_USER', ACCESS.saveUser), async (request, reply) => {
-      const { userName: name, password, roles } = objectBody<UserBody>(request)
-      requireOtherAccount(request.rights.identity, name)
-      const grants = parseGrants(roles ?? [])
-      await access.saveUser({ name, password: password || undefined, grants })
-      return reply.send()
-    })
-    app.delete('/v1/users/:name', needs('DELETE_USER', ACCESS.deleteUser), async (request, reply) => {
-      const name = pathParameter(request, 'name')
-      requireOtherAccount(request.rights.identity, name)
-      await access.deleteUser(name)
-      return reply.send()
-    })
-
-    for (const kind of ['user', 'application'])
-      app.get(`/v1/roles/${kind}`, needs('AUTHENTICATED', ACCESS.roles), async () => ROLES)
+const COMMON = { group: 'Access control', adminContext: true }
+const APPLICATION = {
+  ...COMMON,
+  path: '/v1/applications/:name',
+  params: Type.Object({ name: Type.String({ description: 'Application name', examples: ['shop'] }) }),
+  errors: ['AXONIQ-1300', ...CHANGE_ERRORS]
+} as const
+const SAVE_ERRORS = ['AXONIQ-1302', 'AXONIQ-2311', 'AXONIQ-2510', ...CHANGE_ERRORS] as const
+const TOKEN = {
+  200: {
+    description: 'The token. It cannot be retrieved again.',
+    type: 'text/plain',
+    schema: Type.String({ examples: ['4e3b1c52-0000-4000-8000-000000000000'] })
   }
 }
 
-function describe({ name, description, tokenPrefix, grants, metaData }: ApplicationRecord): object {
+/**
+ * Returns the routes that manage applications and users. They belong to this plugin because accounts are cluster metadata, which must
+ * remain manageable when the `access-control` plugin is left out or replaced.
+ */
+export function accountRoutes(access: AccessAdministration): HttpRoute[] {
+  return [
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/public/applications',
+      operation: 'LIST_APPS',
+      summary: 'List the registered applications',
+      responses: { 200: { description: 'Tokens are omitted', schema: Type.Array(ApplicationJson) } },
+      handle: () => ({ json: access.state.applications.map(applicationJson) })
+    }),
+    defineRoute({
+      ...APPLICATION,
+      method: 'GET',
+      operation: 'GET_APP_DETAILS',
+      summary: 'Get a registered application',
+      responses: { 200: { description: 'The token is omitted', schema: ApplicationJson } },
+      errors: ['AXONIQ-1300'],
+      handle({ params: { name } }) {
+        const application = access.state.applications.find(application => application.name === name)
+        if (application === undefined) throw new ServerError('AXONIQ-1300', `There is no application ${name}`)
+        return { json: applicationJson(application) }
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/applications',
+      operation: 'CREATE_APP',
+      summary: 'Register or update an application',
+      body: SaveApplicationBody,
+      responses: TOKEN,
+      errors: SAVE_ERRORS,
+      async handle({ body: { name, description = '', token, roles, metaData = {} }, rights }) {
+        const application = {
+          name,
+          description,
+          token: token || undefined,
+          grants: mergeGrants(roles.map(({ context, roles = [] }) => ({ context, roles }))),
+          metaData: stringifyValues(metaData)
+        }
+        requireRemainingAdministrator(access.state, rights.identity, application)
+        return { body: await access.saveApplication(application) }
+      }
+    }),
+    defineRoute({
+      ...APPLICATION,
+      method: 'PATCH',
+      operation: 'RENEW_APP_TOKEN',
+      summary: 'Generate a new token for an application',
+      responses: TOKEN,
+      handle: async ({ params }) => ({ body: await access.renewToken(params.name) })
+    }),
+    defineRoute({
+      ...APPLICATION,
+      method: 'DELETE',
+      operation: 'DELETE_APP',
+      summary: 'Delete a registered application',
+      responses: { 200: { description: 'The application was deleted' } },
+      async handle({ params: { name }, rights }) {
+        requireRemainingAdministrator(access.state, rights.identity, { name })
+        await access.deleteApplication(name)
+        return {}
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/public/users',
+      operation: 'LIST_USERS',
+      summary: 'List the users',
+      responses: { 200: { description: 'Passwords are omitted', schema: Type.Array(UserJson) } },
+      handle: () => ({
+        json: access.state.users.map(user => ({
+          userName: user.name,
+          password: null,
+          roles: formatGrants(user.grants)
+        }))
+      })
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/users',
+      operation: 'MERGE_USER',
+      summary: 'Create a user, or replace their roles',
+      body: SaveUserBody,
+      responses: { 200: { description: 'The user was saved' } },
+      errors: SAVE_ERRORS,
+      async handle({ body: { userName: name, password, roles = [] }, rights }) {
+        requireOtherAccount(rights.identity, name)
+        await access.saveUser({ name, password: password || undefined, grants: parseGrants(roles) })
+        return {}
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'DELETE',
+      path: '/v1/users/:name',
+      operation: 'DELETE_USER',
+      summary: 'Delete a user',
+      params: Type.Object({ name: Type.String({ description: 'User name', examples: ['operator'] }) }),
+      responses: { 200: { description: 'The user was deleted' } },
+      errors: CHANGE_ERRORS,
+      async handle({ params: { name }, rights }) {
+        requireOtherAccount(rights.identity, name)
+        await access.deleteUser(name)
+        return {}
+      }
+    }),
+    ...['user', 'application'].map(kind =>
+      defineRoute({
+        ...COMMON,
+        method: 'GET',
+        path: `/v1/roles/${kind}`,
+        operation: 'AUTHENTICATED',
+        summary: `List the roles that can be granted to ${kind}s`,
+        responses: { 200: { description: 'The roles', schema: Type.Array(Type.String()), example: ROLES } },
+        handle: () => ({ json: ROLES })
+      })
+    )
+  ]
+}
+
+function applicationJson({ name, description, tokenPrefix, grants, metaData }: ApplicationRecord) {
   return { name, description: description || null, tokenPrefix, roles: grants, metaData }
 }

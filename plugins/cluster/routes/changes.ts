@@ -1,27 +1,46 @@
-import type { FastifyRequest } from 'fastify'
-import type { NodeAndRole, Removal } from '../../../src/cluster/index.js'
-import { query } from '../../rest/parameters.js'
+// What the routes that change the cluster have in common.
 
-/** An answer with exactly the two members that command line clients read. */
-export function success(message: string): { readonly success: true; readonly message: string } {
-  return { success: true, message }
+import { CHANGE_ERRORS, ChangeResult, Type } from '../../../src/api/index.js'
+import type { NodeAndRole } from '../../../src/cluster/index.js'
+
+export const NodeParameter = Type.String({ description: 'Node name', examples: ['node-2'] })
+
+export const RemovalQuery = Type.Object({
+  preserveEventStore: Type.Boolean({
+    description: 'Keep the event store on disk, to be reused if the context or node is added again',
+    default: false
+  })
+})
+
+export const SUCCEEDED = { 200: { description: 'The change succeeded', schema: ChangeResult } }
+export const ACCEPTED = { 202: { description: 'The change was accepted', schema: ChangeResult } }
+
+/** The error codes with which a change to the members of a replication group can fail. */
+export const MEMBER_ERRORS = [
+  'AXONIQ-1301',
+  'AXONIQ-2307',
+  'AXONIQ-2309',
+  'AXONIQ-2310',
+  'AXONIQ-2311',
+  'AXONIQ-2510',
+  ...CHANGE_ERRORS
+] as const
+
+export function succeeded(message: string) {
+  return { json: { success: true, message } }
 }
 
-export function removalOf(request: FastifyRequest): Removal {
-  return { preserveEventStore: query(request, 'preserveEventStore') === 'true' }
+export function accepted(message: string) {
+  return { status: 202, ...succeeded(message) }
 }
 
-export function memberOf(request: FastifyRequest, node: string): NodeAndRole {
-  return { node, role: query(request, 'role') || 'PRIMARY' }
+/** Fills in the default role. The cluster validates the roles. */
+export function withRoles(
+  members: readonly { readonly node: string; readonly role?: string | undefined }[]
+): NodeAndRole[] {
+  return members.map(({ node, role = 'PRIMARY' }) => ({ node, role }))
 }
 
-export type GivenRoles = readonly { readonly node: string; readonly role?: string | null }[]
-
-/** The role may be absent; the cluster checks whether it exists. */
-export function readRoles(roles: GivenRoles): NodeAndRole[] {
-  return roles.map(({ node, role }) => ({ node, role: role ?? 'PRIMARY' }))
-}
-
-export function readMetaData(metaData: object): Record<string, string> {
-  return Object.fromEntries(Object.entries(metaData).map(([key, value]) => [key, String(value)]))
+export function stringifyValues(properties: object): Record<string, string> {
+  return Object.fromEntries(Object.entries(properties).map(([key, value]) => [key, String(value)]))
 }

@@ -1,102 +1,126 @@
 import type { AccessAdministration } from '../../../src/access/index.js'
-import type { Administration, JoinRequest } from '../../../src/cluster/index.js'
+import { CHANGE_ERRORS, JoinClusterBody, Type } from '../../../src/api/index.js'
+import type { Administration } from '../../../src/cluster/index.js'
 import { bareHost, formatAddress } from '../../../src/kernel/index.js'
-import { ServerError } from '../../../src/wire/index.js'
-import { CLUSTER } from '../../rest/descriptions/cluster.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { BadRequest, objectBody, pathParameter, query } from '../../rest/parameters.js'
-import { success } from './changes.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { ACCEPTED, accepted, NodeParameter, SUCCEEDED, succeeded } from './changes.js'
 import { clusterTemplate } from './cluster-template.js'
-import { describeNode, type NodeList } from './node-routes.js'
 
 const INTERNAL_PORT = 8224
+const COMMON = { group: 'Cluster', adminContext: true }
+const INIT = {
+  ...COMMON,
+  method: 'POST',
+  operation: 'INIT_CLUSTER',
+  details: 'Creates `_admin` and the first context. Repeating the request has no effect.',
+  responses: ACCEPTED,
+  errors: ['AXONIQ-2306', 'AXONIQ-2308', ...CHANGE_ERRORS]
+} as const
+const FirstContext = Type.String({ description: 'Name of the first context', default: 'default' })
 
-/** Starting a cluster, joining one, and listing its nodes. */
-export function clusterRoutes(
-  administration: Administration,
-  nodes: NodeList,
-  access?: AccessAdministration
-): Routes {
-  return app => {
-    app.post('/v1/context/init', needs('INIT_CLUSTER', CLUSTER.init), async (request, reply) => {
-      await administration.initialise([query(request, 'context') || 'default'])
-      return reply.code(202).send(success('Accepted'))
+/** Returns the routes that bootstrap a cluster, add and remove nodes, and export its configuration. */
+export function clusterRoutes(administration: Administration, access?: AccessAdministration): HttpRoute[] {
+  return [
+    defineRoute({
+      ...INIT,
+      path: '/v1/context/init',
+      summary: 'Bootstrap a cluster on this node',
+      query: Type.Object({ context: FirstContext }),
+      async handle({ query }) {
+        await administration.initialise([query.context])
+        return accepted('Accepted')
+      }
+    }),
+    defineRoute({
+      ...INIT,
+      path: '/v2/cluster/init',
+      summary: 'Bootstrap a cluster on this node, optionally with a DCB context',
+      query: Type.Object({
+        initialContext: Type.Optional(Type.String({ description: 'Takes precedence over `context`' })),
+        context: FirstContext,
+        dcb: Type.Boolean({ description: 'Create it as a DCB context', default: false })
+      }),
+      async handle({ query }) {
+        const contexts = [query.initialContext || query.context]
+        await administration.initialise(contexts, query.dcb ? contexts : [])
+        // Scripts retry until they see this exact text.
+        return accepted('Accepted init cluster request')
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/cluster',
+      operation: 'ADD_NODE_TO_CLUSTER',
+      summary: 'Make this node join a cluster',
+      details: 'Send this request to the new node. By default, it joins all contexts.',
+      body: JoinClusterBody,
+      responses: ACCEPTED,
+      errors: [
+        'AXONIQ-1302',
+        'AXONIQ-1500',
+        'AXONIQ-2306',
+        'AXONIQ-2307',
+        'AXONIQ-2500',
+        'AXONIQ-2501',
+        ...CHANGE_ERRORS
+      ],
+      async handle({
+        body: { internalHostName, internalGrpcPort: port = INTERNAL_PORT, context = '', noContexts }
+      }) {
+        const host = bareHost(internalHostName)
+        const names = [...new Set(context.split(',').map(name => name.trim()))].filter(name => name !== '')
+        if (noContexts && names.length > 0)
+          throw new BadRequest("'context' and 'noContexts' are mutually exclusive")
+        const contexts = noContexts || names.length > 0 ? names : 'all'
+        await administration.join({ first: { host, port }, contexts })
+        return accepted(`Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`)
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'DELETE',
+      path: '/v1/cluster/:node',
+      operation: 'REMOVE_NODE_FROM_CLUSTER',
+      summary: 'Remove a node from all replication groups and from the cluster',
+      params: Type.Object({ node: NodeParameter }),
+      responses: SUCCEEDED,
+      errors: ['AXONIQ-1301', 'AXONIQ-2310', ...CHANGE_ERRORS],
+      async handle({ params: { node } }) {
+        await administration.removeNode(node)
+        return succeeded(`Node ${node} removed`)
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/cluster/download-template',
+      operation: 'DOWNLOAD_TEMPLATE',
+      summary: 'Export the configuration as a cluster template',
+      responses: {
+        200: {
+          description: 'The file `cluster-template.yml`',
+          type: 'application/yaml',
+          example: 'axoniq:\n  axonserver:\n    cluster-template:\n      first: node-1:8224\n'
+        }
+      },
+      errors: ['AXONIQ-1100'],
+      handle: async () => ({
+        type: 'application/yaml; charset=utf-8',
+        headers: { 'Content-Disposition': 'attachment; filename="cluster-template.yml"' },
+        body: await clusterTemplate(administration, access?.state)
+      })
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/cluster/upload-license',
+      operation: 'UPLOAD_LICENSE',
+      summary: 'Accept and ignore a license',
+      details:
+        'This server needs no license, but setup scripts for Axon Server upload one as the form field `licenseFile`.',
+      responses: { 200: { description: 'The license was ignored' } },
+      handle: () => ({})
     })
-
-    app.post('/v2/cluster/init', needs('INIT_CLUSTER', CLUSTER.initV2), async (request, reply) => {
-      const contexts = [query(request, 'initialContext') || query(request, 'context') || 'default']
-      await administration.initialise(contexts, query(request, 'dcb') === 'true' ? contexts : [])
-      // Scripts repeat the request until they find this text.
-      return reply.code(202).send(success('Accepted init cluster request'))
-    })
-
-    // Sent to the node that is to join.
-    app.post('/v1/cluster', needs('ADD_NODE_TO_CLUSTER', CLUSTER.join), async (request, reply) => {
-      const wanted = readJoinRequest(objectBody(request))
-      await administration.join(wanted)
-      const { host, port } = wanted.first
-      return reply
-        .code(202)
-        .send(success(`Node ${administration.node} has joined the cluster of ${formatAddress(host, port)}`))
-    })
-
-    app.get('/v1/cluster', needs('LIST_NODES', CLUSTER.nodes), async () => nodes().map(describeNode))
-
-    app.get('/v1/cluster/:node', needs('AUTHENTICATED', CLUSTER.node), async request => {
-      const name = pathParameter(request, 'node')
-      const node = nodes().find(node => node.name === name)
-      if (node === undefined) throw new ServerError('AXONIQ-1301', `There is no node ${name} in this cluster`)
-      return describeNode(node)
-    })
-
-    app.delete('/v1/cluster/:node', needs('REMOVE_NODE_FROM_CLUSTER', CLUSTER.removeNode), async request => {
-      const name = pathParameter(request, 'node')
-      await administration.removeNode(name)
-      return success(`Node ${name} removed`)
-    })
-
-    app.get(
-      '/v1/cluster/download-template',
-      needs('DOWNLOAD_TEMPLATE', CLUSTER.template),
-      async (_request, reply) =>
-        reply
-          .type('application/yaml; charset=utf-8')
-          .header('Content-Disposition', 'attachment; filename="cluster-template.yml"')
-          .send(await clusterTemplate(administration, access?.state))
-    )
-
-    // Accepted and ignored, because scripts that set up a cluster of Axon Server upload a license.
-    app.post(
-      '/v1/cluster/upload-license',
-      needs('UPLOAD_LICENSE', CLUSTER.uploadLicense),
-      async (_request, reply) => reply.send()
-    )
-  }
-}
-
-interface JoinBody {
-  readonly internalHostName: string
-  readonly internalGrpcPort?: number | null
-  readonly context?: string | null
-  readonly noContexts?: boolean | null
-}
-
-/** Ignores all other members: clients send a complete description of a node, mostly without values. */
-function readJoinRequest(body: JoinBody): JoinRequest {
-  const { internalHostName: host, internalGrpcPort, context, noContexts } = body
-  const port = internalGrpcPort ?? INTERNAL_PORT
-  const contexts = splitNames(context ?? '')
-  if (noContexts === true && contexts.length > 0) {
-    throw new BadRequest("'context' and 'noContexts' exclude each other")
-  }
-  return {
-    first: { host: bareHost(host), port },
-    contexts: noContexts === true ? [] : contexts.length === 0 ? 'all' : contexts
-  }
-}
-
-function splitNames(text: string): string[] {
-  const names = text.split(',').map(name => name.trim())
-  return [...new Set(names)].filter(name => name !== '')
+  ]
 }

@@ -3,16 +3,16 @@ import { ADMIN_CONTEXT, type Administration, type NodeAndRole } from '../../../s
 import { formatAddress } from '../../../src/kernel/index.js'
 import { ServerError } from '../../../src/wire/index.js'
 
-/** Describes the cluster as `cluster-template.yml`, without tokens and passwords. The text depends neither on leaders nor on who joined first. */
+/** Renders the cluster as `cluster-template.yml`, without tokens or passwords. The result does not depend on leaders or join order. */
 export async function clusterTemplate(
   administration: Administration,
   { applications, users } = EMPTY_ACCESS_STATE
 ): Promise<string> {
-  // Such a node lists only its own contexts, so the others would lose their kind and their properties.
+  // A node outside `_admin` lists only its own contexts, so the template would lack the type and properties of the others.
   if (administration.isInitialised && !administration.isAdminNode)
     throw new ServerError(
       'AXONIQ-1100',
-      `${administration.node} is no node of ${ADMIN_CONTEXT}: ask one of those for the template`
+      `${administration.node} is not a member of ${ADMIN_CONTEXT}: request the template from a node that is`
     )
   const contexts = new Map(administration.contexts().map(context => [context.context, context]))
   const admins = contexts.get(ADMIN_CONTEXT)
@@ -40,7 +40,7 @@ export async function clusterTemplate(
     }),
     ...(users.length > 0 && { users: users.map(({ name, grants }) => ({ userName: name, roles: grants })) })
   }
-  // Loaded only here, so that the start does not need the library. In the bundle, a library that is loaded late has only a default export.
+  // Loaded lazily to keep startup fast. In the bundle, a lazily loaded library has only a default export.
   const { default: yaml } = await import('yaml')
   return yaml.stringify({ axoniq: { axonserver: { 'cluster-template': template } } })
 }

@@ -1,130 +1,233 @@
 import {
+  CHANGE_ERRORS,
+  ContextJson,
+  ContextName,
+  CreateContextBody,
+  NodeRole,
+  Properties,
+  Type
+} from '../../../src/api/index.js'
+import {
+  ADMIN_CONTEXT,
   type Administration,
-  type CreateContext,
   DELETED_EVENTS,
   DELETES_LAST_COPY,
   RETENTION_TIME,
   unreadProperties
 } from '../../../src/cluster/index.js'
-import { ServerError } from '../../../src/wire/index.js'
-import { CONTEXT_PROPERTIES } from '../../rest/context-properties.js'
-import { CONTEXTS } from '../../rest/descriptions/contexts.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { objectBody, pathParameter, visible } from '../../rest/parameters.js'
-import { type GivenRoles, memberOf, readMetaData, readRoles, removalOf, success } from './changes.js'
+import { defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
+import {
+  ACCEPTED,
+  accepted,
+  MEMBER_ERRORS,
+  NodeParameter,
+  RemovalQuery,
+  SUCCEEDED,
+  stringifyValues,
+  succeeded,
+  withRoles
+} from './changes.js'
 
-export interface ContextRoutesOptions {
-  readonly developmentMode: boolean
+const NO_EFFECT = 'This version stores the value, but ignores it.'
+
+/** The context properties that clients and dashboards offer to their users. */
+const CONTEXT_PROPERTIES = [
+  ...['event', 'snapshot'].flatMap(kind => [
+    { key: `${kind}.storage`, description: `Directory for ${kind}s. ${NO_EFFECT}`, updatable: false },
+    {
+      key: `${kind}.index-format`,
+      description: `Format of the ${kind} index. ${NO_EFFECT}`,
+      updatable: false
+    },
+    { key: `${kind}.segment-size`, description: `Size of each ${kind} file. ${NO_EFFECT}`, updatable: true }
+  ]),
+  ...Object.entries({
+    [RETENTION_TIME]: 'How long primaries retain events that a SECONDARY also stores, for example 30d.',
+    [DELETES_LAST_COPY]: `If true, and the context has no SECONDARY, events older than ${RETENTION_TIME} are permanently deleted on all nodes. That time must then include a unit.`,
+    [DELETED_EVENTS]:
+      'What happens when a DCB read or condition reaches deleted events: fail (default), or ignore to treat them as if they had never existed.',
+    'snapshot.retention-time': `How long primaries retain snapshots. ${NO_EFFECT}`
+  }).map(([key, description]) => ({ key, description, updatable: true }))
+]
+
+const ContextParameter = Type.String({ description: 'Context name', examples: ['orders'] })
+const READ = { method: 'GET', operation: 'AUTHENTICATED', group: 'Contexts' } as const
+const CHANGE = {
+  group: 'Contexts',
+  adminContext: true,
+  responses: ACCEPTED,
+  errors: ['AXONIQ-1302', 'AXONIQ-2304', ...CHANGE_ERRORS]
+} as const
+const CHANGE_CONTEXT = { ...CHANGE, params: Type.Object({ context: ContextParameter }) }
+/** The members of a context are those of its replication group, so these routes change the group. */
+const CHANGE_MEMBER = {
+  ...CHANGE,
+  path: '/v1/context/:context/:node',
+  params: Type.Object({ context: ContextParameter, node: NodeParameter }),
+  errors: ['AXONIQ-1302', ...MEMBER_ERRORS]
+} as const
+
+/** Returns the routes that list, create, change and delete contexts. */
+export function contextRoutes(
+  administration: Administration,
+  options: { readonly developmentMode: boolean }
+): HttpRoute[] {
+  const groupOf = (name: string): string => {
+    const context = administration.contexts().find(({ context }) => context === name)
+    if (context === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${name}`)
+    return context.replicationGroup
+  }
+  const purge = defineRoute({
+    ...CHANGE,
+    method: 'DELETE',
+    path: '/v1/devmode/purge-events',
+    operation: 'DELETE_CONTEXT',
+    summary: 'Delete all events and snapshots of the default context',
+    details: 'Available only in development mode.',
+    responses: { 200: { description: 'The events and snapshots were deleted' } },
+    async handle() {
+      await administration.purgeContext('default')
+      return {}
+    }
+  })
+  return [
+    defineRoute({
+      ...READ,
+      path: '/v1/public/context',
+      summary: 'List the contexts',
+      responses: {
+        200: { description: 'The contexts visible to the caller', schema: Type.Array(ContextJson) }
+      },
+      handle: ({ rights }) => ({
+        json: administration.contexts().filter(({ context }) => rights.may(context))
+      })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/visiblecontexts',
+      summary: 'List the names of the contexts',
+      query: Type.Object({ includeAdmin: Type.Boolean({ description: 'Include `_admin`', default: false }) }),
+      responses: {
+        200: { description: 'The contexts visible to the caller', schema: Type.Array(ContextName) }
+      },
+      handle: ({ query, rights }) => ({
+        json: administration
+          .contexts()
+          .map(({ context }) => context)
+          .filter(context => rights.may(context) && (query.includeAdmin || context !== ADMIN_CONTEXT))
+      })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/context-properties',
+      summary: 'List the known context properties',
+      responses: {
+        200: {
+          description: 'A context can also store other keys',
+          schema: Type.Array(
+            Type.Object({ key: Type.String(), description: Type.String(), updatable: Type.Boolean() })
+          ),
+          example: CONTEXT_PROPERTIES.filter(({ key }) => key === RETENTION_TIME)
+        }
+      },
+      handle: () => ({ json: CONTEXT_PROPERTIES })
+    }),
+    defineRoute({
+      ...CHANGE,
+      method: 'POST',
+      path: '/v1/context',
+      operation: 'CREATE_CONTEXT',
+      summary: 'Create a context',
+      details:
+        'Creates the replication group if it does not exist. Its members are `roles` if given, otherwise `nodes` as primaries, otherwise the primaries of `_admin`.',
+      body: CreateContextBody,
+      errors: ['AXONIQ-1304', 'AXONIQ-2308', ...MEMBER_ERRORS],
+      async handle({ body: { context, replicationGroup, roles = [], nodes = [], dcbContext, ...body } }) {
+        const members = roles.length > 0 ? roles : nodes.map(node => ({ node }))
+        const metaData = body.metaData && stringifyValues(body.metaData)
+        await administration.createContext({
+          context,
+          replicationGroup,
+          roles: members.length > 0 ? withRoles(members) : undefined,
+          metaData,
+          ...(dcbContext && { dcbContext })
+        })
+        return accepted(`Context ${context} created${ignoredPropertiesNote(metaData)}`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_CONTEXT,
+      method: 'PUT',
+      path: '/v1/context/:context/dcb',
+      operation: 'CREATE_CONTEXT',
+      summary: 'Convert a context to a DCB context',
+      details:
+        'This cannot be undone. The context stays available, and serves DCB calls once its events are indexed by tag.',
+      async handle({ params: { context } }) {
+        await administration.convertContext(context)
+        return accepted(`Context ${context} is being converted to a DCB context. This cannot be undone`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_CONTEXT,
+      method: 'PATCH',
+      path: '/v1/context/:context',
+      operation: 'UPDATE_CONTEXT_PROPERTIES',
+      summary: 'Set properties of a context',
+      body: {
+        ...Properties,
+        description: 'Other properties are left unchanged',
+        examples: [{ team: 'sales' }]
+      },
+      responses: SUCCEEDED,
+      async handle({ params: { context }, body }) {
+        const properties = stringifyValues(body)
+        await administration.updateContext(context, properties)
+        return succeeded(`Properties of context ${context} updated${ignoredPropertiesNote(properties)}`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_CONTEXT,
+      method: 'DELETE',
+      path: '/v1/context/:context',
+      operation: 'DELETE_CONTEXT',
+      summary: 'Delete a context and its events',
+      query: RemovalQuery,
+      async handle({ params: { context }, query }) {
+        await administration.deleteContext(context, query)
+        return accepted(`Context ${context} removed`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_MEMBER,
+      method: 'POST',
+      operation: 'ADD_NODE_TO_CONTEXT',
+      summary: 'Add a node to the replication group of a context',
+      query: Type.Object({ role: NodeRole }),
+      async handle({ params: { context, node }, query: { role } }) {
+        await administration.setMember(groupOf(context), { node, role })
+        return accepted(`Node ${node} added to context ${context} as ${role}`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_MEMBER,
+      method: 'DELETE',
+      operation: 'DELETE_NODE_FROM_CONTEXT',
+      summary: 'Remove a node from the replication group of a context',
+      query: RemovalQuery,
+      async handle({ params: { context, node }, query }) {
+        await administration.removeMember(groupOf(context), node, query)
+        return accepted(`Node ${node} removed from context ${context}`)
+      }
+    }),
+    ...(options.developmentMode ? [purge] : [])
+  ]
 }
 
-/** Creating, listing, changing and removing contexts. */
-export function contextRoutes(administration: Administration, options: ContextRoutesOptions): Routes {
-  const groupOf = (context: string): string => {
-    const found = administration.contexts().find(listed => listed.context === context)
-    if (found === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
-    return found.replicationGroup
-  }
-  return app => {
-    app.get('/v1/public/context', needs('AUTHENTICATED', CONTEXTS.list), async request => {
-      const isVisible = visible(request)
-      return administration.contexts().filter(({ context }) => isVisible(context))
-    })
-
-    app.get(
-      '/v1/public/context-properties',
-      needs('AUTHENTICATED', CONTEXTS.properties),
-      async () => CONTEXT_PROPERTIES
-    )
-
-    app.post('/v1/context', needs('CREATE_CONTEXT', CONTEXTS.create), async (request, reply) => {
-      const wanted = readCreateRequest(objectBody(request))
-      await administration.createContext(wanted)
-      return reply.code(202).send(success(`Context ${wanted.context} created${unread(wanted.metaData)}`))
-    })
-
-    app.put('/v1/context/:context/dcb', needs('CREATE_CONTEXT', CONTEXTS.convert), async (request, reply) => {
-      const name = pathParameter(request, 'context')
-      await administration.convertContext(name)
-      return reply.code(202).send(success(`Context ${name} becomes a DCB context. There is no way back`))
-    })
-
-    app.patch('/v1/context/:context', needs('UPDATE_CONTEXT_PROPERTIES', CONTEXTS.update), async request => {
-      const name = pathParameter(request, 'context')
-      const properties = readMetaData(objectBody(request))
-      await administration.updateContext(name, properties)
-      return success(`Properties of context ${name} updated${unread(properties)}`)
-    })
-
-    app.delete('/v1/context/:context', needs('DELETE_CONTEXT', CONTEXTS.remove), async (request, reply) => {
-      const name = pathParameter(request, 'context')
-      await administration.deleteContext(name, removalOf(request))
-      return reply.code(202).send(success(`Context ${name} removed`))
-    })
-
-    // The members of a context are those of its replication group, so these routes change the group.
-    app.post(
-      '/v1/context/:context/:node',
-      needs('ADD_NODE_TO_CONTEXT', CONTEXTS.addNode),
-      async (request, reply) => {
-        const context = pathParameter(request, 'context')
-        const member = memberOf(request, pathParameter(request, 'node'))
-        await administration.setMember(groupOf(context), member)
-        return reply
-          .code(202)
-          .send(success(`Node ${member.node} added to context ${context} as ${member.role}`))
-      }
-    )
-
-    app.delete(
-      '/v1/context/:context/:node',
-      needs('DELETE_NODE_FROM_CONTEXT', CONTEXTS.removeNode),
-      async (request, reply) => {
-        const context = pathParameter(request, 'context')
-        const node = pathParameter(request, 'node')
-        await administration.removeMember(groupOf(context), node, removalOf(request))
-        return reply.code(202).send(success(`Node ${node} removed from context ${context}`))
-      }
-    )
-
-    if (!options.developmentMode) return
-    app.delete(
-      '/v1/devmode/purge-events',
-      needs('DELETE_CONTEXT', CONTEXTS.purge),
-      async (_request, reply) => {
-        await administration.purgeContext('default')
-        return reply.code(200).send()
-      }
-    )
-  }
-}
-
-/** Other servers act on properties such as `event.segment-size`. Whoever sets one must not believe that this version does. */
-function unread(properties: Readonly<Record<string, string>> = {}): string {
+/** Axon Server honors properties such as `event.segment-size`, so an operator who sets one must be told that it has no effect here. */
+function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}): string {
   const keys = unreadProperties(properties)
   return keys.length === 0
     ? ''
-    : `. These properties are kept, but nothing reads them yet: ${keys.join(', ')}. Only ${RETENTION_TIME}, ${DELETES_LAST_COPY} and ${DELETED_EVENTS} have an effect`
-}
-
-interface CreateBody {
-  readonly context: string
-  readonly replicationGroup?: string | null
-  readonly roles?: GivenRoles | null
-  readonly nodes?: readonly string[] | null
-  readonly metaData?: object | null
-  readonly dcbContext?: boolean | null
-}
-
-function readCreateRequest(body: CreateBody): CreateContext {
-  const { context, replicationGroup, nodes, metaData, dcbContext } = body
-  const named = nodes?.length ? nodes.map(node => ({ node })) : undefined
-  const roles = body.roles?.length ? body.roles : named
-  return {
-    context,
-    replicationGroup: replicationGroup ?? undefined,
-    roles: roles == null ? undefined : readRoles(roles),
-    metaData: metaData == null ? undefined : readMetaData(metaData),
-    ...(dcbContext && { dcbContext })
-  }
+    : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${RETENTION_TIME}, ${DELETES_LAST_COPY} and ${DELETED_EVENTS} have an effect`
 }

@@ -1,76 +1,133 @@
+import { CHANGE_ERRORS, CreateGroupBody, GroupJson, NodeRole, Type } from '../../../src/api/index.js'
 import { type Administration, type GroupInfo, NODE_ROLES } from '../../../src/cluster/index.js'
-import { ServerError } from '../../../src/wire/index.js'
-import { GROUPS } from '../../rest/descriptions/contexts.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { objectBody, pathParameter, query } from '../../rest/parameters.js'
-import { type GivenRoles, memberOf, readRoles, removalOf, success } from './changes.js'
+import { defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
+import {
+  ACCEPTED,
+  accepted,
+  MEMBER_ERRORS,
+  NodeParameter,
+  RemovalQuery,
+  SUCCEEDED,
+  succeeded,
+  withRoles
+} from './changes.js'
 
-const GROUP = '/v1/replicationgroups/:group'
+const GroupParameter = Type.String({ description: 'Replication group name', examples: ['orders'] })
+const COMMON = { group: 'Replication groups', adminContext: true }
+const CHANGE_MEMBER = {
+  ...COMMON,
+  path: '/v1/replicationgroups/:group/:node',
+  params: Type.Object({ group: GroupParameter, node: NodeParameter }),
+  responses: ACCEPTED,
+  errors: ['AXONIQ-2108', ...MEMBER_ERRORS]
+} as const
 
-/** Replication groups, their members and leaders. */
-export function groupRoutes(administration: Administration): Routes {
-  return app => {
-    app.get('/v1/public/replicationgroups', needs('LIST_REPLICATION_GROUPS', GROUPS.list), async () =>
-      administration
-        .groups()
-        .map(group => ({ ...group, contexts: group.contexts.map(context => ({ context })) }))
-    )
-    app.get('/v1/replicationgroups/roles', needs('AUTHENTICATED', GROUPS.roles), async () => NODE_ROLES)
-
-    app.post(
-      '/v1/replicationgroups',
-      needs('CREATE_REPLICATION_GROUP', GROUPS.create),
-      async (request, reply) => {
-        const { name, roles } = objectBody<{ name: string; roles?: GivenRoles | null }>(request)
-        await administration.createGroup(name, readRoles(roles ?? []))
-        return reply.code(202).send(success(`Replication group ${name} created`))
+/** Returns the routes that manage replication groups, their members and their leaders. */
+export function groupRoutes(administration: Administration): HttpRoute[] {
+  return [
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/public/replicationgroups',
+      operation: 'LIST_REPLICATION_GROUPS',
+      summary: 'List the replication groups',
+      responses: { 200: { description: 'The groups', schema: Type.Array(GroupJson) } },
+      handle: () => ({
+        json: administration
+          .groups()
+          .map(group => ({ ...group, contexts: group.contexts.map(context => ({ context })) }))
+      })
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/v1/replicationgroups/roles',
+      operation: 'AUTHENTICATED',
+      summary: 'List the roles that a node can have',
+      responses: {
+        200: { description: 'The roles', schema: Type.Array(Type.String()), example: NODE_ROLES }
+      },
+      handle: () => ({ json: NODE_ROLES })
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/replicationgroups',
+      operation: 'CREATE_REPLICATION_GROUP',
+      summary: 'Create a replication group',
+      body: CreateGroupBody,
+      responses: ACCEPTED,
+      errors: ['AXONIQ-1305', 'AXONIQ-2308', ...MEMBER_ERRORS],
+      async handle({ body: { name, roles = [] } }) {
+        await administration.createGroup(name, withRoles(roles))
+        return accepted(`Replication group ${name} created`)
       }
-    )
-
-    app.delete(GROUP, needs('DELETE_REPLICATION_GROUP', GROUPS.remove), async (request, reply) => {
-      const group = pathParameter(request, 'group')
-      await administration.deleteGroup(group, removalOf(request))
-      return reply.code(202).send(success(`Replication group ${group} removed`))
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'DELETE',
+      path: '/v1/replicationgroups/:group',
+      operation: 'DELETE_REPLICATION_GROUP',
+      summary: 'Delete a replication group and its contexts',
+      params: Type.Object({ group: GroupParameter }),
+      query: RemovalQuery,
+      responses: ACCEPTED,
+      errors: ['AXONIQ-2108', 'AXONIQ-2304', ...CHANGE_ERRORS],
+      async handle({ params: { group }, query }) {
+        await administration.deleteGroup(group, query)
+        return accepted(`Replication group ${group} removed`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_MEMBER,
+      method: 'POST',
+      operation: 'ADD_NODE_TO_REPLICATION_GROUP',
+      summary: 'Add a node to a replication group, or change its role',
+      query: Type.Object({ role: NodeRole }),
+      async handle({ params: { group, node }, query: { role } }) {
+        await administration.setMember(group, { node, role })
+        return accepted(`Node ${node} added to replication group ${group} as ${role}`)
+      }
+    }),
+    defineRoute({
+      ...CHANGE_MEMBER,
+      method: 'DELETE',
+      operation: 'DELETE_NODE_FROM_REPLICATION_GROUP',
+      summary: 'Remove a node from a replication group',
+      query: RemovalQuery,
+      async handle({ params: { group, node }, query }) {
+        await administration.removeMember(group, node, query)
+        return accepted(`Node ${node} removed from replication group ${group}`)
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/v1/replicationgroups/:group/transfer-leadership',
+      operation: 'RAFT_STEPDOWN',
+      summary: 'Transfer the leadership of every context in a replication group',
+      params: Type.Object({ group: GroupParameter }),
+      query: Type.Object({
+        node: Type.Optional(
+          Type.String({ description: 'The new leader. Defaults to the most up-to-date primary.' })
+        )
+      }),
+      responses: SUCCEEDED,
+      errors: ['AXONIQ-1500', 'AXONIQ-2100', 'AXONIQ-2108', 'AXONIQ-2307'],
+      async handle({ params, query }) {
+        const group = findGroup(administration, params.group)
+        const leaders: string[] = []
+        for (const context of group.contexts) {
+          const leader = await administration.transferLeadership(context, query.node || undefined)
+          leaders.push(`${leader} leads ${context}`)
+        }
+        return succeeded(leaders.length === 0 ? `${group.name} has no contexts to lead` : leaders.join(', '))
+      }
     })
-
-    app.post(
-      `${GROUP}/:node`,
-      needs('ADD_NODE_TO_REPLICATION_GROUP', GROUPS.addNode),
-      async (request, reply) => {
-        const group = pathParameter(request, 'group')
-        const member = memberOf(request, pathParameter(request, 'node'))
-        await administration.setMember(group, member)
-        return reply
-          .code(202)
-          .send(success(`Node ${member.node} added to replication group ${group} as ${member.role}`))
-      }
-    )
-
-    app.delete(
-      `${GROUP}/:node`,
-      needs('DELETE_NODE_FROM_REPLICATION_GROUP', GROUPS.removeNode),
-      async (request, reply) => {
-        const group = pathParameter(request, 'group')
-        const node = pathParameter(request, 'node')
-        await administration.removeMember(group, node, removalOf(request))
-        return reply.code(202).send(success(`Node ${node} removed from replication group ${group}`))
-      }
-    )
-
-    // Each context of a group has its own leader, so this transfers the leadership of all of them.
-    app.post(`${GROUP}/transfer-leadership`, needs('RAFT_STEPDOWN', GROUPS.transfer), async request => {
-      const group = findGroup(administration, pathParameter(request, 'group'))
-      const leaders: string[] = []
-      for (const context of group.contexts) {
-        const leader = await administration.transferLeadership(context, query(request, 'node') || undefined)
-        leaders.push(`${leader} leads ${context}`)
-      }
-      return success(leaders.length === 0 ? `${group.name} has no contexts to lead` : leaders.join(', '))
-    })
-  }
+  ]
 }
 
+/** Returns the replication group with this name. Throws AXONIQ-2108 if there is none. */
 export function findGroup(administration: Administration, name: string): GroupInfo {
   const group = administration.groups().find(group => group.name === name)
   if (group === undefined) throw new ServerError('AXONIQ-2108', `There is no replication group ${name}`)

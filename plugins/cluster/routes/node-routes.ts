@@ -1,87 +1,161 @@
+import { ContextName, EpochMs, LocalNodeJson, NodeJson, NodeName, Type } from '../../../src/api/index.js'
 import { ADMIN_CONTEXT, type Administration, type NodeInfo } from '../../../src/cluster/index.js'
-import { CLUSTER, NODE } from '../../rest/descriptions/cluster.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { visible } from '../../rest/parameters.js'
+import { type CallRights, defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
+import { NodeParameter } from './changes.js'
 
-/** The description of a node for clients and scripts. */
-export type NodeDescription = Omit<NodeInfo, 'connected' | 'tags'>
-
-/** The nodes of the cluster. This node has the HTTP port in use, also if the configured one is 0. */
-export type NodeList = () => readonly NodeInfo[]
+type NodeAddresses = Omit<NodeInfo, 'connected' | 'tags'>
 
 export interface NodeRoutesOptions {
   readonly administration: Administration
-  readonly self: () => NodeDescription
-  readonly nodes: NodeList
+  /** The addresses of this node, with the ports that are actually bound. */
+  readonly self: () => NodeAddresses
   readonly authentication: boolean
   readonly ssl: boolean
   readonly developmentMode: boolean
   readonly pluginsEnabled: boolean
-  readonly product: string
-  readonly version: string
 }
 
-/** Information about this node and the others. */
-export function nodeRoutes(options: NodeRoutesOptions): Routes {
-  const { administration, self, nodes } = options
-  const storedContexts = () =>
-    administration
-      .contexts()
-      .filter(({ context, roles }) => context !== ADMIN_CONTEXT && isStoredBy(administration.node, roles))
-      .map(({ context }) => context)
-  return app => {
-    app.get('/v1/public', needs('AUTHENTICATED', CLUSTER.nodes), async () => nodes().map(describeNode))
-
-    app.get('/v1/public/me', needs('AUTHENTICATED', NODE.me), async request => {
-      return {
-        authentication: options.authentication,
-        clustered: true,
-        ssl: options.ssl,
-        adminNode: administration.isAdminNode,
-        developmentMode: options.developmentMode,
-        storageContextNames: storedContexts().filter(visible(request)),
-        contextNames: administration
-          .contexts()
-          .map(({ context }) => context)
-          .filter(visible(request)),
-        pluginsEnabled: options.pluginsEnabled,
-        ...describe(self())
-      }
+const READ = { method: 'GET', operation: 'AUTHENTICATED' } as const
+const LIST_NODES = {
+  ...READ,
+  group: 'Cluster',
+  summary: 'List the nodes',
+  responses: { 200: { description: 'Sorted by name', schema: Type.Array(NodeJson) } }
+}
+const Severity = Type.String({ description: '`works`, `degraded` or `broken`', examples: ['degraded'] })
+const HealthReportJson = Type.Object({
+  severity: Severity,
+  findings: Type.Array(
+    Type.Object({
+      kind: Type.String({ examples: ['nodeSilent'] }),
+      severity: Severity,
+      contexts: Type.Array(ContextName),
+      nodes: Type.Array(NodeName),
+      since: EpochMs,
+      title: Type.String({ description: 'What is wrong' }),
+      meaning: Type.String({ description: 'The cause, and the impact on applications' }),
+      remedy: Type.String({ description: 'What to do' })
     })
-
-    app.get('/v1/public/verdict', needs('AUTHENTICATED', CLUSTER.verdict), async request =>
-      administration.health(visible(request))
-    )
-
-    app.get('/v1/public/version', needs('AUTHENTICATED', NODE.version), async () => ({
-      productName: options.product,
-      version: options.version
-    }))
-    app.get('/v1/public/mycontexts', needs('AUTHENTICATED', NODE.contexts), async request =>
-      storedContexts().filter(visible(request))
-    )
-  }
+  )
+})
+/** Dashboards for Axon Server read the license to decide which features to offer. */
+const LICENSE = {
+  expiryDate: null,
+  edition: 'Enterprise Edition',
+  licensee: null,
+  featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
 }
 
-export function describeNode(node: NodeInfo): NodeDescription & { readonly connected: boolean } {
-  return { ...describe(node), connected: node.connected }
+/** Returns the read-only routes that describe this node, the other nodes, and the health of the cluster. */
+export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
+  const { administration, self } = options
+  const nodes = () =>
+    administration
+      .nodes()
+      .map(node => ({
+        ...addresses(node),
+        ...(node.name === administration.node && { httpPort: self().httpPort }),
+        connected: node.connected
+      }))
+      .sort((one, other) => (one.name < other.name ? -1 : 1))
+  const contexts = (rights: CallRights) =>
+    administration.contexts().filter(({ context }) => rights.may(context))
+  const storedContexts = (rights: CallRights) =>
+    contexts(rights)
+      .filter(({ roles }) =>
+        roles.some(({ node, role }) => node === administration.node && role !== 'MESSAGING_ONLY')
+      )
+      .map(({ context }) => context)
+      .filter(context => context !== ADMIN_CONTEXT)
+  return [
+    defineRoute({ ...LIST_NODES, path: '/v1/public', handle: () => ({ json: nodes() }) }),
+    defineRoute({
+      ...LIST_NODES,
+      path: '/v1/cluster',
+      operation: 'LIST_NODES',
+      adminContext: true,
+      handle: () => ({ json: nodes() })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/cluster/:node',
+      group: 'Cluster',
+      summary: 'Get a node',
+      params: Type.Object({ node: NodeParameter }),
+      responses: { 200: { description: 'The node', schema: NodeJson } },
+      errors: ['AXONIQ-1301'],
+      handle({ params }) {
+        const json = nodes().find(({ name }) => name === params.node)
+        if (json === undefined)
+          throw new ServerError('AXONIQ-1301', `There is no node ${params.node} in this cluster`)
+        return { json }
+      }
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/verdict',
+      group: 'Cluster',
+      summary: 'Get the health report of the cluster',
+      responses: { 200: { description: 'The findings, most severe first', schema: HealthReportJson } },
+      handle: ({ rights }) => ({ json: administration.health(context => rights.may(context)) })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/me',
+      group: 'Node',
+      summary: 'Describe this node',
+      responses: { 200: { description: 'Its settings, contexts and addresses', schema: LocalNodeJson } },
+      handle: ({ rights }) => ({
+        json: {
+          authentication: options.authentication,
+          clustered: true,
+          ssl: options.ssl,
+          adminNode: administration.isAdminNode,
+          developmentMode: options.developmentMode,
+          storageContextNames: storedContexts(rights),
+          contextNames: contexts(rights).map(({ context }) => context),
+          pluginsEnabled: options.pluginsEnabled,
+          ...addresses(self())
+        }
+      })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/mycontexts',
+      group: 'Node',
+      summary: 'List the contexts that this node stores',
+      responses: { 200: { description: 'The context names', schema: Type.Array(ContextName) } },
+      handle: ({ rights }) => ({ json: storedContexts(rights) })
+    }),
+    defineRoute({
+      ...READ,
+      path: '/v1/public/license',
+      group: 'Node',
+      summary: 'List the available features in the format of a license',
+      responses: {
+        200: {
+          description: 'A license that never expires',
+          schema: Type.Object({
+            expiryDate: Type.Null(),
+            edition: Type.String(),
+            licensee: Type.Null(),
+            featureList: Type.Array(Type.String())
+          }),
+          example: LICENSE
+        }
+      },
+      handle: () => ({ json: LICENSE })
+    })
+  ]
 }
 
-function describe({
+function addresses({
   name,
   hostName,
   grpcPort,
   httpPort,
   internalHostName,
   grpcInternalPort
-}: NodeDescription) {
+}: NodeAddresses) {
   return { name, hostName, grpcPort, httpPort, internalHostName, grpcInternalPort }
-}
-
-function isStoredBy(
-  name: string,
-  roles: readonly { readonly node: string; readonly role: string }[]
-): boolean {
-  return roles.some(({ node, role }) => node === name && role !== 'MESSAGING_ONLY')
 }

@@ -13,7 +13,7 @@ export async function read<T>(path: string, signal: AbortSignal): Promise<T> {
 }
 
 /** Resolves with the message of the server. Rejects with its words if it refuses. */
-export async function change(method: string, path: string, json?: unknown): Promise<string> {
+export async function change<Body>(method: string, path: string, json?: Body): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json)
   const response = await send(path, { method, body, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })
   return messageOf(await response.text())

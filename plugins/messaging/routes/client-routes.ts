@@ -1,58 +1,139 @@
-import type { ListedClient, ListedStream, Messaging } from '../../../src/messaging/index.js'
-import { ALL_RIGHTS } from '../../../src/wire/index.js'
-import { CLIENTS } from '../../rest/descriptions/clients.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { contextFilter, pathParameter, requiredQuery } from '../../rest/parameters.js'
-import { visibleRows } from './cluster-lists.js'
+import { ClientId, ClientJson, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
+import type { ListedClient, Messaging } from '../../../src/messaging/index.js'
+import {
+  ALL_RIGHTS,
+  BadRequest,
+  clusterWideResponse,
+  defineRoute,
+  type HttpRoute,
+  missingNodeHeaders
+} from '../../../src/wire/index.js'
+import { BY_COMPONENT, inScope, listResponse } from './cluster-lists.js'
 
-/** The applications that are connected to any node. */
-export function clientRoutes(messaging: Messaging): Routes {
+type Client = ListedClient & { readonly node: string }
+
+const LIST = { method: 'GET', operation: 'AUTHENTICATED', group: 'Clients' } as const
+const CLIENTS = clusterWideResponse('One entry per client and context', Type.Array(ClientJson))
+const StreamIds = Type.Dictionary(Type.String(), { examples: [{ '1@shop.4e3b': '1@shop.default' }] })
+
+/** Returns the routes that list the clients connected to any node, and ask them to reconnect. */
+export function clientRoutes(messaging: Messaging): HttpRoute[] {
   const { activity } = messaging
-  return app => {
-    app.get('/v1/components/clients', needs('AUTHENTICATED', CLIENTS.list), async (_request, reply) =>
-      (await visibleRows(reply, activity.list('clients'))).map(instance)
-    )
-
-    app.get('/v1/components/clientIds', needs('AUTHENTICATED', CLIENTS.streams), async (_request, reply) => {
-      const lists = ['clients', 'commandHandlers', 'queryHandlers'] as const
-      const [platform, command, query] = await Promise.all(
-        lists.map(list => visibleRows(reply, activity.list(list)).then(streamIds))
-      )
-      return { PLATFORM: platform, COMMAND: command, QUERY: query }
-    })
-
-    app.get(
-      '/v1/components/:component/instances',
-      needs('AUTHENTICATED', CLIENTS.instances),
-      async (request, reply) => {
-        const isWanted = contextFilter(request)
-        return (await visibleRows(reply, activity.list('clients')))
-          .filter(client => client.componentName === pathParameter(request, 'component'))
-          .filter(({ context }) => isWanted(context))
-          .map(instance)
+  return [
+    defineRoute({
+      ...LIST,
+      path: '/v1/components/clients',
+      summary: 'List the connected clients',
+      responses: CLIENTS,
+      handle: ({ rights }) => listResponse(activity.list('clients'), { rights }, rows => rows.map(clientJson))
+    }),
+    defineRoute({
+      ...LIST,
+      ...BY_COMPONENT,
+      path: '/v1/components/:component/instances',
+      summary: 'List the clients of an application',
+      responses: CLIENTS,
+      handle: ({ params, query, rights }) =>
+        listResponse(activity.list('clients'), { rights, contexts: query.context }, rows =>
+          rows.filter(({ componentName }) => componentName === params.component).map(clientJson)
+        )
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/components/clientIds',
+      summary: 'List the open client streams',
+      responses: clusterWideResponse(
+        'Client and context, by stream ID',
+        Type.Object({ PLATFORM: StreamIds, COMMAND: StreamIds, QUERY: StreamIds })
+      ),
+      async handle({ rights }) {
+        const names = ['clients', 'commandHandlers', 'queryHandlers'] as const
+        const lists = await Promise.all(names.map(name => activity.list(name)))
+        const [platform = {}, command = {}, query = {}] = lists.map(({ rows }) =>
+          Object.fromEntries(
+            rows.filter(inScope({ rights })).map(row => [row.streamId, `${row.clientId}.${row.context}`])
+          )
+        )
+        return {
+          headers: missingNodeHeaders(...lists),
+          json: { PLATFORM: platform, COMMAND: command, QUERY: query }
+        }
       }
-    )
-
-    app.patch('/v1/instructions', needs('RECONNECT_CLIENT', CLIENTS.reconnect), async (request, reply) => {
-      const clientId = requiredQuery(request, 'client')
-      const isConnected = await messaging.requestReconnect(
-        clientId,
-        'requested by an operator',
-        request.rights === ALL_RIGHTS ? undefined : requiredQuery(request, 'context')
-      )
-      const outcome = isConnected ? 'requested reconnect' : 'not connected to this server'
-      return reply.type('text/plain; charset=utf-8').send(`${clientId}: ${outcome}`)
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/public/overview-list',
+      summary: 'List the connected applications',
+      query: Type.Object({
+        'for-context': Type.Optional(Type.String({ description: 'List only this context' }))
+      }),
+      responses: clusterWideResponse(
+        'Sorted by first node, then by name',
+        Type.Array(
+          Type.Object({
+            name: ComponentName,
+            instances: Type.Integer({ examples: [2] }),
+            contexts: Type.Array(ContextName),
+            connectedTo: Type.Array(NodeName)
+          })
+        )
+      ),
+      handle: ({ query, rights }) =>
+        listResponse(activity.list('clients'), { rights }, rows =>
+          groupByComponent(rows.filter(({ context }) => context === (query['for-context'] || context)))
+        )
+    }),
+    defineRoute({
+      method: 'PATCH',
+      path: '/v1/instructions',
+      operation: 'RECONNECT_CLIENT',
+      adminContext: true,
+      group: 'Clients',
+      summary: 'Ask a client to reconnect',
+      query: Type.Object({
+        client: ClientId,
+        context: Type.Optional(
+          Type.String({ description: "The client's context. Required with access control." })
+        )
+      }),
+      responses: {
+        200: {
+          description: 'Whether the client was found',
+          type: 'text/plain',
+          schema: Type.String({ examples: ['1@shop: requested reconnect'] })
+        }
+      },
+      async handle({ query: { client, context }, rights }) {
+        const isRestricted = rights !== ALL_RIGHTS
+        if (isRestricted && context === undefined)
+          throw new BadRequest("Required request parameter 'context' is missing")
+        const reason = 'requested by an operator'
+        const isConnected = await messaging.requestReconnect(
+          client,
+          reason,
+          isRestricted ? context : undefined
+        )
+        return { body: `${client}: ${isConnected ? 'requested reconnect' : 'not connected to this server'}` }
+      }
     })
-  }
+  ]
 }
 
-function instance({ clientId, componentName, context, node, tags }: ListedClient & { node: string }): object {
+function clientJson({ clientId, componentName, context, node, tags }: Client) {
   return { name: clientId, componentName, context, axonServerNode: node, tags }
 }
 
-function streamIds(streams: readonly ListedStream[]): Record<string, string> {
-  return Object.fromEntries(
-    streams.map(({ streamId, clientId, context }) => [streamId, `${clientId}.${context}`])
-  )
+function groupByComponent(clients: readonly Client[]) {
+  const components = new Map<string, Client[]>(clients.map(({ componentName }) => [componentName, []]))
+  for (const client of clients) components.get(client.componentName)!.push(client)
+  return [...components]
+    .map(([name, instances]) => ({
+      name,
+      instances: instances.length,
+      contexts: [...new Set(instances.map(({ context }) => context))].sort(),
+      connectedTo: [...new Set(instances.map(({ node }) => node))]
+    }))
+    .sort((one, other) =>
+      `${one.connectedTo[0]}\n${one.name}` < `${other.connectedTo[0]}\n${other.name}` ? -1 : 1
+    )
 }

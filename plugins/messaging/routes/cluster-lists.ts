@@ -1,25 +1,54 @@
-import type { FastifyReply } from 'fastify'
-import type { ClusterRows, MissingNodes } from '../../../src/messaging/index.js'
-import { MISSING_NODE_HEADERS } from '../../../src/wire/index.js'
-import { visible } from '../../rest/parameters.js'
+// What the routes that list the clients, handlers and processors of the whole cluster have in common.
 
-/** The rows of the whole cluster in the contexts that the caller may see. The answer gets headers that name missing nodes. */
-export async function visibleRows<Row extends { readonly context: string }>(
-  reply: FastifyReply,
-  asked: Promise<ClusterRows<Row>>
-): Promise<(Row & { readonly node: string })[]> {
-  const gathered = await asked
-  nameMissingNodes(reply, gathered)
-  const isVisible = visible(reply.request)
-  return gathered.rows.filter(({ context }) => isVisible(context))
+import { ComponentName, Type } from '../../../src/api/index.js'
+import type { ClusterRows, HandledCount } from '../../../src/messaging/index.js'
+import { type CallRights, missingNodeHeaders } from '../../../src/wire/index.js'
+
+/** The input of a route that lists something for one application. */
+export const BY_COMPONENT = {
+  params: Type.Object({ component: ComponentName }),
+  query: Type.Object({
+    context: Type.String({
+      description: 'Context names, separated by commas. Empty or `null` selects all contexts.',
+      examples: ['default']
+    })
+  })
 }
 
-/** Adds to the names that the answer has already. */
-export function nameMissingNodes(reply: FastifyReply, missing: Partial<MissingNodes>): void {
-  for (const kind of ['silent', 'older'] as const) {
-    const header = MISSING_NODE_HEADERS[kind]
-    const named = (reply.getHeader(header) as string | undefined)?.split(',') ?? []
-    const names = new Set([...named, ...(missing[kind] ?? []).map(encodeURIComponent)])
-    if (names.size > 0) reply.header(header, [...names].sort().join(','))
+/** A request for a list. `contexts` has the format of the `context` parameter of `BY_COMPONENT`. */
+export interface ListScope {
+  readonly rights: CallRights
+  readonly contexts?: string | undefined
+}
+
+/** Returns a filter for the rows in the requested contexts, limited to those that the caller may see. */
+export function inScope({
+  rights,
+  contexts = ''
+}: ListScope): (row: { readonly context: string }) => boolean {
+  const requested = new Set(contexts.split(',').map(name => name.trim()))
+  const isAll = contexts === '' || contexts === 'null'
+  return ({ context }) => (isAll || requested.has(context)) && rights.may(context)
+}
+
+/** Builds a response from the rows of all nodes that are in scope. Its headers name the nodes that are missing. */
+export async function listResponse<Row extends { readonly context: string }, Json>(
+  pending: Promise<ClusterRows<Row>>,
+  scope: ListScope,
+  toJson: (rows: ClusterRows<Row>['rows']) => Json
+) {
+  const list = await pending
+  return { headers: missingNodeHeaders(list), json: toJson(list.rows.filter(inScope(scope))) }
+}
+
+/** Returns a lookup for the number of messages that a handler has handled, summed over the nodes of all senders. */
+export function sumHandled(
+  rows: readonly HandledCount[]
+): (context: string, name: string, clientId: string) => number {
+  const counts = new Map<string, number>()
+  for (const { context, name, clientId, count } of rows) {
+    const key = [context, name, clientId].join('\n')
+    counts.set(key, (counts.get(key) ?? 0) + count)
   }
+  return (...key) => counts.get(key.join('\n')) ?? 0
 }

@@ -1,53 +1,123 @@
+import { ClientId, ComponentName, ContextName, NodeName, Type } from '../../../src/api/index.js'
 import type { Messaging } from '../../../src/messaging/index.js'
-import { COMMANDS, QUERIES } from '../../rest/descriptions/clients.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { nameMissingNodes, visibleRows } from './cluster-lists.js'
+import {
+  clusterWideResponse,
+  defineRoute,
+  type HttpRoute,
+  missingNodeHeaders
+} from '../../../src/wire/index.js'
+import { BY_COMPONENT, inScope, listResponse, sumHandled } from './cluster-lists.js'
 
-/** Handlers of commands and queries on all nodes, and the number of waiting messages. */
-export function messageRoutes({ activity, node: self }: Messaging): Routes {
-  return app => {
-    app.get('/v1/commands', needs('LIST_COMMANDS', COMMANDS.handlers), async (_request, reply) => {
-      const handlers = await activity.list('commandHandlers')
-      nameMissingNodes(reply, handlers)
-      return handlers.rows.map(({ streamId, context, componentName, node, commands }) => ({
-        client: `${streamId}.${context}`,
-        component: componentName,
-        proxy: node === self.name ? null : node,
-        commands: commands.toSorted()
-      }))
-    })
+const LIST = { method: 'GET', group: 'Commands', adminContext: true } as const
+const CommandName = Type.String({ examples: ['PlaceOrder'] })
+const HandlerStream = Type.String({ description: 'Stream ID and context', examples: ['1@shop.4e3b.default'] })
 
-    app.get('/v1/commands/queues', needs('GET_COMMANDS_QUEUE', COMMANDS.queues), async (_request, reply) =>
-      (await visibleRows(reply, activity.list('commandHandlers')))
-        .filter(({ waiting }) => waiting !== undefined)
-        .map(({ streamId, context, waiting }) => ({ client: `${streamId}.${context}`, count: waiting }))
-    )
-
-    app.get('/v1/commands/count', needs('GET_COMMANDS_COUNT', COMMANDS.count), async (_request, reply) => {
-      const pending = await visibleRows(reply, activity.list('pendingCommands'))
-      const total = pending.reduce((sum, { count }) => sum + count, 0)
-      return reply.type('application/json; charset=utf-8').send(`${total}`)
-    })
-
-    app.get('/v1/queries', needs('LIST_QUERIES', QUERIES.handlers), async (_request, reply) => {
-      const handled = new Map<string, { resultNames: Set<string>; components: Map<string, string[]> }>()
-      for (const stream of await visibleRows(reply, activity.list('queryHandlers'))) {
-        for (const { name: query, resultNames } of stream.queries) {
-          const entry = handled.get(query) ?? { resultNames: new Set(), components: new Map() }
-          handled.set(query, entry)
-          for (const name of resultNames) entry.resultNames.add(name)
-          const clients = entry.components.get(stream.componentName) ?? []
-          entry.components.set(stream.componentName, [...clients, `${stream.streamId}.${stream.context}`])
-        }
-      }
-      return [...handled]
-        .sort(([one], [other]) => (one < other ? -1 : 1))
-        .map(([query, { resultNames, components }]) => ({
-          query,
-          resultNames: [...resultNames].sort(),
-          components: [...components].map(([component, clients]) => ({ component, clients }))
+/** Returns the routes that list the command handlers of all nodes, and count their commands. */
+export function commandRoutes({ activity, node: self }: Messaging): HttpRoute[] {
+  return [
+    defineRoute({
+      ...LIST,
+      path: '/v1/commands',
+      operation: 'LIST_COMMANDS',
+      summary: 'List the command handlers',
+      responses: clusterWideResponse(
+        '`proxy` is the node that the handler is connected to, or null for the responding node',
+        Type.Array(
+          Type.Object({
+            client: HandlerStream,
+            component: ComponentName,
+            proxy: Type.Nullable(NodeName),
+            commands: Type.Array(CommandName)
+          })
+        )
+      ),
+      async handle() {
+        const handlers = await activity.list('commandHandlers')
+        const json = handlers.rows.map(({ streamId, context, componentName, node, commands }) => ({
+          client: `${streamId}.${context}`,
+          component: componentName,
+          proxy: node === self.name ? null : node,
+          commands: commands.toSorted()
         }))
+        return { headers: missingNodeHeaders(handlers), json }
+      }
+    }),
+    defineRoute({
+      ...LIST,
+      ...BY_COMPONENT,
+      path: '/v1/components/:component/commands',
+      operation: 'AUTHENTICATED',
+      summary: 'List the commands that an application handles',
+      responses: clusterWideResponse('Sorted by name', Type.Array(Type.Object({ name: CommandName }))),
+      handle: ({ params, query, rights }) =>
+        listResponse(activity.list('commandHandlers'), { rights, contexts: query.context }, rows => {
+          const names = rows.flatMap(row => (row.componentName === params.component ? row.commands : []))
+          return [...new Set(names)].sort().map(name => ({ name }))
+        })
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/commands/queues',
+      operation: 'GET_COMMANDS_QUEUE',
+      summary: 'Count the commands queued for each handler',
+      responses: clusterWideResponse(
+        'One entry per stream',
+        Type.Array(Type.Object({ client: HandlerStream, count: Type.Int64() }))
+      ),
+      handle: ({ rights }) =>
+        listResponse(activity.list('commandHandlers'), { rights }, rows =>
+          rows.flatMap(({ streamId, context, waiting }) =>
+            waiting === undefined ? [] : { client: `${streamId}.${context}`, count: waiting }
+          )
+        )
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/commands/count',
+      operation: 'GET_COMMANDS_COUNT',
+      summary: 'Count the commands that are awaiting a response',
+      responses: clusterWideResponse('The number of commands', Type.Int64()),
+      handle: ({ rights }) =>
+        listResponse(activity.list('pendingCommands'), { rights }, rows =>
+          rows.reduce((sum, { count }) => sum + count, 0)
+        )
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/public/command-metrics',
+      operation: 'AUTHENTICATED',
+      summary: 'Count the handled commands',
+      responses: clusterWideResponse(
+        'One entry per command and handler',
+        Type.Array(
+          Type.Object({
+            command: CommandName,
+            clientId: ClientId,
+            context: ContextName,
+            componentName: ComponentName,
+            count: Type.Int64()
+          })
+        )
+      ),
+      async handle({ rights }) {
+        const [handlers, handled] = await Promise.all([
+          activity.list('commandHandlers'),
+          activity.list('handledCommands')
+        ])
+        const count = sumHandled(handled.rows)
+        const json = handlers.rows
+          .filter(inScope({ rights }))
+          .flatMap(({ clientId, context, componentName, commands }) =>
+            commands.map(command => ({
+              command,
+              clientId,
+              context,
+              componentName,
+              count: count(context, command, clientId)
+            }))
+          )
+        return { headers: missingNodeHeaders(handlers, handled), json }
+      }
     })
-  }
+  ]
 }

@@ -1,4 +1,13 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import {
+  CHANGE_ERRORS,
+  ChangeResult,
+  ClientId,
+  ComponentName,
+  ComponentProcessorJson,
+  ContextName,
+  ProcessorJson,
+  Type
+} from '../../../src/api/index.js'
 import {
   BALANCING_STRATEGIES,
   type InstructionOutcome,
@@ -6,161 +15,283 @@ import {
   type Messaging,
   type ProcessorIdentity,
   type ProcessorStatus,
-  processorOverview
+  processorOverview,
+  STRATEGY_NAMES
 } from '../../../src/messaging/index.js'
-import { ERROR_CODES, ServerError } from '../../../src/wire/index.js'
-import { PROCESSORS } from '../../rest/descriptions/processors.js'
-import type { Routes } from '../../rest/http-server.js'
-import { needs } from '../../rest/needs.js'
-import { contextFilter, pathParameter, query, requiredQuery, visible } from '../../rest/parameters.js'
-import { nameMissingNodes } from './cluster-lists.js'
+import {
+  clusterWideResponse,
+  defineRoute,
+  ERROR_CODES,
+  type HttpRoute,
+  missingNodeHeaders,
+  type RouteRequest,
+  ServerError
+} from '../../../src/wire/index.js'
+import { BY_COMPONENT, inScope, type ListScope } from './cluster-lists.js'
 
-const PROCESSOR = '/v1/components/:component/processors/:processor'
+const COMPONENT_PROCESSOR = '/v1/components/:component/processors/:processor'
+const COMMON = { group: 'Event processors', adminContext: true }
+const LIST = { ...COMMON, method: 'GET', operation: 'GET_EVENT_PROCESSORS' } as const
+const LIST_NOTE = 'Only streaming processors have a token store, segments and operations'
+
+const ProcessorParams = Type.Object({
+  processor: Type.String({ description: 'Event processor name', examples: ['orders'] })
+})
+const ComponentParams = Type.Object({ component: ComponentName, ...ProcessorParams.properties })
+const ProcessorQuery = Type.Object({
+  context: ContextName,
+  tokenStoreIdentifier: Type.String({
+    description: "The processor's token store, as shown in the lists. May be empty.",
+    examples: ['4e3b']
+  })
+})
+const STRATEGY = {
+  description: '`threadNumber` spreads the segments evenly over the clients',
+  examples: ['threadNumber']
+}
+const StrategyJson = Type.Object(
+  { name: Type.String(), label: Type.String() },
+  { examples: BALANCING_STRATEGIES.toReversed() }
+)
+
+const INSTRUCTION_ERRORS = [
+  'AXONIQ-1004',
+  'AXONIQ-1500',
+  'AXONIQ-2800',
+  'AXONIQ-6001',
+  'AXONIQ-11000'
+] as const
+const FAILED = {
+  description: 'The operation failed',
+  schema: ChangeResult,
+  example: { success: false, message: '[AXONIQ-nnnn] …' }
+}
+const INSTRUCTION = {
+  ...COMMON,
+  method: 'PATCH',
+  params: ComponentParams,
+  query: ProcessorQuery,
+  responses: {
+    200: { description: 'The clients carried out the instruction', schema: ChangeResult },
+    202: {
+      description: 'The clients received the instruction, but do not report results',
+      schema: ChangeResult
+    },
+    ...Object.fromEntries(INSTRUCTION_ERRORS.map(code => [ERROR_CODES[code].httpStatus, FAILED]))
+  },
+  errors: INSTRUCTION_ERRORS
+} as const
 const INSTRUCTIONS = [
-  ['pause', '/pause', 'PAUSE_EVENT_PROCESSOR', 'paused'],
-  ['start', '/start', 'START_EVENT_PROCESSOR', 'started'],
-  ['split', '/segments/split', 'SPLIT_EVENT_PROCESSOR_SEGMENTS', 'split'],
-  ['merge', '/segments/merge', 'MERGE_EVENT_PROCESSOR_SEGMENTS', 'merged']
+  ['pause', '/pause', 'PAUSE_EVENT_PROCESSOR', 'paused', 'Pause a processor on all of its clients'],
+  ['start', '/start', 'START_EVENT_PROCESSOR', 'started', 'Start a processor on all of its clients'],
+  ['split', '/segments/split', 'SPLIT_EVENT_PROCESSOR_SEGMENTS', 'split', 'Split the largest segment'],
+  ['merge', '/segments/merge', 'MERGE_EVENT_PROCESSOR_SEGMENTS', 'merged', 'Merge the smallest segment']
 ] as const
 
-/** Lists and controls the event processors of connected applications. */
-export function processorRoutes({ processors, processorBalancer, served }: Messaging): Routes {
-  const listed = async (reply: FastifyReply, isWanted: (context: string) => boolean) => {
+/** Returns the routes that list, control and balance the event processors of connected applications. */
+export function processorRoutes({ processors, processorBalancer, served }: Messaging): HttpRoute[] {
+  const list = async <Json>(
+    scope: ListScope & { readonly component?: string },
+    toJson: (statuses: readonly ProcessorStatus[]) => Json
+  ) => {
     const { statuses, silent } = await processors.gather()
-    nameMissingNodes(reply, { silent: [...silent, ...served.disconnectedNodes] })
-    return statuses.filter(({ context }) => isWanted(context))
-  }
-  return app => {
-    app.get('/v1/processors', needs('GET_EVENT_PROCESSORS', PROCESSORS.list), async (request, reply) =>
-      (await listed(reply, visible(request))).map(status => ({
-        ...processorJson(status),
-        components: componentsOf(status),
-        strategy: processorBalancer.strategyOf(status)
-      }))
-    )
-    app.get(
-      '/v1/components/:component/processors',
-      needs('GET_EVENT_PROCESSORS', PROCESSORS.ofComponent),
-      async (request, reply) =>
-        (await listed(reply, contextFilter(request)))
-          .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
-          .map(processorJson)
-    )
-    app.get(
-      '/v1/processors/:processor/clients',
-      needs('GET_EVENT_PROCESSORS', PROCESSORS.clients),
-      async (request, reply) => {
-        const status = (await listed(reply, visible(request))).find(one =>
-          isSameProcessor(one, identityOf(request))
-        )
-        return (status?.instances ?? []).map(({ client }) => client.clientId)
-      }
-    )
-    app.get(
-      '/v1/processors/loadbalance/strategies',
-      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategies),
-      async () => BALANCING_STRATEGIES
-    )
-    app.get(
-      '/v1/components/:component/processors/loadbalance/strategies',
-      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategiesOfComponent),
-      async (request, reply) => {
-        const statuses = await listed(
-          reply,
-          query(request, 'context') ? contextFilter(request) : visible(request)
-        )
-        return Object.fromEntries(
-          statuses
-            .filter(status => componentsOf(status).includes(pathParameter(request, 'component')))
-            .map(status => [processorOverview(status).fullName, processorBalancer.strategyOf(status)])
-        )
-      }
-    )
-
-    const balance = async (request: FastifyRequest, reply: FastifyReply) => {
-      await processors.balance(identityOf(request), requiredQuery(request, 'strategy'))
-      return reply.send()
+    const { component } = scope
+    const selected = statuses
+      .filter(inScope(scope))
+      .filter(status => component === undefined || componentsOf(status).includes(component))
+    return {
+      headers: missingNodeHeaders({ silent }, { silent: served.disconnectedNodes }),
+      json: toJson(selected)
     }
-    const keepBalanced = async (request: FastifyRequest, reply: FastifyReply) => {
-      await processorBalancer.setStrategy(identityOf(request), requiredQuery(request, 'strategy'))
-      return reply.send()
-    }
-    app.patch(
-      '/v1/processors/:processor/loadbalance',
-      needs('REBALANCE_PROCESSOR', PROCESSORS.balance),
-      balance
-    )
-    app.put(
-      '/v1/processors/:processor/autoloadbalance',
-      needs('SET_EVENT_PROCESSOR_STRATEGY', PROCESSORS.keepBalanced),
-      keepBalanced
-    )
-    // Older scripts use these paths.
-    app.get(
-      `${PROCESSOR}/loadbalance`,
-      needs('GET_EVENT_PROCESSORS_STRATEGIES', PROCESSORS.strategy),
-      async request =>
-        BALANCING_STRATEGIES.find(({ name }) => name === processorBalancer.strategyOf(identityOf(request)))
-    )
-    app.patch(`${PROCESSOR}/loadbalance`, needs('REBALANCE_PROCESSOR', PROCESSORS.balance), balance)
-    app.put(
-      `${PROCESSOR}/loadbalance`,
-      needs('SET_EVENT_PROCESSOR_STRATEGY', PROCESSORS.keepBalanced),
-      keepBalanced
-    )
-
-    for (const [action, path, operation, done] of INSTRUCTIONS)
-      app.patch(PROCESSOR + path, needs(operation, PROCESSORS[action]), (request, reply) =>
-        answer(
-          reply,
-          () => processors[action](identityOf(request)),
-          `processor ${pathParameter(request, 'processor')} ${done}`
-        )
-      )
-    app.patch(
-      `${PROCESSOR}/segments/:segment/move`,
-      needs('MOVE_EVENT_PROCESSOR_SEGMENT', PROCESSORS.move),
-      async (request, reply) => {
-        const segment = Number(pathParameter(request, 'segment'))
-        return answer(
-          reply,
-          () => processors.move(identityOf(request), segment, requiredQuery(request, 'target')),
-          `processor ${pathParameter(request, 'processor')} segment ${segment} moved`
-        )
-      }
-    )
   }
+  const balance = (path: string, params: typeof ProcessorParams | typeof ComponentParams) =>
+    defineRoute({
+      ...COMMON,
+      method: 'PATCH',
+      path,
+      operation: 'REBALANCE_PROCESSOR',
+      summary: 'Balance the segments of a processor once',
+      details: 'An unknown strategy has no effect.',
+      params,
+      query: Type.Object({ ...ProcessorQuery.properties, strategy: Type.String(STRATEGY) }),
+      responses: { 200: { description: 'The segments were balanced' } },
+      errors: INSTRUCTION_ERRORS,
+      async handle(request) {
+        await processors.balance(identify(request), request.query.strategy)
+        return {}
+      }
+    })
+  const autoBalance = (path: string, params: typeof ProcessorParams | typeof ComponentParams) =>
+    defineRoute({
+      ...COMMON,
+      method: 'PUT',
+      path,
+      operation: 'SET_EVENT_PROCESSOR_STRATEGY',
+      summary: 'Keep the segments of a processor balanced',
+      details:
+        'The cluster stores the strategy, even if the processor is not running yet. `disabled` and `default` turn balancing off.',
+      params,
+      query: Type.Object({
+        ...ProcessorQuery.properties,
+        strategy: Type.StringEnum(STRATEGY_NAMES, STRATEGY)
+      }),
+      responses: { 200: { description: 'The strategy was stored' } },
+      errors: ['AXONIQ-1302', 'AXONIQ-2311', 'AXONIQ-2304', ...CHANGE_ERRORS],
+      async handle(request) {
+        await processorBalancer.setStrategy(identify(request), request.query.strategy)
+        return {}
+      }
+    })
+  return [
+    defineRoute({
+      ...LIST,
+      path: '/v1/processors',
+      summary: 'List all event processors',
+      responses: clusterWideResponse(LIST_NOTE, Type.Array(ProcessorJson)),
+      handle: ({ rights }) =>
+        list({ rights }, statuses =>
+          statuses.map(status => ({
+            ...processorJson(status),
+            components: componentsOf(status),
+            strategy: processorBalancer.strategyOf(status)
+          }))
+        )
+    }),
+    defineRoute({
+      ...LIST,
+      ...BY_COMPONENT,
+      path: '/v1/components/:component/processors',
+      summary: 'List the event processors of an application',
+      responses: clusterWideResponse(LIST_NOTE, Type.Array(ComponentProcessorJson)),
+      handle: ({ params: { component }, query, rights }) =>
+        list({ rights, component, contexts: query.context }, statuses => statuses.map(processorJson))
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/processors/:processor/clients',
+      summary: 'List the clients that run a processor',
+      params: ProcessorParams,
+      query: ProcessorQuery,
+      responses: clusterWideResponse('The client IDs', Type.Array(ClientId)),
+      handle: request =>
+        list({ rights: request.rights }, statuses => {
+          const status = statuses.find(status => isSameProcessor(status, identify(request)))
+          return (status?.instances ?? []).map(({ client }) => client.clientId)
+        })
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/processors/loadbalance/strategies',
+      operation: 'GET_EVENT_PROCESSORS_STRATEGIES',
+      summary: 'List the load-balancing strategies',
+      responses: { 200: { description: 'The strategies', schema: Type.Array(StrategyJson) } },
+      handle: () => ({ json: BALANCING_STRATEGIES })
+    }),
+    defineRoute({
+      ...LIST,
+      path: '/v1/components/:component/processors/loadbalance/strategies',
+      operation: 'GET_EVENT_PROCESSORS_STRATEGIES',
+      summary: 'Get the load-balancing strategy of each processor of an application',
+      params: BY_COMPONENT.params,
+      query: Type.Object({ context: Type.Optional(BY_COMPONENT.query.properties.context) }),
+      responses: clusterWideResponse(
+        'The strategies by `fullName`',
+        Type.Dictionary(Type.String(), { examples: [{ 'orders@4e3b': 'threadNumber' }] })
+      ),
+      handle: ({ params: { component }, query, rights }) =>
+        list({ rights, component, contexts: query.context }, statuses =>
+          Object.fromEntries(
+            statuses.map(status => [processorOverview(status).fullName, processorBalancer.strategyOf(status)])
+          )
+        )
+    }),
+    balance('/v1/processors/:processor/loadbalance', ProcessorParams),
+    autoBalance('/v1/processors/:processor/autoloadbalance', ProcessorParams),
+    // Older scripts use the next three routes.
+    balance(`${COMPONENT_PROCESSOR}/loadbalance`, ComponentParams),
+    autoBalance(`${COMPONENT_PROCESSOR}/loadbalance`, ComponentParams),
+    defineRoute({
+      ...LIST,
+      path: `${COMPONENT_PROCESSOR}/loadbalance`,
+      operation: 'GET_EVENT_PROCESSORS_STRATEGIES',
+      summary: 'Get the load-balancing strategy of a processor',
+      params: ComponentParams,
+      query: ProcessorQuery,
+      responses: { 200: { description: 'The strategy', schema: StrategyJson } },
+      handle: request => ({
+        json: BALANCING_STRATEGIES.find(
+          ({ name }) => name === processorBalancer.strategyOf(identify(request))
+        )!
+      })
+    }),
+    ...INSTRUCTIONS.map(([action, path, operation, done, summary]) =>
+      defineRoute({
+        ...INSTRUCTION,
+        path: COMPONENT_PROCESSOR + path,
+        operation,
+        summary,
+        handle: request =>
+          instruct(
+            () => processors[action](identify(request)),
+            `processor ${request.params.processor} ${done}`
+          )
+      })
+    ),
+    defineRoute({
+      ...INSTRUCTION,
+      path: `${COMPONENT_PROCESSOR}/segments/:segment/move`,
+      operation: 'MOVE_EVENT_PROCESSOR_SEGMENT',
+      summary: 'Move a segment to another client',
+      params: Type.Object({
+        ...ComponentParams.properties,
+        // Segment numbers are int32 in the protocol.
+        segment: Type.Integer({
+          description: 'Segment number',
+          minimum: 0,
+          maximum: 2 ** 31 - 1,
+          examples: [0]
+        })
+      }),
+      query: Type.Object({
+        ...ProcessorQuery.properties,
+        target: Type.String({ description: 'ID of the client to move it to', examples: ['2@shop'] })
+      }),
+      errors: [...INSTRUCTION_ERRORS, 'AXONIQ-2801', 'AXONIQ-2802'],
+      handle: ({ params, query }) =>
+        instruct(
+          () => processors.move(identify({ params, query }), params.segment, query.target),
+          `processor ${params.processor} segment ${params.segment} moved`
+        )
+    })
+  ]
 }
 
 function componentsOf({ instances }: ProcessorStatus): string[] {
   return [...new Set(instances.map(({ client }) => client.componentName))].sort()
 }
 
-function identityOf(request: FastifyRequest): ProcessorIdentity {
-  return {
-    name: pathParameter(request, 'processor'),
-    context: requiredQuery(request, 'context'),
-    tokenStoreIdentifier: requiredQuery(request, 'tokenStoreIdentifier')
-  }
+function identify({
+  params,
+  query
+}: Pick<RouteRequest<typeof ProcessorParams, typeof ProcessorQuery>, 'params' | 'query'>): ProcessorIdentity {
+  return { name: params.processor, context: query.context, tokenStoreIdentifier: query.tokenStoreIdentifier }
 }
 
-/** 200 if the clients report that the instruction was carried out, 202 if they only confirm that they received it. */
-async function answer(
-  reply: FastifyReply,
-  run: () => Promise<InstructionOutcome>,
-  done: string
-): Promise<FastifyReply> {
+/** Responds with 200 if the clients report success, and with 202 if they only acknowledge the instruction. Errors are JSON too. */
+async function instruct(send: () => Promise<InstructionOutcome>, message: string) {
   try {
-    const outcome = await run()
-    return reply.code(outcome === 'success' ? 200 : 202).send({ success: true, message: done })
+    return { status: (await send()) === 'success' ? 200 : 202, json: { success: true, message } }
   } catch (error) {
     if (!(error instanceof ServerError)) throw error
-    const body = { success: false, message: `[${error.code}] ${error.message}` }
-    return reply.code(ERROR_CODES[error.code].httpStatus).header('AxonIQ-ErrorCode', error.code).send(body)
+    return {
+      status: ERROR_CODES[error.code].httpStatus,
+      headers: { 'AxonIQ-ErrorCode': error.code },
+      json: { success: false, message: `[${error.code}] ${error.message}` }
+    }
   }
 }
 
-function processorJson(status: ProcessorStatus): object {
+function processorJson(status: ProcessorStatus) {
   const overview = processorOverview(status)
   const { name, context, mode, isStreaming } = status
   if (!isStreaming) return { name, context, mode, isStreaming, fullName: name, warnings: [] }

@@ -1,14 +1,14 @@
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
 import { bareHost } from '../../../src/kernel/index.js'
-import { BadRequest } from '../parameters.js'
+import { BadRequest } from '../../../src/wire/index.js'
 
 /** Nobody can register a name in these domains. Kubernetes uses the last one. */
 const PRIVATE_DOMAINS = ['*.localhost', '*.local', '*.internal', '*.home.arpa', '*.svc']
 
 /**
- * Throws if a browser calls this node by a name that a stranger may own. The owner of a name can serve a page and then point the name at
- * this node (DNS rebinding). The browser then takes both for one origin, and only the header `Host` tells them apart.
+ * Throws if a browser addresses this node by a host name that an attacker could own. The owner of a name can serve a page and then point
+ * the name at this node (DNS rebinding). The browser then treats both as one origin, and only the `Host` header reveals the attack.
  *
  * @param allowedHosts Names without a port; `*.example.com` for all in a domain; `*` for all.
  */
@@ -21,7 +21,7 @@ export function refuseForeignHost(headers: IncomingHttpHeaders, allowedHosts: re
     allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
   if ([...PRIVATE_DOMAINS, ...allowedHosts].map(plainName).some(fits)) return
   throw new BadRequest(
-    `This node has no access control, so it answers browsers only under names that it knows. If ${name} is a name of this node or of its proxy, add it to myelin.http.allowed-hosts. HTTPS and the IP address work without that (docs/proxies.md).`,
+    `Access control is off, so this node serves browsers only under known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/proxies.md).`,
     403
   )
 }

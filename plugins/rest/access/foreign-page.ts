@@ -1,19 +1,20 @@
-import type { FastifyRequest } from 'fastify'
-import { BadRequest } from '../parameters.js'
+import type { IncomingHttpHeaders } from 'node:http'
+import { BadRequest } from '../../../src/wire/index.js'
+import type { IncomingRequest } from '../incoming-request.js'
 
 export const FOREIGN_PAGE =
-  'A page of another server has sent this request: it is refused. If the page is from this server, a proxy has changed the header Host: let it pass on the host and port that the browser sends (docs/proxies.md).'
+  'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/proxies.md).'
 
-/** GETs that count as changes: they move a leader, make a backup, or start a search, whose duration can reveal events. */
-const CHANGING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])
+/** GETs that count as mutations: they transfer leadership, create a backup, or start a search, whose timing can reveal events. */
+const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'])
 
 /**
- * Whether a page of another server has sent a request for a change (CSRF). A browser adds the login of the user to requests from any
- * page. It names the origin of a request in `Sec-Fetch-Site` (Fetch Metadata), but over plain HTTP only in `Origin`, or for a GET in `Referer`.
+ * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's login to requests from any
+ * page. They report the origin in `Sec-Fetch-Site` (Fetch Metadata), but over plain HTTP only in `Origin`, or for a GET in `Referer`.
  */
-export function isForeignPage({ method, headers, routeOptions }: FastifyRequest): boolean {
+export function isForeignPage(method: string, headers: IncomingHttpHeaders, operation = ''): boolean {
   const isReading = method === 'GET' || method === 'HEAD'
-  if (isReading && !CHANGING.has(routeOptions.config?.operation ?? '')) return false
+  if (isReading && !MUTATING.has(operation)) return false
   const site = headers['sec-fetch-site']
   if (site !== undefined) return site !== 'same-origin' && site !== 'none'
   const page = headers.origin ?? (isReading ? headers.referer : undefined)
@@ -25,7 +26,7 @@ export function isForeignPage({ method, headers, routeOptions }: FastifyRequest)
   return !hosts.some(host => URL.parse(`${origin.protocol}//${host.trim()}`)?.host === origin.host)
 }
 
-/** Throws if a page of another server has sent a request for a change. */
-export function refuseForeignPage(request: FastifyRequest): void {
-  if (isForeignPage(request)) throw new BadRequest(FOREIGN_PAGE, 403)
+/** Throws a `BadRequest` with status 403 if a mutating request comes from a page of another origin. */
+export function refuseForeignPage({ method, headers, route }: IncomingRequest): void {
+  if (isForeignPage(method, headers, route?.operation)) throw new BadRequest(FOREIGN_PAGE, 403)
 }

@@ -1,161 +1,196 @@
 import type { Socket } from 'node:net'
-import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import {
   type AccessGate,
+  ALL_RIGHTS,
+  BadRequest,
   CallRights,
   type Credentials,
+  type HttpResponse,
   type Identity,
   NO_RIGHTS,
-  type Operation,
   ServerError
 } from '../../../src/wire/index.js'
-import { isBrowser } from '../error-responses.js'
-import { relativeBase } from '../page-route.js'
-import { BadRequest, query } from '../parameters.js'
-import { basicOf, tokenOf } from './credentials.js'
+import { type IncomingRequest, isBrowser, queryValue, requestContext } from '../incoming-request.js'
+import { redirect, relativeBase } from '../page-route.js'
 import { refuseForeignPage } from './foreign-page.js'
 import type { Sessions } from './sessions.js'
 
-export interface GuardParts {
+/**
+ * Authenticates and authorizes a request before its body is read, and sets its `rights`. Resolves with a login challenge to send if the
+ * caller is not authenticated, and with undefined if the request may proceed. Rejects with AXONIQ-1001 if the caller lacks the permission.
+ */
+export type Guard = (request: IncomingRequest) => Promise<HttpResponse | undefined>
+
+export interface GuardOptions {
   readonly gate: AccessGate
   readonly sessions: Sessions
-  /** The application that the certificate of a connection names. */
+  /** Returns the application that a connection's client certificate identifies. */
   readonly clientOf: (socket: Socket) => string | undefined
 }
 
-/** The context whose roles count for changes that name no context. */
 const ADMIN_CONTEXT = '_admin'
+const TOKEN_HEADERS = ['axoniq-access-token', 'access-token']
 
-/** Identifies the caller of each request and checks its rights, before the body is read. */
-export function guard(app: FastifyInstance, parts: GuardParts): void {
-  const { gate } = parts
-  app.addHook('onRequest', async (request, reply) => {
-    const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
-    if (operation === 'OPEN' || (isPage(request) && !isBrowser(request))) {
-      request.rights = await known(request, parts)
+export function createGuard(options: GuardOptions): Guard {
+  return async request => {
+    if (isOpen(request)) {
+      request.rights = await optionalRights(request, options)
       return undefined
     }
-    const identity = await identify(request, parts).catch((error: unknown) => {
-      if (error instanceof WrongPassword) return error
-      throw error
-    })
-    if (identity === undefined || identity instanceof WrongPassword)
-      return sendAway(request, reply, identity?.message)
-    request.rights = new CallRights(gate, identity, operation)
-    checkContexts(request, request.rights, operation)
+    const identity = await authenticate(request, options)
+    if (identity === undefined || identity instanceof ServerError) return challenge(request, identity)
+    request.rights = new CallRights(options.gate, identity, request.route?.operation ?? 'AUTHENTICATED')
+    authorize(request)
     return undefined
-  })
-  // A caller can hold back its body until it has lost the right.
-  app.addHook('preHandler', async request => {
-    const operation = request.routeOptions.config?.operation ?? 'AUTHENTICATED'
-    if (request.body === undefined || operation === 'OPEN') return
-    request.rights.check(undefined)
-    checkContexts(request, request.rights, operation)
-  })
+  }
 }
 
-class WrongPassword extends Error {}
+/** Authorizes a request again once its body has arrived, because a caller can delay the body until after its permission is revoked. */
+export function recheckAfterBody(request: IncomingRequest): void {
+  if (request.body === undefined || isOpen(request)) return
+  request.rights.check(undefined)
+  authorize(request)
+}
 
-/** The caller of an open route, if it can be identified: known callers may see more there, such as the details of health. */
-async function known(request: FastifyRequest, parts: GuardParts): Promise<CallRights> {
-  const { gate } = parts
-  const token = tokenOf(request)
+/** Throws AXONIQ-1001 unless the caller currently has the permission that the route requires. */
+export function checkPermission(request: IncomingRequest): void {
+  for (const context of contextsToCheck(request)) request.rights.check(context)
+}
+
+/** Returns the contexts in which the caller needs the route's permission. An undefined element stands for any one context. */
+export function contextsToCheck(request: IncomingRequest): readonly (string | undefined)[] {
+  const { route, rights, method } = request
+  if (route === undefined || rights === ALL_RIGHTS || isOpen(request)) return []
+  if (route.anyContext || route.operation === 'AUTHENTICATED') return [undefined]
+  if (!route.adminContext) return [requestContext(request)]
+  return namedContexts(request) ?? [method === 'GET' ? undefined : ADMIN_CONTEXT]
+}
+
+function authorize(request: IncomingRequest): void {
+  // Every route rejects conflicting contexts. Beyond that, `AUTHENTICATED` routes filter by context themselves.
+  namedContexts(request)
+  if (request.route?.operation !== 'AUTHENTICATED') checkPermission(request)
+}
+
+/** Returns the contexts that the query and the header name. Throws if they disagree, because a route reads only one of them. */
+function namedContexts(request: IncomingRequest): readonly string[] | undefined {
+  const values = [
+    queryValue(request, 'context'),
+    queryValue(request, 'AxonIQ-Context'),
+    request.headers['axoniq-context']
+  ]
+  const named = new Set(
+    values.filter(name => typeof name === 'string').filter(name => name !== '' && name !== 'null')
+  )
+  if (named.size > 1)
+    throw new BadRequest(`The request names conflicting contexts, ${[...named].join(' and ')}: send only one`)
+  const [list] = named
+  return list?.split(',').map(name => name.trim())
+}
+
+/** The start page needs a login only for browsers. Other clients, such as load balancers, get a text without any data. */
+function isOpen(request: IncomingRequest): boolean {
+  return request.route?.operation === 'OPEN' || (isStartPage(request) && !isBrowser(request))
+}
+
+function isStartPage({ route }: IncomingRequest): boolean {
+  return route?.method === 'GET' && route.path === '/'
+}
+
+/** Authenticates the caller of an open route if possible, because authenticated callers may see more, such as health details. */
+async function optionalRights(request: IncomingRequest, options: GuardOptions): Promise<CallRights> {
+  const { gate } = options
   try {
-    const identity = await (token === undefined
-      ? lastingIdentity(request, parts)
-      : gate.identify(credentialsOf(request, parts)))
+    const identity = await (accessToken(request) === undefined
+      ? ambientIdentity(request, options)
+      : gate.identify(readCredentials(request, options)))
     return identity === undefined ? NO_RIGHTS : new CallRights(gate, identity, 'AUTHENTICATED')
   } catch {
     return NO_RIGHTS
   }
 }
 
-async function identify(request: FastifyRequest, parts: GuardParts): Promise<Identity | undefined> {
-  const { gate } = parts
-  const token = tokenOf(request)
-  if (token !== undefined) return gate.identify(credentialsOf(request, parts))
-  const basic = basicOf(request)
-  const identity =
-    basic === undefined
-      ? await lastingIdentity(request, parts)
-      : await gate.login(basic.name, basic.password, request.ip).catch(askAgain)
+/** Returns the error for a wrong password instead of throwing it, so that the status is 401 and a browser prompts again. */
+async function authenticate(
+  request: IncomingRequest,
+  options: GuardOptions
+): Promise<Identity | ServerError | undefined> {
+  const { gate } = options
+  if (accessToken(request) !== undefined) return gate.identify(readCredentials(request, options))
+  const basic = basicAuth(request)
+  const identity = await (basic === undefined
+    ? ambientIdentity(request, options)
+    : gate.login(basic.name, basic.password, request.ip).catch((error: unknown) => {
+        if (error instanceof ServerError && error.code === 'AXONIQ-1001') return error
+        throw error
+      }))
+  if (identity instanceof ServerError) return identity
   if (identity === undefined || !gate.may(identity, 'AUTHENTICATED', undefined)) return undefined
   refuseForeignPage(request)
   return identity
 }
 
-/** 401 and not 403, so that a browser asks for name and password once more. */
-function askAgain(error: unknown): never {
-  throw error instanceof ServerError && error.code === 'AXONIQ-1001'
-    ? new WrongPassword(error.message)
-    : error
-}
-
-/** The caller by the cookie of its login, its certificate or `Authorization`, which a browser or its proxy sends with every request. */
-async function lastingIdentity(request: FastifyRequest, parts: GuardParts): Promise<Identity | undefined> {
-  const identity = parts.sessions.identityOf(request)
+/** Authenticates by what a browser or its proxy sends with every request: the session cookie, a certificate, or `Authorization`. */
+async function ambientIdentity(
+  request: IncomingRequest,
+  options: GuardOptions
+): Promise<Identity | undefined> {
+  const identity = options.sessions.identityOf(request)
   if (identity !== undefined) return identity
-  const credentials = credentialsOf(request, parts)
+  const credentials = readCredentials(request, options)
   if (credentials.certificate === undefined && credentials.authorization === undefined) return undefined
   try {
-    return await parts.gate.identify(credentials)
+    return await options.gate.identify(credentials)
   } catch (error) {
     if (error instanceof ServerError && ['AXONIQ-1000', 'AXONIQ-1001'].includes(error.code)) return undefined
     throw error
   }
 }
 
-/** Leaves out a name with a password: those go to `login`, which slows down guessing. */
-function credentialsOf(request: FastifyRequest, { clientOf }: GuardParts): Credentials {
+/** Omits Basic credentials. They must go through `login`, which throttles password guessing. */
+function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): Credentials {
   return {
-    token: tokenOf(request),
-    authorization: basicOf(request) === undefined ? request.headers.authorization : undefined,
-    certificate: clientOf(request.raw.socket),
+    token: accessToken(request),
+    authorization: basicAuth(request) === undefined ? request.headers.authorization : undefined,
+    certificate: clientOf(request.socket),
     from: request.ip
   }
 }
 
-function isPage({ routeOptions }: FastifyRequest): boolean {
-  return routeOptions.config?.isPage === true
-}
-
-/** Redirects browsers from a page to the login. Other requests get a 401, for which browsers ask for name and password. */
-function sendAway(request: FastifyRequest, reply: FastifyReply, wrong?: string): FastifyReply {
-  if (isPage(request)) return reply.redirect(`${relativeBase(request)}login`, 302)
-  if (isBrowser(request) && request.routeOptions.url?.endsWith('.html')) {
-    const depth = request.routeOptions.url.slice(request.server.prefix.length).split('/').length - 2
-    return reply.redirect(`${'../'.repeat(depth)}login`, 302)
+/** The token may also be a query parameter, because a browser's `EventSource` cannot send headers. */
+function accessToken(request: IncomingRequest): string | undefined {
+  for (const name of TOKEN_HEADERS) {
+    const value = request.headers[name]
+    if (typeof value === 'string' && value !== '') return value
   }
-  const code = wrong === undefined ? 'AXONIQ-1000' : 'AXONIQ-1001'
-  const wanted = 'This server wants an access token (header AxonIQ-Access-Token), or a user name and password'
-  // The script of a page leads to the login itself, so the browser must not ask.
+  return queryValue(request, 'AxonIQ-Access-Token')
+}
+
+/** Parses Basic credentials (RFC 7617) as UTF-8. */
+function basicAuth({ headers }: IncomingRequest): { name: string; password: string } | undefined {
+  const [, encoded] = /^basic\s+([\w+/=-]+)\s*$/i.exec(headers.authorization ?? '') ?? []
+  if (encoded === undefined) return undefined
+  const text = Buffer.from(encoded, 'base64').toString('utf8')
+  const colon = text.indexOf(':')
+  return colon < 0 ? undefined : { name: text.slice(0, colon), password: text.slice(colon + 1) }
+}
+
+/** Redirects a browser from a page to the login form. Any other request gets a 401, which makes a browser prompt for credentials. */
+function challenge(request: IncomingRequest, wrongPassword: ServerError | undefined): HttpResponse {
+  if (isStartPage(request)) return redirect(`${relativeBase(request)}login`)
+  const path = request.route?.path
+  if (isBrowser(request) && path?.endsWith('.html'))
+    return redirect(`${'../'.repeat(path.split('/').length - 2)}login`)
+  const { code, message } = wrongPassword ?? {
+    code: 'AXONIQ-1000',
+    message:
+      'Authentication required: send an access token (header AxonIQ-Access-Token), or a user name and password'
+  }
+  // A page's script redirects to the login form itself, so the browser must not prompt.
   const scheme = request.headers['x-requested-with'] === 'XMLHttpRequest' ? 'Form' : 'Basic'
-  return reply
-    .code(401)
-    .header('WWW-Authenticate', `${scheme} realm="Realm"`)
-    .header('AxonIQ-ErrorCode', code)
-    .type('text/plain; charset=utf-8')
-    .send(`[${code}] ${wrong ?? wanted}`)
-}
-
-/** Checks the right for every context that the request names. Routes with AUTHENTICATED filter by context themselves. */
-function checkContexts(request: FastifyRequest, rights: CallRights, operation: Operation): void {
-  const named = namedContexts(request)
-  if (operation === 'AUTHENTICATED') return
-  const { checkedContext } = request.routeOptions.config
-  if (checkedContext !== undefined) rights.check(checkedContext(request))
-  else if (named !== undefined) for (const context of named) rights.check(context)
-  else rights.check(request.method === 'GET' ? undefined : ADMIN_CONTEXT)
-}
-
-/** The contexts in the header and parameters. All must be equal, because a route reads only one of them. */
-function namedContexts(request: FastifyRequest): readonly string[] | undefined {
-  const { 'axoniq-context': header } = request.headers
-  const given = [query(request, 'context'), query(request, 'AxonIQ-Context'), header]
-  const texts = given.filter(name => typeof name === 'string')
-  const named = new Set(texts.filter(name => name !== '' && name !== 'null'))
-  if (named.size > 1)
-    throw new BadRequest(`The request names the contexts ${[...named].join(' and ')}: send one of them`)
-  const [name] = named
-  return name?.split(',').map(part => part.trim())
+  return {
+    status: 401,
+    headers: { 'WWW-Authenticate': `${scheme} realm="Realm"`, 'AxonIQ-ErrorCode': code },
+    body: `[${code}] ${message}`
+  }
 }

@@ -1,10 +1,14 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { RefusalReason } from '../../../src/access/index.js'
-import { type AccessGate, type BrowserPages, html, ServerError } from '../../../src/wire/index.js'
-import { ACCESS } from '../descriptions/access.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { sendPage } from '../page-route.js'
+import { Type } from '../../../src/api/index.js'
+import {
+  type AccessGate,
+  type BrowserPages,
+  defineRoute,
+  type HttpRoute,
+  html,
+  ServerError
+} from '../../../src/wire/index.js'
+import { HTML_PAGE, pageResponse, redirect } from '../page-route.js'
 import { FOREIGN_PAGE, isForeignPage } from './foreign-page.js'
 import type { Sessions } from './sessions.js'
 
@@ -21,45 +25,110 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
   ['logout', 'You are logged out.']
 ])
 
+const COMMON = { operation: 'OPEN', group: 'Access control' } as const
+
 type LoginPage = Pick<BrowserPages, 'policy' | 'login'>
 
-/** Login and logout for browsers. */
-export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessions): Routes {
-  return app => {
-    app.get('/login', needs('OPEN', ACCESS.loginPage), async (request, reply) => {
-      const [reason = ''] = Object.keys(request.query as object)
-      return sendPage(reply, pages.policy, pages.login(MESSAGES.get(reason) ?? ''))
-    })
-
-    app.post('/login', needs('OPEN', ACCESS.login), async (request, reply) => {
-      const form = new URLSearchParams(typeof request.body === 'string' ? request.body : '')
-      if (isForeignPage(request)) return reply.redirect('login?origin', 302)
-      try {
-        const identity = await gate.login(form.get('username') ?? '', form.get('password') ?? '', request.ip)
-        sessions.begin(request, reply, identity)
-        return reply.redirect('./', 302)
-      } catch (error) {
-        if (!(error instanceof ServerError)) throw error
-        return reply.redirect(`login?${refusalOf(error)}`, 302)
+/** Returns the routes with which browsers log in and out. */
+export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessions): HttpRoute[] {
+  return [
+    defineRoute({
+      ...COMMON,
+      method: 'GET',
+      path: '/login',
+      summary: 'Show the login page',
+      responses: { 200: HTML_PAGE },
+      handle({ url }) {
+        const [reason = ''] = new URLSearchParams(url.split('?')[1]).keys()
+        return pageResponse(pages.policy, pages.login(MESSAGES.get(reason) ?? ''))
       }
-    })
-
-    const logOut = async (request: FastifyRequest, reply: FastifyReply) => {
-      sessions.end(request, reply)
-      return reply.redirect('login?logout', 302)
-    }
-    app.get('/logout', needs('OPEN', ACCESS.logout), logOut)
-    app.post('/logout', needs('OPEN', ACCESS.logout), logOut)
-  }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: '/login',
+      summary: 'Log in',
+      bodyType: 'application/x-www-form-urlencoded',
+      body: Type.Object(
+        { username: Type.String(), password: Type.String() },
+        { description: 'The login form', examples: [{ username: 'operator', password: '' }] }
+      ),
+      responses: {
+        302: { description: 'Redirects to the dashboard with a session cookie, or back to the login page' }
+      },
+      async handle(request) {
+        if (isForeignPage('POST', request.headers)) return redirect('login?origin')
+        const form = new URLSearchParams(request.text)
+        try {
+          const identity = await gate.login(
+            form.get('username') ?? '',
+            form.get('password') ?? '',
+            request.from
+          )
+          return redirect('./', { 'Set-Cookie': sessions.begin(request, identity) })
+        } catch (error) {
+          if (!(error instanceof ServerError)) throw error
+          return redirect(`login?${messageKey(error)}`)
+        }
+      }
+    }),
+    ...(['GET', 'POST'] as const).map(method =>
+      defineRoute({
+        ...COMMON,
+        method,
+        path: '/logout',
+        summary: 'Log out',
+        responses: { 302: { description: 'Redirects to the login page' } },
+        handle(request) {
+          const cookie = sessions.end(request)
+          return redirect('login?logout', cookie === undefined ? {} : { 'Set-Cookie': cookie })
+        }
+      })
+    )
+  ]
 }
 
-/** The key in `MESSAGES`. */
-function refusalOf({ code, cause }: ServerError): string {
+/** Returns the route that describes the caller. It exists even if access control is off. */
+export function callerRoute(): HttpRoute {
+  return defineRoute({
+    ...COMMON,
+    method: 'GET',
+    path: '/v1/public/user',
+    operation: 'AUTHENTICATED',
+    summary: 'Describe the caller',
+    responses: {
+      200: {
+        description: 'The response is empty if access control is off',
+        schema: Type.Object({
+          user: Type.String({ examples: ['operator'] }),
+          roles: Type.Array(Type.String({ examples: ['MONITOR@default'] })),
+          adminUser: Type.Boolean(),
+          readOnlyAdminUser: Type.Boolean()
+        })
+      }
+    },
+    handle({ rights: { isIdentified, identity, roles } }) {
+      if (!isIdentified) return {}
+      const has = (role: string) => [role, `${role}@*`, `${role}@_admin`].some(text => roles.includes(text))
+      return {
+        json: {
+          user: identity.name,
+          roles,
+          adminUser: has('ADMIN'),
+          readOnlyAdminUser: has('VIEW_CONFIGURATION')
+        }
+      }
+    }
+  })
+}
+
+/** Returns the key in `MESSAGES` that explains a failed login. */
+function messageKey({ code, cause }: ServerError): string {
   if (cause === ('too many attempts' satisfies RefusalReason)) return 'wait'
   return code === 'AXONIQ-1900' ? 'busy' : 'error'
 }
 
-/** For a server without the plugin `dashboard`. */
+/** Returns the login page for a server without the `dashboard` plugin. */
 export function plainLoginPage(product: string): LoginPage {
   return {
     policy: POLICY,

@@ -1,9 +1,10 @@
 import { randomBytes } from 'node:crypto'
 import { parseCookie, stringifySetCookie } from 'cookie'
-import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { LRUCache } from 'lru-cache'
 import { type Clock, counter, gauge, lruCache, type Measurement } from '../../../src/kernel/index.js'
-import type { Identity } from '../../../src/wire/index.js'
+import type { HttpRequest, Identity } from '../../../src/wire/index.js'
+
+type SessionRequest = Pick<HttpRequest, 'headers' | 'protocol'>
 
 const COOKIE = 'JSESSIONID'
 /** A further login evicts the user's own least recently used session, never another user's. */
@@ -36,30 +37,30 @@ export class Sessions {
   }
 
   /** Returns the identity of the request's session and resets its idle timeout. Returns undefined if there is no live session. */
-  identityOf(request: FastifyRequest): Identity | undefined {
+  identityOf(request: SessionRequest): Identity | undefined {
     return this.#identities.get(sessionId(request) ?? '', { updateAgeOnGet: true })
   }
 
-  /** Starts a session. Every login gets a new id, which prevents session fixation. */
-  begin(request: FastifyRequest, reply: FastifyReply, identity: Identity): void {
-    this.end(request, reply)
+  /** Starts a session and returns its `Set-Cookie` value. Every login gets a new id, which prevents session fixation. */
+  begin(request: SessionRequest, identity: Identity): string {
+    this.end(request)
     this.#identities.purgeStale()
     const own = [...this.#identities.rkeys()].filter(id => this.#identities.peek(id)?.id === identity.id)
     if (own.length >= SESSIONS_PER_USER_MAX && this.#identities.delete(own[0]!)) this.#replaced++
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.#identities.set(id, identity)
-    reply.header('Set-Cookie', this.#cookie(request, { value: id }))
+    return this.#cookie(request, { value: id })
   }
 
-  /** Deletes the request's session, if it has one, and clears the cookie. */
-  end(request: FastifyRequest, reply: FastifyReply): void {
+  /** Deletes the request's session. Returns the `Set-Cookie` value that clears its cookie, or undefined if it has none. */
+  end(request: SessionRequest): string | undefined {
     const id = sessionId(request)
-    if (id === undefined) return
+    if (id === undefined) return undefined
     this.#identities.delete(id)
-    reply.header('Set-Cookie', this.#cookie(request, { value: '', maxAge: 0 }))
+    return this.#cookie(request, { value: '', maxAge: 0 })
   }
 
-  #cookie({ protocol }: FastifyRequest, content: { value: string; maxAge?: number }): string {
+  #cookie({ protocol }: SessionRequest, content: { value: string; maxAge?: number }): string {
     const secure = this.isAlwaysSecure || protocol === 'https'
     return stringifySetCookie({
       name: COOKIE,
@@ -72,6 +73,6 @@ export class Sessions {
   }
 }
 
-function sessionId({ headers }: FastifyRequest): string | undefined {
-  return parseCookie(headers.cookie ?? '')[COOKIE]
+function sessionId({ headers }: SessionRequest): string | undefined {
+  return parseCookie(String(headers.cookie ?? ''))[COOKIE]
 }

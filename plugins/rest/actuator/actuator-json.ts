@@ -1,9 +1,16 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import type { HttpRequest, JsonSchema } from '../../../src/wire/index.js'
 
-export const ACTUATOR_JSON = 'application/vnd.spring-boot.actuator.v3+json'
+const ACTUATOR_JSON = 'application/vnd.spring-boot.actuator.v3+json'
 
-/** Uses the content type of Spring Boot's actuator, or plain JSON on request. Sends bytes, because Fastify adds a charset for texts. */
-export function sendActuatorJson(request: FastifyRequest, reply: FastifyReply, json: string): FastifyReply {
-  const asksForPlain = /(^|[,\s])application\/json\b/i.test(request.headers.accept ?? '')
-  return reply.type(asksForPlain ? 'application/json' : ACTUATOR_JSON).send(Buffer.from(json))
+/** What the read-only actuator routes have in common. */
+export const ACTUATOR_GET = { method: 'GET', operation: 'OPEN', group: 'Health and metrics' } as const
+
+/** Describes a JSON response of the actuator. */
+export function actuatorContent<Schema extends JsonSchema>(description: string, schema: Schema) {
+  return { description, type: ACTUATOR_JSON, schema }
+}
+
+/** Returns the media type of Spring Boot's actuator, or plain JSON if the client accepts that. */
+export function actuatorType({ headers }: Pick<HttpRequest, 'headers'>): string {
+  return /(^|[,\s])application\/json\b/i.test(String(headers.accept)) ? 'application/json' : ACTUATOR_JSON
 }

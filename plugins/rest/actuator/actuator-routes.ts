@@ -1,3 +1,4 @@
+import { Type } from '../../../src/api/index.js'
 import type {
   ConfigurationReport,
   HealthCheck,
@@ -5,21 +6,20 @@ import type {
   LoggerControl,
   MetricsSource
 } from '../../../src/kernel/index.js'
-import { ACTUATOR } from '../descriptions/actuator.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
+import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { requestPath } from '../incoming-request.js'
 import type { RestOptions } from '../rest-options.js'
-import { sendActuatorJson } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 import { environmentRoutes } from './environment-routes.js'
 import { healthRoutes } from './health-routes.js'
 import { loggersRoutes } from './loggers-routes.js'
-import { metricsRoutes, prometheusRoutes } from './metrics-routes.js'
+import { metricsRoutes, prometheusRoute } from './metrics-routes.js'
 
 export interface ActuatorOptions {
-  /** Empty, or with a slash at its beginning and none at its end. */
+  /** Either empty, or with a leading slash and no trailing one. */
   readonly basePath: string
   readonly exposes: (endpoint: string) => boolean
-  /** The base path does not list the endpoints. */
+  /** Whether to omit the list of endpoints at the base path. */
   readonly hidesLinks?: boolean
   readonly app: { readonly name: string; readonly description: string; readonly version: string } | undefined
   readonly checks: readonly HealthCheck[]
@@ -37,24 +37,30 @@ export interface ActuatorOptions {
 interface Endpoint {
   readonly name: string
   readonly links: readonly (readonly [name: string, path: string])[]
-  readonly routes: Routes
+  readonly routes: readonly HttpRoute[]
 }
 
-/** The exposed endpoints of `/actuator`: health, metrics, loggers and so on. */
-export function actuatorRoutes(options: ActuatorOptions): Routes {
+/** Returns the routes of the exposed `/actuator` endpoints, and the route that links to them. */
+export function actuatorRoutes(options: ActuatorOptions): HttpRoute[] {
   const endpoints = allEndpoints(options).filter(({ name }) => options.exposes(name))
-  return app => {
-    for (const { routes } of endpoints) routes(app)
-    // With an empty base path there is no list of links, because `/` is the dashboard.
-    if (options.basePath === '' || options.hidesLinks) return
-    app.get(options.basePath, needs('OPEN', ACTUATOR.links), async (request, reply) => {
-      const base = `${request.protocol}://${request.host}${request.url.split('?')[0]}`
+  const routes = endpoints.flatMap(endpoint => endpoint.routes)
+  // An empty base path has no list of links, because `/` is the dashboard.
+  if (options.basePath === '' || options.hidesLinks) return routes
+  const Link = Type.Object({ href: Type.String(), templated: Type.Boolean() })
+  const linksRoute = defineRoute({
+    ...ACTUATOR_GET,
+    path: options.basePath,
+    summary: 'List the exposed endpoints',
+    responses: { 200: actuatorContent('The links by name', Type.Object({ _links: Type.Dictionary(Link) })) },
+    handle(request) {
+      const base = `${request.protocol}://${request.host}${requestPath(request)}`
       const links = [['self', ''] as const, ...endpoints.flatMap(endpoint => endpoint.links)].map(
-        ([name, path]) => [name, { href: base + path, templated: path.includes('{') }]
+        ([name, path]) => [name, { href: base + path, templated: path.includes('{') }] as const
       )
-      return sendActuatorJson(request, reply, JSON.stringify({ _links: Object.fromEntries(links) }))
-    })
-  }
+      return { type: actuatorType(request), json: { _links: Object.fromEntries(links) } }
+    }
+  })
+  return [...routes, linksRoute]
 }
 
 function allEndpoints(options: ActuatorOptions): Endpoint[] {
@@ -67,7 +73,7 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
       ],
       routes: healthRoutes(options)
     },
-    { name: 'info', links: [['info', '/info']], routes: infoRoutes(options) },
+    { name: 'info', links: [['info', '/info']], routes: [infoRoute(options)] },
     {
       name: 'metrics',
       links: [
@@ -76,7 +82,7 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
       ],
       routes: metricsRoutes(options)
     },
-    { name: 'prometheus', links: [['prometheus', '/prometheus']], routes: prometheusRoutes(options) },
+    { name: 'prometheus', links: [['prometheus', '/prometheus']], routes: [prometheusRoute(options)] },
     {
       name: 'loggers',
       links: [
@@ -96,12 +102,16 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
   ]
 }
 
-/** `/actuator/info`. Probes and client test suites read `app.version`. */
-function infoRoutes({ basePath, app: description }: ActuatorOptions): Routes {
-  const body = JSON.stringify({ app: description })
-  return app => {
-    app.get(`${basePath}/info`, needs('OPEN', ACTUATOR.info), async (request, reply) =>
-      sendActuatorJson(request, reply, body)
-    )
-  }
+/** Probes and client test suites read `app.version` from this route. */
+function infoRoute({ basePath, app }: ActuatorOptions): HttpRoute {
+  const App = Type.Object({ name: Type.String(), description: Type.String(), version: Type.String() })
+  return defineRoute({
+    ...ACTUATOR_GET,
+    path: `${basePath}/info`,
+    summary: 'Get the product name and version',
+    responses: {
+      200: actuatorContent('The version is that of the protocol', Type.Object({ app: Type.Optional(App) }))
+    },
+    handle: request => ({ type: actuatorType(request), json: { app } })
+  })
 }

@@ -1,9 +1,7 @@
+import { EnvironmentJson, PropertyJson, Type } from '../../../src/api/index.js'
 import { type ConfigurationReport, type EffectiveProperty, MASK } from '../../../src/kernel/index.js'
-import { ACTUATOR } from '../descriptions/actuator.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { pathParameter } from '../parameters.js'
-import { sendActuatorJson } from './actuator-json.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 
 export interface EnvironmentRoutesOptions {
   readonly basePath: string
@@ -11,43 +9,63 @@ export interface EnvironmentRoutesOptions {
   readonly profiles: readonly string[]
 }
 
-/** Names of properties that are also masked, as tools expect it. Secret properties are masked already. */
+/** Tools expect properties with these names to be masked, in addition to those declared as secret. */
 const SECRET_NAMES = /password|secret|key|token|credentials/i
 
-/** `/actuator/env`: the configuration, first the properties that are set, then the defaults. Secrets are masked. */
-export function environmentRoutes(options: EnvironmentRoutesOptions): Routes {
+/** Returns the routes of `/actuator/env`: the configured properties, then the defaults. Secrets are masked. */
+export function environmentRoutes(options: EnvironmentRoutesOptions): HttpRoute[] {
   const { basePath, configuration, profiles: activeProfiles } = options
-  return app => {
-    app.get(`${basePath}/env`, needs('ADMINISTER_NODE', ACTUATOR.environment), async (request, reply) => {
-      const propertySources = sourcesOf(configuration).map(({ name, properties }) => ({
-        name,
-        properties: Object.fromEntries(properties.map(property => [property.name, describe(property)]))
-      }))
-      return sendActuatorJson(request, reply, JSON.stringify({ activeProfiles, propertySources }))
-    })
-    app.get(
-      `${basePath}/env/:property`,
-      needs('ADMINISTER_NODE', ACTUATOR.property),
-      async (request, reply) => {
-        const wanted = pathParameter(request, 'property')
-        for (const { name, properties } of sourcesOf(configuration)) {
-          const property = properties.find(candidate => candidate.name === wanted)
-          if (property === undefined) continue
-          const found = describe(property)
-          const answer = {
-            property: { source: name, value: found.value },
-            activeProfiles,
-            propertySources: [{ name, property: found }]
-          }
-          return sendActuatorJson(request, reply, JSON.stringify(answer))
-        }
-        return reply.callNotFound()
+  return [
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${basePath}/env`,
+      operation: 'ADMINISTER_NODE',
+      adminContext: true,
+      summary: 'List the configuration of this node',
+      responses: { 200: actuatorContent('Secrets are masked', EnvironmentJson) },
+      handle(request) {
+        const propertySources = bySource(configuration).map(({ name, properties }) => ({
+          name,
+          properties: Object.fromEntries(properties.map(property => [property.name, describe(property)]))
+        }))
+        return { type: actuatorType(request), json: { activeProfiles, propertySources } }
       }
-    )
-  }
+    }),
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${basePath}/env/:property`,
+      operation: 'ADMINISTER_NODE',
+      adminContext: true,
+      summary: 'Get a configuration property',
+      params: Type.Object({
+        property: Type.String({ description: 'Property name', examples: ['server.port'] })
+      }),
+      responses: {
+        200: actuatorContent(
+          'Secrets are masked',
+          Type.Object({
+            property: Type.Object({ source: Type.String(), value: PropertyJson.properties.value }),
+            activeProfiles: Type.Array(Type.String()),
+            propertySources: Type.Array(Type.Object({ name: Type.String(), property: PropertyJson }))
+          })
+        )
+      },
+      handle(request) {
+        for (const { name, properties } of bySource(configuration)) {
+          const match = properties.find(property => property.name === request.params.property)
+          if (match === undefined) continue
+          const property = describe(match)
+          const propertySources = [{ name, property }]
+          const json = { property: { source: name, value: property.value }, activeProfiles, propertySources }
+          return { type: actuatorType(request), json }
+        }
+        throw new BadRequest('No such property', 404)
+      }
+    })
+  ]
 }
 
-function sourcesOf(configuration: ConfigurationReport) {
+function bySource(configuration: ConfigurationReport) {
   const properties = configuration.effective().filter(({ value }) => value !== undefined)
   return [
     { name: 'configuration', properties: properties.filter(({ source }) => source !== 'default') },

@@ -1,4 +1,4 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
+import { Type } from '../../../src/api/index.js'
 import {
   coalesced,
   type Health,
@@ -7,12 +7,9 @@ import {
   reasonOf,
   systemClock
 } from '../../../src/kernel/index.js'
-import { ACTUATOR } from '../descriptions/actuator.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { pathParameter } from '../parameters.js'
+import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../../../src/wire/index.js'
 import type { RestOptions } from '../rest-options.js'
-import { sendActuatorJson } from './actuator-json.js'
+import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 
 /** Most severe first. */
 const SEVERITY: readonly HealthStatus[] = ['DOWN', 'OUT_OF_SERVICE', 'WARN', 'UP', 'UNKNOWN']
@@ -22,58 +19,89 @@ export interface HealthRoutesOptions {
   readonly basePath: string
   readonly showsDetails: RestOptions['showsDetails']
   readonly probes: boolean
-  /** HTTP status for a status of health. */
+  /** Maps a health status to an HTTP status. */
   readonly healthCode: (status: HealthStatus) => number
 }
 
 /** The component that each probe checks. */
 const PROBES = { liveness: 'livenessState', readiness: 'readinessState' }
 
-/** `/actuator/health`: its status is the worst one of its components. */
-export function healthRoutes(options: HealthRoutesOptions): Routes {
-  const { checks, basePath, showsDetails, probes, healthCode } = options
-  const isShown = ({ rights }: FastifyRequest) =>
-    showsDetails === 'always' || (showsDetails === 'to the known' && rights.isIdentified)
-  const send = (request: FastifyRequest, reply: FastifyReply, body: { readonly status: HealthStatus }) =>
-    sendActuatorJson(request, reply.code(healthCode(body.status)), JSON.stringify(body))
-  const sorted = checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))
-  const groups = probes ? { groups: Object.keys(PROBES) } : {}
-  return app => {
-    app.get(`${basePath}/health`, needs('OPEN', ACTUATOR.health), async (request, reply) => {
-      const components = await checkAll(sorted)
-      const status = worst(Object.values(components).map(component => component.status))
-      const parts = isShown(request) ? { components } : {}
-      return send(request, reply, { status, ...parts, ...groups })
-    })
-    app.get(`${basePath}/health/:component`, needs('OPEN', ACTUATOR.component), async (request, reply) => {
-      const check = sorted.find(({ name }) => name === pathParameter(request, 'component'))
-      if (check === undefined) return reply.callNotFound()
-      const health = await ask(check)
-      return send(request, reply, isShown(request) ? health : { status: health.status })
-    })
-    if (!probes) return
-    for (const [probe, component] of Object.entries(PROBES)) {
-      const check = sorted.find(({ name }) => name === component)
-      app.get(`${basePath}/health/${probe}`, needs('OPEN', ACTUATOR.probe), async (request, reply) => {
-        const health: Health = check === undefined ? { status: 'UNKNOWN' } : await ask(check)
-        return send(request, reply, isShown(request) ? health : { status: health.status })
-      })
-    }
+const Status = Type.String({ examples: ['UP'] })
+const ComponentHealth = Type.Object({ status: Status, details: Type.Optional(Type.Object({})) })
+const UNHEALTHY = {
+  ...actuatorContent('Unhealthy', Type.Object({ status: Status })),
+  example: { status: 'DOWN' }
+}
+const COMPONENT_RESPONSES = { 200: actuatorContent('Healthy', ComponentHealth), 503: UNHEALTHY }
+
+/** Returns the routes of `/actuator/health`: the node as a whole, each component, and the probes. */
+export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
+  const { basePath, showsDetails, probes, healthCode } = options
+  const checks = options.checks.map(shared).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const findCheck = (component: string) => checks.find(({ name }) => name === component)
+  const respond = (request: Pick<HttpRequest, 'headers' | 'rights'>, health: Health, always = {}) => {
+    const isDetailed =
+      showsDetails === 'always' || (showsDetails === 'to the known' && request.rights.isIdentified)
+    const json = { ...(isDetailed ? health : { status: health.status }), ...always }
+    return { status: healthCode(health.status), type: actuatorType(request), json }
   }
+  return [
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${basePath}/health`,
+      summary: 'Get the health of this node',
+      responses: {
+        200: actuatorContent(
+          'The status is that of the least healthy component',
+          Type.Object({ status: Status, components: Type.Optional(Type.Dictionary(ComponentHealth)) })
+        ),
+        503: UNHEALTHY
+      },
+      async handle(request) {
+        const components = await checkAll(checks)
+        const health = { status: worst(Object.values(components).map(({ status }) => status)), components }
+        return respond(request, health, probes ? { groups: Object.keys(PROBES) } : {})
+      }
+    }),
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${basePath}/health/:component`,
+      summary: 'Get the health of one component',
+      params: Type.Object({ component: Type.String({ description: 'Component name', examples: ['raft'] }) }),
+      responses: COMPONENT_RESPONSES,
+      async handle(request) {
+        const check = findCheck(request.params.component)
+        if (check === undefined) throw new BadRequest('No such health component', 404)
+        return respond(request, await runCheck(check))
+      }
+    }),
+    ...(probes ? Object.entries(PROBES) : []).map(([probe, component]) =>
+      defineRoute({
+        ...ACTUATOR_GET,
+        path: `${basePath}/health/${probe}`,
+        summary: `Serve the ${probe} probe of an orchestrator`,
+        responses: COMPONENT_RESPONSES,
+        async handle(request) {
+          const check = findCheck(component)
+          return respond(request, check === undefined ? { status: 'UNKNOWN' } : await runCheck(check))
+        }
+      })
+    )
+  ]
 }
 
-/** Anybody may ask for health, so callers share the work. */
+/** Health needs no credentials, so concurrent requests share one run of each check. */
 function shared(check: HealthCheck): HealthCheck {
   return { name: check.name, check: coalesced(systemClock, () => check.check()) }
 }
 
 async function checkAll(checks: readonly HealthCheck[]): Promise<Record<string, Health>> {
-  const results = await Promise.all(checks.map(async check => [check.name, await ask(check)] as const))
+  const results = await Promise.all(checks.map(async check => [check.name, await runCheck(check)] as const))
   return Object.fromEntries(results)
 }
 
 /** If a check throws, its component is DOWN, and the request still succeeds. */
-async function ask(check: HealthCheck): Promise<Health> {
+async function runCheck(check: HealthCheck): Promise<Health> {
   try {
     return await check.check()
   } catch (error) {

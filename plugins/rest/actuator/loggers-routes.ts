@@ -1,71 +1,75 @@
+import { LoggerJson, LoggersJson, Type } from '../../../src/api/index.js'
 import { LEVELS, type LoggerControl, type LoggerLevel, parseLevel } from '../../../src/kernel/index.js'
-import { ACTUATOR } from '../descriptions/actuator.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { BadRequest, objectBody, pathParameter } from '../parameters.js'
-import { sendActuatorJson } from './actuator-json.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 
 export interface LoggersRoutesOptions {
   readonly basePath: string
   readonly logging: Pick<LoggerControl, 'logger' | 'levels' | 'setLevel'>
 }
 
-/** The levels that tools offer. FATAL is accepted too, but no record has this level. */
+/** The levels that tools offer. FATAL is accepted too, but nothing is logged at that level. */
 const OFFERED = [...LEVELS].reverse().filter(level => level !== 'FATAL')
 const LOGGER_NAME = /^[\w$-]+(\.[\w$-]+)*$/
+const COMMON = { ...ACTUATOR_GET, operation: 'ADMINISTER_NODE', adminContext: true } as const
+const LoggerParams = Type.Object({ name: Type.String({ description: 'Logger name', examples: ['ROOT'] }) })
 
-/** `/actuator/loggers`: the levels of the log, which can be changed until the next start. */
-export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): Routes {
+/** Returns the routes of `/actuator/loggers`, which show the log levels and change them until the next restart. */
+export function loggersRoutes({ basePath, logging }: LoggersRoutesOptions): HttpRoute[] {
   const log = logging.logger.child({ logger: 'io.axoniq.axonserver.logging' })
-  return app => {
-    app.get(`${basePath}/loggers`, needs('ADMINISTER_NODE', ACTUATOR.loggers), async (request, reply) => {
-      const loggers = Object.fromEntries(
-        [...logging.levels()].map(([name, level]) => [name, describe(level)])
-      )
-      const all = { levels: OFFERED, loggers, groups: {} }
-      return sendActuatorJson(request, reply, JSON.stringify(all))
-    })
-    app.get(
-      `${basePath}/loggers/:name`,
-      needs('ADMINISTER_NODE', ACTUATOR.logger),
-      async (request, reply) => {
-        const name = pathParameter(request, 'name').toLowerCase()
-        const found = [...logging.levels()].find(([known]) => known.toLowerCase() === name)
-        if (found === undefined) return reply.callNotFound()
-        return sendActuatorJson(request, reply, JSON.stringify(describe(found[1])))
-      }
-    )
-    app.post(
-      `${basePath}/loggers/:name`,
-      needs('ADMINISTER_NODE', ACTUATOR.setLevel),
-      async (request, reply) => {
-        const name = pathParameter(request, 'name')
-        if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is no name of a logger`)
-        const level = levelOf(objectBody(request).configuredLevel)
-        if (!logging.setLevel(name, level)) {
-          throw new BadRequest(
-            'Too many loggers have a level of their own. Take some away with {"configuredLevel":null}'
-          )
-        }
-        log.info(
-          { name, configured: level ?? 'inherited' },
-          'the level of a logger was changed until the next start'
+  return [
+    defineRoute({
+      ...COMMON,
+      path: `${basePath}/loggers`,
+      summary: 'List the log levels',
+      responses: { 200: actuatorContent('The levels by logger', LoggersJson) },
+      handle(request) {
+        const loggers = Object.fromEntries(
+          [...logging.levels()].map(([name, level]) => [name, describe(level)])
         )
-        return reply.code(204).send()
+        return { type: actuatorType(request), json: { levels: OFFERED, loggers, groups: {} } }
       }
-    )
-  }
-}
-
-function levelOf(value: unknown) {
-  if (value === undefined || value === null) return undefined
-  const level = typeof value === 'string' ? parseLevel(value) : undefined
-  if (level === undefined) {
-    throw new BadRequest(
-      `configuredLevel is ${JSON.stringify(value)}: it may be ${OFFERED.join(', ')}, or null to inherit`
-    )
-  }
-  return level
+    }),
+    defineRoute({
+      ...COMMON,
+      path: `${basePath}/loggers/:name`,
+      summary: 'Get the level of a logger',
+      params: LoggerParams,
+      responses: { 200: actuatorContent('`configuredLevel` is null if the level is inherited', LoggerJson) },
+      handle(request) {
+        const requested = request.params.name.toLowerCase()
+        const [, level] = [...logging.levels()].find(([name]) => name.toLowerCase() === requested) ?? []
+        if (level === undefined) throw new BadRequest('No such logger', 404)
+        return { type: actuatorType(request), json: describe(level) }
+      }
+    }),
+    defineRoute({
+      ...COMMON,
+      method: 'POST',
+      path: `${basePath}/loggers/:name`,
+      summary: 'Set the level of a logger until the next restart',
+      params: LoggerParams,
+      body: Type.Object(
+        { configuredLevel: Type.Optional(Type.String()) },
+        { description: `${OFFERED.join(', ')}, or null to inherit`, examples: [{ configuredLevel: 'INFO' }] }
+      ),
+      responses: { 204: { description: 'The level was set' } },
+      handle({ params: { name }, body: { configuredLevel } }) {
+        if (!LOGGER_NAME.test(name)) throw new BadRequest(`"${name}" is not a valid logger name`)
+        const level = configuredLevel === undefined ? undefined : parseLevel(configuredLevel)
+        if (configuredLevel !== undefined && level === undefined)
+          throw new BadRequest(
+            `configuredLevel is ${JSON.stringify(configuredLevel)}, but must be ${OFFERED.join(', ')}, or null to inherit`
+          )
+        if (!logging.setLevel(name, level))
+          throw new BadRequest(
+            'Too many loggers have their own level. Reset some with {"configuredLevel":null}'
+          )
+        log.info({ name, configured: level ?? 'inherited' }, 'changed a log level until the next restart')
+        return { status: 204 }
+      }
+    })
+  ]
 }
 
 function describe({ configured, effective }: LoggerLevel) {

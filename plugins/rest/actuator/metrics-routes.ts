@@ -1,4 +1,4 @@
-import type { FastifyRequest } from 'fastify'
+import { MetricJson, MetricNames, Type } from '../../../src/api/index.js'
 import {
   coalesced,
   type Logger,
@@ -7,11 +7,8 @@ import {
   type MetricsSource,
   systemClock
 } from '../../../src/kernel/index.js'
-import { ACTUATOR } from '../descriptions/actuator.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { BadRequest, pathParameter } from '../parameters.js'
-import { sendActuatorJson } from './actuator-json.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 import { inSlices } from './in-slices.js'
 import { metricJson, percentileJson } from './metric-json.js'
 import { hasPercentiles, PERCENTILE_SUFFIX, PHIS } from './percentiles.js'
@@ -25,30 +22,58 @@ export interface MetricsRoutesOptions {
   readonly logging: Pick<LoggerControl, 'logger'>
 }
 
-/** `/actuator/metrics`, collected once for the requests that arrive together. */
-export function metricsRoutes(options: MetricsRoutesOptions): Routes {
-  const { basePath } = options
+/** Returns the routes of `/actuator/metrics`. Concurrent requests share one collection of the metrics. */
+export function metricsRoutes(options: MetricsRoutesOptions): HttpRoute[] {
   const collected = coalesced(systemClock, () => collect(options), { isSerial: true })
-  return app => {
-    app.get(`${basePath}/metrics`, needs('OPEN', ACTUATOR.metrics), async (request, reply) => {
-      const names = [...new Set((await collected()).flatMap(namesOf))].sort()
-      return sendActuatorJson(request, reply, JSON.stringify({ names }))
+  return [
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${options.basePath}/metrics`,
+      summary: 'List the metrics of this node',
+      responses: { 200: actuatorContent('The metric names', MetricNames) },
+      async handle(request) {
+        const names = [...new Set((await collected()).flatMap(namesOf))].sort()
+        return { type: actuatorType(request), json: { names } }
+      }
+    }),
+    defineRoute({
+      ...ACTUATOR_GET,
+      path: `${options.basePath}/metrics/:name`,
+      summary: 'Get a metric',
+      params: Type.Object({
+        name: Type.String({ description: 'Metric name', examples: ['process.uptime'] })
+      }),
+      query: Type.Object({
+        tag: Type.Optional(
+          Type.Array(Type.String(), { description: 'Only series with these tags, each as `key:value`' })
+        )
+      }),
+      responses: { 200: actuatorContent('The sum over the matching series', MetricJson) },
+      async handle(request) {
+        const json = meter(await collected(), request.params.name, parseTags(request.query.tag))
+        if (json === undefined) throw new BadRequest('No metric has this name and these tags', 404)
+        return { type: actuatorType(request), body: Buffer.from(json) }
+      }
     })
-    app.get(`${basePath}/metrics/:name`, needs('OPEN', ACTUATOR.metric), async (request, reply) => {
-      const json = meter(await collected(), pathParameter(request, 'name'), tagsOf(request))
-      return json === undefined ? reply.callNotFound() : sendActuatorJson(request, reply, json)
-    })
-  }
+  ]
 }
 
-/** `/actuator/prometheus`. */
-export function prometheusRoutes(options: MetricsRoutesOptions): Routes {
+/** Returns the route of `/actuator/prometheus`. Concurrent requests share one scrape. */
+export function prometheusRoute(options: MetricsRoutesOptions): HttpRoute {
   const text = coalesced(systemClock, () => scrape(options), { isSerial: true })
-  return app => {
-    app.get(`${options.basePath}/prometheus`, needs('OPEN', ACTUATOR.prometheus), async (_request, reply) =>
-      reply.type('text/plain; version=0.0.4; charset=utf-8').send(await text())
-    )
-  }
+  return defineRoute({
+    ...ACTUATOR_GET,
+    path: `${options.basePath}/prometheus`,
+    summary: 'Get all metrics for Prometheus',
+    responses: {
+      200: {
+        description: 'Text exposition format 0.0.4',
+        type: 'text/plain',
+        schema: Type.String({ examples: ['process_uptime_seconds{axonserver="node-1"} 12.5\n'] })
+      }
+    },
+    handle: async () => ({ type: 'text/plain; version=0.0.4; charset=utf-8', body: await text() })
+  })
 }
 
 function namesOf(measurement: Measurement): string[] {
@@ -58,7 +83,7 @@ function namesOf(measurement: Measurement): string[] {
 
 type TagFilter = readonly (readonly [key: string, value: string])[]
 
-/** Undefined: no metric has this name and these tags. */
+/** Returns the JSON of a metric, or undefined if no metric has this name and these tags. */
 function meter(all: readonly Measurement[], name: string, tags: TagFilter): string | undefined {
   const named = all.filter(measurement => measurement.name === name)
   if (named.length > 0 || !name.endsWith(PERCENTILE_SUFFIX)) {
@@ -105,11 +130,10 @@ async function read(source: MetricsSource, axonserver: string, log: Logger): Pro
   }
 }
 
-function tagsOf(request: FastifyRequest): TagFilter {
-  const { tag } = request.query as { readonly tag?: string | string[] }
-  return [tag ?? []].flat().map(text => {
+function parseTags(tags: readonly string[] = []): TagFilter {
+  return tags.map(text => {
     const colon = text.indexOf(':')
-    if (colon < 1) throw new BadRequest(`A tag is asked for as tag=key:value, not tag=${text}`)
+    if (colon < 1) throw new BadRequest(`Invalid tag filter tag=${text}: expected tag=key:value`)
     return [text.slice(0, colon), text.slice(colon + 1)]
   })
 }

@@ -1,6 +1,6 @@
 import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
-/** What the limits of `limitRequests` have done on one port. */
+/** The metrics of `RequestLimits` for one port. */
 export class LimitMeters {
   bodyBytes = 0
   /** Requests that met a limit, by that limit. */

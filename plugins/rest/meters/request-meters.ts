@@ -1,4 +1,3 @@
-import type { FastifyInstance } from 'fastify'
 import { type Clock, DurationTimer, type MetricsSource, type Tags, timer } from '../../../src/kernel/index.js'
 
 interface Route {
@@ -17,18 +16,6 @@ export class RequestMeters implements MetricsSource {
   readonly #routes = new Map<string, Route>()
 
   constructor(private readonly clock: Clock) {}
-
-  watch(app: FastifyInstance): void {
-    app.addHook('onResponse', (request, reply, done) => {
-      this.record(
-        request.method,
-        request.routeOptions.url ?? 'NOT_FOUND',
-        reply.statusCode,
-        reply.elapsedTime
-      )
-      done()
-    })
-  }
 
   record(method: string, uri: string, status: number, durationMs: number): void {
     const key = `${method} ${status} ${uri}`

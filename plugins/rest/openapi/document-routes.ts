@@ -1,26 +1,50 @@
-import { DOCUMENTATION } from '../descriptions/documentation.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
+import { Type } from '../../../src/api/index.js'
+import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { openApiDocument } from './document.js'
 
-/** `/v3/api-docs`. Each document is made at the first request for it. */
-export function documentRoutes({ product, version }: { product: string; version: string }): Routes {
-  return app => {
-    const documents = [
-      { path: '/v3/api-docs', root: '..', covers: '/', description: DOCUMENTATION.whole },
-      { path: '/v3/api-docs/api', root: '../..', covers: '/v1/', description: DOCUMENTATION.api }
-    ]
-    for (const { path, root, covers, description } of documents) {
-      const routes = () => app.routeTable.routes.filter(route => route.path.startsWith(covers))
-      let document: Buffer | undefined
-      app.get(path, needs('OPEN', description), async (_request, reply) => {
-        document ??= Buffer.from(JSON.stringify(openApiDocument(routes(), { product, version, root })))
-        return reply.type('application/json').send(document)
-      })
-    }
-    app.get('/v3/api-docs/swagger-config', needs('OPEN', DOCUMENTATION.config), async () => ({
-      url: '../v3/api-docs',
-      validatorUrl: ''
-    }))
-  }
+const COMMON = { method: 'GET', operation: 'OPEN', group: 'Documentation' } as const
+const DOCUMENTS = [
+  { path: '/v3/api-docs', root: '..', prefix: '/', summary: 'Get the OpenAPI document of this port' },
+  { path: '/v3/api-docs/api', root: '../..', prefix: '/v1/', summary: 'Get the OpenAPI document of /v1' }
+]
+const SWAGGER_CONFIG = { url: '../v3/api-docs', validatorUrl: '' }
+
+/** Returns the routes that serve the OpenAPI documents. Each document is built from `allRoutes` when it is first requested. */
+export function documentRoutes(
+  { product, version }: { readonly product: string; readonly version: string },
+  allRoutes: () => readonly HttpRoute[]
+): HttpRoute[] {
+  const documents = DOCUMENTS.map(({ path, root, prefix, summary }) => {
+    const routes = () => allRoutes().filter(route => route.path.startsWith(prefix))
+    let body: Buffer | undefined
+    return defineRoute({
+      ...COMMON,
+      path,
+      summary,
+      responses: {
+        200: {
+          description: 'An OpenAPI 3.1 document',
+          schema: Type.Object({ openapi: Type.String(), info: Type.Object({}), paths: Type.Object({}) })
+        }
+      },
+      handle() {
+        body ??= Buffer.from(JSON.stringify(openApiDocument(routes(), { product, version, root })))
+        return { type: 'application/json', body }
+      }
+    })
+  })
+  const config = defineRoute({
+    ...COMMON,
+    path: '/v3/api-docs/swagger-config',
+    summary: 'Get the configuration for Swagger UI',
+    responses: {
+      200: {
+        description: '`url` is relative to the Swagger UI page',
+        schema: Type.Object({ url: Type.String(), validatorUrl: Type.String() }),
+        example: SWAGGER_CONFIG
+      }
+    },
+    handle: () => ({ json: SWAGGER_CONFIG })
+  })
+  return [...documents, config]
 }

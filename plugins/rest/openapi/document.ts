@@ -1,40 +1,43 @@
+import { STATUS_CODES } from 'node:http'
 import {
+  type ContentDescription,
+  ERROR_CODES,
+  type ErrorCode,
+  type HttpRoute,
   OPERATIONS,
   type Operation,
   type ParameterDescription,
   type RouteDescription
 } from '../../../src/wire/index.js'
-import { inPath } from '../descriptions/shapes.js'
-import type { ListedRoute } from '../route-table.js'
-import { contentOf, responsesOf } from './responses.js'
-import { allowNulls } from './schemas.js'
+import { ProblemJson } from '../error-responses.js'
+import { allowNulls, buildExample } from './schemas.js'
 
 export interface DocumentOptions {
   readonly product: string
   readonly version: string
-  /** The way from the document to the root of the server. It is relative, so that it holds behind any proxy. */
+  /** The server's root, relative to the document so that it is correct behind any proxy. */
   readonly root: string
 }
 
-const INTERNAL = { name: 'Internal', description: 'No public API: these paths change without notice.' }
+const INTERNAL = { name: 'Internal', description: 'Not a public API: these paths may change without notice.' }
 const UNDESCRIBED: RouteDescription = {
-  summary: 'The plugin of this route does not describe it',
+  summary: 'The plugin provides no description for this route',
   answers: { 200: { description: 'Not described' } }
 }
-const INTRODUCTION = `Everything that this port answers. Each GET also answers HEAD. Unknown members of a body are ignored, and optional ones may be null.
-An error with a code has it in the header \`AxonIQ-ErrorCode\` too. Credentials and roles are needed only if access control is on.`
+const INTRODUCTION = `All routes on this port. Every GET route also serves HEAD. Unknown members of a request body are ignored, and optional ones may be null.
+Error codes are also sent in the \`AxonIQ-ErrorCode\` header. Credentials and roles are required only if access control is enabled.`
 
-/** The routes as a document of OpenAPI 3.1, whose schemas are plain JSON Schema. */
+/** Builds the OpenAPI 3.1 document for these routes. */
 export function openApiDocument(
-  routes: readonly ListedRoute[],
+  routes: readonly HttpRoute[],
   { product, version, root }: DocumentOptions
 ): object {
   const paths: Record<string, Record<string, object>> = {}
   for (const route of routes) {
     const path = route.path.replace(/:(\w+)/g, '{$1}').replace(/\*$/, '{rest}')
-    paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationOf(route) }
+    paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationObject(route) }
   }
-  const groups = new Set(routes.map(groupOf))
+  const groups = new Set(routes.map(groupName))
   const internal = groups.delete(INTERNAL.name) ? [INTERNAL] : []
   return {
     openapi: '3.1.0',
@@ -51,25 +54,25 @@ export function openApiDocument(
   }
 }
 
-function operationOf(route: ListedRoute): object {
+function operationObject(route: HttpRoute): object {
   const { method, path, operation, description = UNDESCRIBED } = route
   const { summary, details, body } = description
-  const parameters = parametersOf(route)
-  const isInternal = groupOf(route) === INTERNAL.name
+  const parameters = allParameters(route)
+  const isInternal = groupName(route) === INTERNAL.name
   return {
     operationId: method.toLowerCase() + path.replaceAll(':', 'by-').replace('*', 'rest').replaceAll('/', '_'),
-    tags: [groupOf(route)],
+    tags: [groupName(route)],
     summary,
-    description: [isInternal && `**${INTERNAL.description}**`, details, rightsOf(operation)]
+    description: [isInternal && `**${INTERNAL.description}**`, details, describeAccess(operation)]
       .filter(Boolean)
       .join('\n\n'),
     parameters,
     requestBody: body && {
       description: body.description,
       required: body.required,
-      content: contentOf({ ...body, schema: allowNulls(body.schema ?? {}) })
+      content: mediaTypes({ ...body, schema: allowNulls(body.schema ?? {}) })
     },
-    responses: responsesOf({ ...description, parameters }, route),
+    responses: responsesObject(route, { ...description, parameters }),
     security: operation === 'OPEN' ? [] : [{ token: [] }, { user: [] }],
     'x-operation': operation,
     ...(isInternal && { 'x-internal': true }),
@@ -77,24 +80,77 @@ function operationOf(route: ListedRoute): object {
   }
 }
 
-/** OpenAPI wants every parameter of the path, also those that the description leaves out. */
-function parametersOf({ path, description }: ListedRoute): ParameterDescription[] {
+/** OpenAPI requires every path parameter to be listed, even if the route does not describe it. */
+function allParameters({ path, description }: HttpRoute): ParameterDescription[] {
   const described = description?.parameters ?? []
-  const ofPath = [...path.matchAll(/:(\w+)|\*$/g)].map(([, name = '*']) => ({
+  const inPath = [...path.matchAll(/:(\w+)|\*$/g)].map(([, name = '*']) => ({
     ...(described.find(parameter => parameter.in === 'path' && parameter.name === name) ??
-      inPath(name, 'A part of the path', name)),
+      ({ in: 'path', description: 'A path segment', schema: { type: 'string' }, example: name } as const)),
     name: name === '*' ? 'rest' : name,
     required: true
   }))
-  return [...ofPath, ...described.filter(parameter => parameter.in !== 'path')]
+  return [...inPath, ...described.filter(parameter => parameter.in !== 'path')]
 }
 
-function groupOf({ path, description }: ListedRoute): string {
+function groupName({ path, description }: HttpRoute): string {
   return path.startsWith('/internal/') ? INTERNAL.name : (description?.group ?? 'Plugins')
 }
 
-function rightsOf(operation: Operation): string {
-  if (operation === 'OPEN') return 'Needs no credentials.'
-  if (operation === 'AUTHENTICATED') return 'For every known caller.'
-  return `Needs the role ${OPERATIONS[operation].join(' or ')}.`
+function describeAccess(operation: Operation): string {
+  if (operation === 'OPEN') return 'Requires no credentials.'
+  if (operation === 'AUTHENTICATED') return 'Available to every authenticated caller.'
+  return `Requires the role ${OPERATIONS[operation].join(' or ')}.`
+}
+
+/** Combines the responses that a route declares, those of its error codes, and those that the server sends on its behalf. */
+function responsesObject({ operation, method }: HttpRoute, description: RouteDescription): object {
+  const { answers: declared, errors = [] } = description
+  const byStatus = new Map(Object.entries(declared).map(([status, response]) => [Number(status), [response]]))
+  const add = (status: number, response: ContentDescription) =>
+    byStatus.set(status, [...(byStatus.get(status) ?? []), response])
+  const accessErrors: ErrorCode[] = operation === 'OPEN' ? [] : ['AXONIQ-1000', 'AXONIQ-1001']
+  for (const code of new Set([...errors, ...accessErrors])) {
+    const { summary, remedy, httpStatus } = ERROR_CODES[code]
+    // The guard responds to missing credentials with 401.
+    const status = code === 'AXONIQ-1000' ? 401 : httpStatus
+    const text = { type: 'text/plain', schema: { type: 'string' }, example: `[${code}] ${summary}` }
+    // A route that declares a schema for this status has its own error format.
+    add(status, { description: `\`${code}\`: ${summary} ${remedy}`, ...(!declared[status]?.schema && text) })
+  }
+  for (const [status, message] of genericErrors(description, method)) {
+    const example = { ...(buildExample(ProblemJson) as object), status, error: STATUS_CODES[status], message }
+    add(status, { description: message, schema: ProblemJson, example })
+  }
+  return Object.fromEntries([...byStatus].map(([status, responses]) => [status, responseObject(responses)]))
+}
+
+function* genericErrors(
+  { parameters = [], body }: RouteDescription,
+  method: string
+): Iterable<[status: number, message: string]> {
+  if (parameters.length > 0 || body !== undefined)
+    yield [400, 'A parameter or the body is missing or invalid. The message says which.']
+  if (method !== 'GET') yield [403, 'The request is a cross-origin request from a browser.']
+  if (parameters.some(parameter => parameter.in === 'path')) yield [404, 'Nothing exists at this path.']
+  if (body === undefined) return
+  yield [413, 'The request body is too large.']
+  yield [415, 'The request body has an unsupported media type.']
+}
+
+function responseObject(responses: readonly ContentDescription[]): object {
+  const content = Object.assign({}, ...responses.toReversed().map(mediaTypes))
+  const headers = responses
+    .flatMap(response => Object.entries(response.headers ?? {}))
+    .map(([name, description]) => [name, { description, schema: { type: 'string' } }])
+  return {
+    description: responses.map(({ description }) => description).join('\n\n'),
+    ...(headers.length > 0 && { headers: Object.fromEntries(headers) }),
+    ...(Object.keys(content).length > 0 && { content })
+  }
+}
+
+/** Returns the Media Type Objects by type, or none for an empty body. */
+function mediaTypes({ type, schema, example }: ContentDescription): object {
+  if (type === undefined && schema === undefined) return {}
+  return { [type ?? 'application/json']: { schema, example: example ?? (schema && buildExample(schema)) } }
 }

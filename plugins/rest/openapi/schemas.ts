@@ -51,7 +51,7 @@ export function buildExample(schema: JsonSchema): unknown {
   return Object.fromEntries(Object.entries(members).map(([name, member]) => [name, buildExample(member)]))
 }
 
-export function nullable(schema: JsonSchema): JsonSchema {
+function nullable(schema: JsonSchema): JsonSchema {
   return {
     ...schema,
     ...(schema.type !== undefined && { type: [...new Set([schema.type, 'null'].flat())] }),

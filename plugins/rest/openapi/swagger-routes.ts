@@ -1,12 +1,11 @@
 import { readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
-import { DOCUMENTATION } from '../descriptions/documentation.js'
-import type { Routes } from '../http-server.js'
-import { needs } from '../needs.js'
-import { pathParameter } from '../parameters.js'
+import { Type } from '../../../src/api/index.js'
+import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
+import { HTML_PAGE, redirect } from '../page-route.js'
 
-/** The style of Swagger UI has its icons as `data:` images. */
+/** Swagger UI's stylesheet embeds its icons as `data:` images. */
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
@@ -23,11 +22,11 @@ const PAGE = `<!doctype html>
 </html>
 `
 
-/** Only the browser knows the whole address of the server, with the prefix that a proxy may have added. */
+/** Only the browser knows the server's full URL, including any prefix that a proxy has added. */
 const START = `const root = new URL('..', location.origin + location.pathname).href.slice(0, -1)
 const domNode = document.getElementById('api')
 fetch(root + '/v3/api-docs')
-  .then(answer => (answer.ok ? answer.json() : Promise.reject(new Error('status ' + answer.status))))
+  .then(response => (response.ok ? response.json() : Promise.reject(new Error('status ' + response.status))))
   .then(spec => SwaggerUIBundle({ domNode, spec: { ...spec, servers: [{ url: root }] }, validatorUrl: null, deepLinking: true }))
   .catch(error => domNode.replaceChildren('The description could not be loaded (' + error.message + '). Reload the page.'))
 `
@@ -40,33 +39,54 @@ const FILE_TYPES: ReadonlyMap<string, string> = new Map([
   ['swagger-ui-bundle.js.LICENSE.txt', 'text/plain; charset=utf-8']
 ])
 
-/** Swagger UI. A file is read at the first request for it, and all callers share its bytes. */
-export function swaggerRoutes(): Routes {
+const COMMON = { method: 'GET', operation: 'AUTHENTICATED', group: 'Documentation' } as const
+
+/** Returns the routes of Swagger UI. Each file is read when it is first requested, and then cached. */
+export function swaggerRoutes(): HttpRoute[] {
   const files = new Map<string, Promise<Buffer>>([['start.js', Promise.resolve(Buffer.from(START))]])
-  return app => {
-    app.get('/swagger-ui.html', needs('AUTHENTICATED', DOCUMENTATION.entrance), async (request, reply) =>
-      reply.redirect(`swagger-ui/index.html${/\?.*/.exec(request.url)?.[0] ?? ''}`, 302)
-    )
-    app.get('/swagger-ui/index.html', needs('AUTHENTICATED', DOCUMENTATION.page), async (_request, reply) =>
-      reply.type('text/html; charset=utf-8').header('Content-Security-Policy', POLICY).send(PAGE)
-    )
-    app.get('/swagger-ui/:file', needs('OPEN', DOCUMENTATION.file), async (request, reply) => {
-      const name = pathParameter(request, 'file')
-      const type = FILE_TYPES.get(name)
-      if (type === undefined) return reply.callNotFound()
-      if (!files.has(name)) files.set(name, readCopy(name))
-      const content = await files.get(name)!.catch(cause => {
-        files.delete(name)
-        throw new Error(`${name} of Swagger UI cannot be read. In a checkout, run "npm run bundle"`, {
-          cause
-        })
+  return [
+    defineRoute({
+      ...COMMON,
+      path: '/swagger-ui.html',
+      summary: 'Redirect to Swagger UI',
+      responses: { 302: { description: 'Redirects to `swagger-ui/index.html`' } },
+      handle: ({ url }) => redirect(`swagger-ui/index.html${/\?.*/.exec(url)?.[0] ?? ''}`)
+    }),
+    defineRoute({
+      ...COMMON,
+      path: '/swagger-ui/index.html',
+      summary: 'Show Swagger UI',
+      responses: { 200: HTML_PAGE, 302: { description: 'Redirects a browser that is not logged in' } },
+      handle: () => ({
+        type: 'text/html; charset=utf-8',
+        headers: { 'Content-Security-Policy': POLICY },
+        body: PAGE
       })
-      return reply.type(type).header('Cache-Control', 'max-age=3600').send(content)
+    }),
+    defineRoute({
+      ...COMMON,
+      path: '/swagger-ui/:file',
+      operation: 'OPEN',
+      summary: 'Get a script or stylesheet of Swagger UI',
+      params: Type.Object({ file: Type.String({ description: 'File name', examples: ['swagger-ui.css'] }) }),
+      responses: { 200: { description: 'The file', type: 'text/*', schema: Type.String() } },
+      async handle({ params: { file } }) {
+        const type = FILE_TYPES.get(file)
+        if (type === undefined) throw new BadRequest('No such file', 404)
+        if (!files.has(file)) files.set(file, readCopy(file))
+        const body = await files.get(file)!.catch(cause => {
+          files.delete(file)
+          throw new Error(`Cannot read the Swagger UI file ${file}. In a checkout, run "npm run bundle"`, {
+            cause
+          })
+        })
+        return { type, headers: { 'Cache-Control': 'max-age=3600' }, body }
+      }
     })
-  }
+  ]
 }
 
-/** `scripts/packaging/swagger-ui.mjs` makes the copies. */
+/** Reads a file that `scripts/packaging/swagger-ui.mjs` has copied into the bundle. */
 async function readCopy(name: string): Promise<Buffer> {
   const manifest = createRequire(import.meta.url).resolve('myelin/package.json')
   return readFile(join(manifest, '../dist/bundle/swagger-ui', name))

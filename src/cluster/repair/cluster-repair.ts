@@ -1,11 +1,11 @@
 import { join } from 'node:path'
+import type { ScrubStatus } from '../../api/index.js'
 import {
   type EventStore,
   formatRanges,
   joinRanges,
   type NamedFolder,
   type RepairSources,
-  type ScrubProgress,
   type Supply,
   subtractRanges
 } from '../../eventstore/index.js'
@@ -29,29 +29,6 @@ export interface ClusterRepairOptions extends RetentionOptions {
   readonly findSummaries: RemoteReads['findSummaries']
   /** Called when `report` may have changed. */
   readonly changed: () => void
-}
-
-/** The scrub of one node, and the corrupt files that are not repaired yet. */
-export interface ScrubStatus extends ScrubProgress {
-  readonly node: string
-  /** Since the start of the process: corrupt files that were found, and those that were repaired. */
-  readonly filesFound: number
-  readonly filesRepaired: number
-  /** Replicas that cannot be scrubbed, because they could not be opened. */
-  readonly closed: readonly { readonly context: string; readonly reason: string }[]
-  readonly corrupt: readonly {
-    readonly context: string
-    readonly file: string
-    readonly reason: string
-    /** As text, inclusive: "7, 20-29". */
-    readonly tokens: string
-    /** Why the last repair has failed; absent until one has. */
-    readonly problem?: string | undefined
-    /** The folders that were named for a repair have these `tokens`, which it could not keep, and not the `lacking` ones. */
-    readonly supplied?:
-      | { readonly folders: readonly string[]; readonly tokens: string; readonly lacking: string }
-      | undefined
-  }[]
 }
 
 /** Keeps node reports small when a disk has thousands of bad sectors. The last range then covers intact events too. */

@@ -10,6 +10,14 @@ export interface HttpRoutes {
 
 export const HttpRoutes = token<HttpRoutes>('wire/HttpRoutes@1')
 
+/** The port on which the routes are served. */
+export interface HttpEndpoint {
+  /** The bound port, even if port 0 was configured. Set by the plugin that opens the port, once it is listening. */
+  port?: number
+}
+
+export const HttpEndpoint = token<HttpEndpoint>('wire/HttpEndpoint@1')
+
 /** An HTTP route as plain data, independent of any HTTP library. `defineRoute` builds one from schemas and types its handler. */
 export interface HttpRoute {
   /** A GET route also serves HEAD. */

@@ -1,5 +1,5 @@
-import type { BackupReport } from '../../../plugins/backup/backup-status.js'
-import { type BackupRequest, Backups } from '../../../plugins/backup/backups.js'
+import type { BackupReport, BackupRequest } from '../../../plugins/backup/backup-status.js'
+import { Backups } from '../../../plugins/backup/backups.js'
 import type { NodeDirectories } from '../../../plugins/backup/node-directories.js'
 import { Restore } from '../../../plugins/backup/restore.js'
 import type { RestoreOptions } from '../../../plugins/backup/restored-files.js'

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import type { BackupRequest } from '../../../plugins/backup/backups.js'
+import type { BackupRequest } from '../../../plugins/backup/backup-status.js'
 import { readFile, writeFile } from '../../../plugins/backup/files.js'
 import { aggregateFeature } from '../../../src/eventstore/index.js'
 import { checkpointed, until } from '../../cluster/memory/memory-nodes.js'

@@ -3,11 +3,11 @@ import { documents } from '../../../plugins/dashboard/documents.js'
 import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
 import { Gatherer } from '../../../plugins/dashboard/gatherer.js'
 import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
-import { pageRoute } from '../../../plugins/rest/page-route.js'
+import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import type { ClusterWait } from '../../../src/cluster/index.js'
 import { ManualClock, systemClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { contributed, listener } from '../rest/fixtures.js'
+import { listener } from '../rest/fixtures.js'
 import { figuresOf } from './fixtures.js'
 
 export const first = { host: 'node-1', port: 8224 }
@@ -25,10 +25,7 @@ export async function start(t: Test, { streamsMax = 10, figures = figuresOf() } 
   })
   const states = new StateRoutes({ administration, wait, clock }, gatherer, streamsMax)
   const http = listener(t, { contextPath: '/axon' })
-  await http.listen([
-    pageRoute('Myelin', documents),
-    contributed({ routes: [...fileRoutes(), ...states.routes] })
-  ])
+  await http.listen([...rootRoutes('Myelin', '/axon', documents), ...fileRoutes(), ...states.routes])
   const streams = () => [...states.measurements()][0]!.value
   return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
 }

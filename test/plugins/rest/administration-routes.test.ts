@@ -5,7 +5,7 @@ import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js
 import { groupRoutes } from '../../../plugins/cluster/routes/group-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, contributed, serve } from './fixtures.js'
+import { ask, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
 /** The HTTP interfaces of nodes that can reach each other. */
 async function serveNodes(t: Test, ...names: string[]) {
@@ -14,10 +14,11 @@ async function serveNodes(t: Test, ...names: string[]) {
   for (const name of names) {
     const administration = new MemoryAdministration(name, network)
     const app = await serve(t, [
-      clusterRoutes(administration, () => administration.nodes()),
+      plainNodeRoutes(administration),
+      clusterRoutes(administration),
       contextRoutes(administration, { developmentMode: true }),
       groupRoutes(administration),
-      contributed(raftRoutes(administration))
+      raftRoutes(administration)
     ])
     const call = (method: 'GET' | 'POST' | 'PATCH' | 'DELETE', url: string, body?: unknown) =>
       ask(app, {
@@ -113,7 +114,7 @@ t.test('an invalid request to join is refused, and no node is asked', async t =>
     [{ internalHostName: 'a', internalGrpcPort: 'x' }, /internalGrpcPort/],
     [{ internalHostName: 'a', internalGrpcPort: 70000 }, /internalGrpcPort/],
     [{ internalHostName: 'a', context: 5 }, /'context'/],
-    [{ internalHostName: 'a', context: 'b', noContexts: true }, /exclude each other/]
+    [{ internalHostName: 'a', context: 'b', noContexts: true }, /mutually exclusive/]
   ] as const)
     t.match(await join(body), { status: 400, body: { message } })
   t.same(node!.administration.asked, [])
@@ -287,7 +288,7 @@ t.test('an uploaded license is accepted, although none is needed', async t => {
 
 t.test('a route that does not declare which right it needs is not served', async t => {
   await t.rejects(
-    serve(t, [app => app.get('/open', async () => 'to everybody')]),
-    /route GET \/open does not say/
+    serve(t, [textRoute('/open', '', { operation: undefined as never })]),
+    /route GET \/open: its operation is undefined/
   )
 })

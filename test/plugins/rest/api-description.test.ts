@@ -2,7 +2,7 @@ import t from 'tap'
 import { findMismatch } from '../../../plugins/rest/openapi/find-mismatch.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { ask, contributed, serve } from './fixtures.js'
+import { ask, serve } from './fixtures.js'
 import { call } from './http-client.js'
 
 interface Content {
@@ -67,11 +67,7 @@ t.test('the description of a route of a plugin checks its input', async t => {
     answers: {}
   } as const
   const app = await serve(t, [
-    contributed({
-      routes: [
-        { method: 'POST', path: '/moons', operation: 'OPEN', description, handle: () => ({ json: ++calls }) }
-      ]
-    })
+    { method: 'POST', path: '/moons', operation: 'OPEN', description, handle: () => ({ json: ++calls }) }
   ])
   const post = (query: string, payload: string) =>
     ask(app, {

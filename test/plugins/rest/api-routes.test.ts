@@ -1,19 +1,18 @@
 import t, { type Test } from 'tap'
 import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
 import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
-import { messageRoutes } from '../../../plugins/messaging/routes/command-routes.js'
-import { handlerRoutes } from '../../../plugins/messaging/routes/query-routes.js'
-import { needs } from '../../../plugins/rest/needs.js'
+import { commandRoutes } from '../../../plugins/messaging/routes/command-routes.js'
+import { queryRoutes } from '../../../plugins/messaging/routes/query-routes.js'
 import { ServerError } from '../../../src/wire/index.js'
 import { command, commandResponse, FakeStream, messagingWith } from '../../messaging/fixtures.js'
 import { queryRequest, queryResponse } from '../../messaging/query/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, ErrorLog, serve } from './fixtures.js'
+import { ask, ErrorLog, serve, textRoute } from './fixtures.js'
 
 async function serveMessaging(t: Test) {
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
-  const app = await serve(t, [clientRoutes(messaging), handlerRoutes(messaging), messageRoutes(messaging)])
+  const app = await serve(t, [clientRoutes(messaging), queryRoutes(messaging), commandRoutes(messaging)])
   const commandHandler = (context: string, clientId: string, componentName: string, commands: string[]) => {
     const out = new FakeStream()
     const stream = messaging.commands.openHandlerStream(context, out)
@@ -250,16 +249,12 @@ t.test('own errors are text with a code, other errors are objects, and bugs are 
   const app = await serve(
     t,
     [
-      app => {
-        app.get('/own', needs('OPEN'), async () => {
-          throw new ServerError('AXONIQ-1302', 'no such context')
-        })
-        app.get('/bug', needs('OPEN'), async () => {
-          throw new Error('broken')
-        })
-        app.put('/thing/:id', needs('OPEN'), async () => 'ok')
-        app.get('/thing/:id', needs('OPEN'), async () => 'ok')
-      }
+      textRoute('/own', '', {
+        handle: () => Promise.reject(new ServerError('AXONIQ-1302', 'no such context'))
+      }),
+      textRoute('/bug', '', { handle: () => Promise.reject(new Error('broken')) }),
+      textRoute('/thing/:id', 'ok', { method: 'PUT' }),
+      textRoute('/thing/:id', 'ok')
     ],
     { log }
   )

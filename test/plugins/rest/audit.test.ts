@@ -5,7 +5,7 @@ import { auditProtection } from '../../../plugins/rest/audit.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, contributed, serve } from './fixtures.js'
+import { ask, plainNodeRoutes, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {
   const lines: string[] = []
@@ -18,7 +18,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
   const administration = new MemoryAdministration('node-1')
   const app = await serve(
     t,
-    [clusterRoutes(administration, () => administration.nodes()), contributed(raftRoutes(administration))],
+    [plainNodeRoutes(administration), clusterRoutes(administration), raftRoutes(administration)],
     { audit }
   )
   await administration.initialise([])

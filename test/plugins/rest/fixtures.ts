@@ -1,10 +1,11 @@
 import type { FastifyInstance, InjectOptions } from 'fastify'
 import type { Test } from 'tap'
+import { nodeRoutes } from '../../../plugins/cluster/routes/node-routes.js'
 import { HttpListener, type HttpListenerOptions } from '../../../plugins/rest/http-listener.js'
-import { createHttpServer, type HttpServerOptions, type Routes } from '../../../plugins/rest/http-server.js'
-import { contributedRoutes } from '../../../plugins/rest/run-route.js'
+import { createHttpServer, type HttpServerOptions } from '../../../plugins/rest/http-server.js'
+import type { Administration } from '../../../src/cluster/index.js'
 import { type Logger, silentLogger } from '../../../src/kernel/index.js'
-import type { HttpRoutes } from '../../../src/wire/index.js'
+import type { HttpRoute } from '../../../src/wire/index.js'
 
 const server = {
   product: 'Product',
@@ -17,18 +18,18 @@ const server = {
 /** An HTTP server without a port, closed when the test is over. */
 export async function serve(
   t: Test,
-  routes: readonly Routes[],
+  routes: readonly (HttpRoute | readonly HttpRoute[])[],
   changes: Partial<HttpServerOptions> = {}
 ): Promise<FastifyInstance> {
-  const app = createHttpServer({ ...server, ...changes }, routes)
+  const app = createHttpServer({ ...server, ...changes }, routes.flat())
   await app.ready()
   t.teardown(() => app.close())
   return app
 }
 
-/** The routes of a plugin, without access control. */
-export function contributed(routes: HttpRoutes): Routes {
-  return contributedRoutes([routes], { log: silentLogger })
+/** A route that needs no credentials and responds with `body`. */
+export function textRoute(path: string, body: string, changes: Partial<HttpRoute> = {}): HttpRoute {
+  return { method: 'GET', path, operation: 'OPEN', handle: () => ({ body }), ...changes }
 }
 
 /** An HTTP port that does not listen yet, closed when the test is over. */
@@ -63,4 +64,16 @@ export class ErrorLog implements Logger {
   child(): Logger {
     return this
   }
+}
+
+/** The routes that describe the nodes of `administration`, with every optional feature off. */
+export function plainNodeRoutes(administration: Administration): HttpRoute[] {
+  return nodeRoutes({
+    administration,
+    self: () => administration.nodes().find(({ name }) => name === administration.node)!,
+    authentication: false,
+    ssl: false,
+    developmentMode: false,
+    pluginsEnabled: true
+  })
 }

@@ -61,7 +61,7 @@ t.test('the access check of a request can not be bypassed', { timeout: 60_000 },
 
 t.test('without access control, requests from other web pages can not change anything', async t => {
   const administration = new MemoryAdministration('node-1')
-  const app = await serve(t, [clusterRoutes(administration, () => administration.nodes())])
+  const app = await serve(t, [clusterRoutes(administration)])
   const begin = async (headers: Record<string, string>) =>
     (await app.inject({ method: 'POST', url: '/v1/context/init', headers })).statusCode
   t.equal(await begin({ 'Sec-Fetch-Site': 'cross-site' }), 403)

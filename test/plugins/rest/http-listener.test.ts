@@ -1,13 +1,10 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import t from 'tap'
-import type { Routes } from '../../../plugins/rest/http-server.js'
-import { needs } from '../../../plugins/rest/needs.js'
-import { limitRequests } from '../../../plugins/rest/request-limits.js'
 import { type Clock, systemClock } from '../../../src/kernel/index.js'
-import { listener } from './fixtures.js'
+import { listener, textRoute } from './fixtures.js'
 
-const routes: Routes[] = [app => app.get('/', needs('OPEN'), async () => 'here')]
+const routes = [textRoute('/', 'here')]
 /** An address for documentation (RFC 5737), which no machine has. */
 const ABSENT = '203.0.113.1'
 
@@ -109,11 +106,8 @@ t.test('a connection that floods an open route has to wait between its requests'
       return systemClock.after(0, task)
     }
   }
-  const created = listener(t)
-  await created.listen([
-    app => limitRequests(app, clock),
-    app => app.get('/open', needs('OPEN'), async () => '')
-  ])
+  const created = listener(t, { clock, guard: async () => undefined })
+  await created.listen([textRoute('/open', '')])
   const socket = connect(created.port, '127.0.0.1')
   t.teardown(() => socket.destroy())
   for (let i = 0; i < 204; i++) {

@@ -3,9 +3,8 @@ import { diskMeters } from '../../../plugins/rest/meters/disk-meters.js'
 import { logMeters } from '../../../plugins/rest/meters/log-meters.js'
 import { processMeters } from '../../../plugins/rest/meters/process-meters.js'
 import { RequestMeters } from '../../../plugins/rest/meters/request-meters.js'
-import { needs } from '../../../plugins/rest/needs.js'
 import { type KernelInfo, ManualClock, type MetricsSource } from '../../../src/kernel/index.js'
-import { ask, serve } from './fixtures.js'
+import { ask, serve, textRoute } from './fixtures.js'
 
 function read(source: MetricsSource): Map<string, number> {
   return new Map([...source.measurements()].map(({ name, value }) => [name, value]))
@@ -36,7 +35,7 @@ t.test('a disk is measured once, and one that can not be read is left out', asyn
 t.test('requests are counted by route, and those without a route together', async t => {
   const clock = new ManualClock()
   const requests = new RequestMeters(clock)
-  const app = await serve(t, [scope => scope.get('/things/:name', needs('OPEN'), async () => 'it')], {
+  const app = await serve(t, [textRoute('/things/:name', 'it')], {
     requests
   })
   for (const url of ['/things/a', '/things/b', '/x', '/y']) await ask(app, url)

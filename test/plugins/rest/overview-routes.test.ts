@@ -1,27 +1,23 @@
 import t, { type Test } from 'tap'
-import { nodeRoutes } from '../../../plugins/cluster/routes/node-routes.js'
-import { overviewRoutes } from '../../../plugins/rest/overview-routes.js'
+import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js'
+import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js'
+import { callerRoute } from '../../../plugins/rest/access/login-routes.js'
 import { messagingWith } from '../../messaging/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, serve } from './fixtures.js'
+import { ask, plainNodeRoutes, serve } from './fixtures.js'
 
 async function serveOverview(t: Test) {
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
   const administration = new MemoryAdministration('node-1')
   await administration.initialise(['default', 'other'])
-  const node = {
-    administration,
-    self: () => administration.nodes()[0]!,
-    nodes: () => administration.nodes(),
-    authentication: false,
-    ssl: false,
-    developmentMode: false,
-    pluginsEnabled: true,
-    product: 'Product',
-    version: '1.2.3'
-  }
-  return { messaging, app: await serve(t, [nodeRoutes(node), overviewRoutes(messaging, administration)]) }
+  const app = await serve(t, [
+    plainNodeRoutes(administration),
+    contextRoutes(administration, { developmentMode: false }),
+    clientRoutes(messaging),
+    callerRoute()
+  ])
+  return { messaging, app }
 }
 
 t.test('a node describes itself with exactly the fields of the protocol', async t => {

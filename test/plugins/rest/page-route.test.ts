@@ -1,13 +1,13 @@
 import t from 'tap'
 import { documents } from '../../../plugins/dashboard/documents.js'
-import { pageRoute } from '../../../plugins/rest/page-route.js'
+import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { ask, serve } from './fixtures.js'
 
 const browser = { accept: 'text/html,application/xhtml+xml' }
 
 t.test('browsers get the page, and other clients get a text with a hint', async t => {
-  const app = await serve(t, [pageRoute('Myelin', documents)], { contextPath: '/axon' })
+  const app = await serve(t, [rootRoutes('Myelin', '/axon', documents)], { contextPath: '/axon' })
   t.match(await ask(app, { url: '/axon', headers: browser }), {
     status: 302,
     headers: { location: /^axon\/$/ }
@@ -20,7 +20,7 @@ t.test('browsers get the page, and other clients get a text with a hint', async 
     }
   })
   const hint =
-    /page for browsers\. \/axon\/v1\/public \(nodes\) and \/axon\/v1\/public\/context answer with JSON/
+    /browser for the dashboard\. For JSON, see \/axon\/v1\/public \(nodes\) and \/axon\/v1\/public\/context/
   for (const headers of [{}, { accept: '*/*' }])
     t.match(await ask(app, { url: '/axon/', headers }), {
       status: 200,
@@ -37,7 +37,7 @@ t.test('a server without the dashboard says what to add, at its start and at /',
 })
 
 t.test('without access control, browsers are answered only under names that no stranger can own', async t => {
-  const app = await serve(t, [pageRoute('Myelin', undefined)], {
+  const app = await serve(t, [rootRoutes('Myelin', '', undefined)], {
     allowedHosts: ['Axon.example', '*.shop.example']
   })
   const statusOf = async (host: string, headers: object = { 'accept-language': 'en' }) =>

@@ -3,13 +3,12 @@ import { request } from 'node:http'
 import { connect } from 'node:net'
 import { Readable } from 'node:stream'
 import t, { type Test } from 'tap'
-import { guard } from '../../../plugins/rest/access/guard.js'
+import { createGuard } from '../../../plugins/rest/access/guard.js'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
-import { contributedRoutes } from '../../../plugins/rest/run-route.js'
 import { systemClock } from '../../../src/kernel/index.js'
 import type { HttpRoute } from '../../../src/wire/index.js'
 import { accessControl } from '../../support/access-control.js'
-import { contributed, ErrorLog, listener, serve } from './fixtures.js'
+import { ErrorLog, listener, serve } from './fixtures.js'
 
 const ROUTE: HttpRoute = {
   method: 'GET',
@@ -23,9 +22,9 @@ async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   const { gate, deleteAll } = accessControl({ shop: ['READ_EVENTS@own'] })
   const parts = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
   const log = new ErrorLog()
-  const http = listener(t, { contextPath: '/base', log, guard: app => guard(app, parts) })
+  const http = listener(t, { contextPath: '/base', log, guard: createGuard(parts) })
   const routes = changes.map(change => ({ ...ROUTE, ...change }))
-  await http.listen([contributedRoutes([{ routes }], { log })])
+  await http.listen(routes)
   const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'application/json' }
   const ask = (path: string, init: RequestInit = {}) =>
     fetch(`http://127.0.0.1:${http.port}/base${path}`, { headers, ...init })
@@ -91,14 +90,14 @@ for (const cause of ['its caller goes', 'its caller is deleted', 'the port close
 }
 
 t.test('mistakes in a route are explained', async t => {
-  await t.rejects(start(t, {}, {}), { message: /^The route GET \/a of a plugin .* already declared/ })
+  await t.rejects(start(t, {}, {}), { message: /^Cannot serve the route GET \/a: .* already declared/ })
   await t.rejects(start(t, { operation: 'READ' as never }), {
-    message: /operation is READ, and must be one of APPEND_EVENT/
+    message: /operation is READ, but must be one of APPEND_EVENT/
   })
   const { ask } = await start(t, { handle: () => ({ moon: 'full' }) as never })
   t.match(await (await ask('/a?context=own')).json(), {
     status: 500,
-    message: /no other members than status/
+    message: /only these members: status/
   })
 })
 
@@ -156,7 +155,7 @@ t.test('a route gets every spelling of a flag as true or false', async t => {
 
 t.test('without access control, a foreign page starts neither a backup nor a search', async t => {
   for (const operation of ['CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'] as const) {
-    const app = await serve(t, [contributed({ routes: [{ ...ROUTE, operation }] })])
+    const app = await serve(t, [{ ...ROUTE, operation }])
     for (const [headers, status] of [
       [{ 'sec-fetch-site': 'cross-site' }, 403],
       [{ referer: 'http://elsewhere/' }, 403],

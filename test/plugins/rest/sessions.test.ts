@@ -1,4 +1,3 @@
-import type { FastifyReply, FastifyRequest } from 'fastify'
 import t from 'tap'
 import { Sessions } from '../../../plugins/rest/access/sessions.js'
 import { ManualClock } from '../../../src/kernel/index.js'
@@ -7,13 +6,13 @@ const TIMEOUT_MS = 1000
 
 function browser(sessions: Sessions, user: string) {
   let setCookie = ''
-  const reply = { header: (_: string, value: string) => (setCookie = value) } as unknown as FastifyReply
-  const request = () => ({ headers: { cookie: `a=%; ${setCookie.split(';')[0]}; b=1` } }) as FastifyRequest
-  sessions.begin(request(), reply, { id: `user/${user}`, name: user })
+  const request = () =>
+    ({ protocol: 'http', headers: { cookie: `a=%; ${setCookie.split(';')[0]}; b=1` } }) as const
+  setCookie = sessions.begin(request(), { id: `user/${user}`, name: user })
   return {
     setCookie: () => setCookie,
     user: () => sessions.identityOf(request())?.name,
-    logOut: () => sessions.end(request(), reply)
+    logOut: () => (setCookie = sessions.end(request())!)
   }
 }
 

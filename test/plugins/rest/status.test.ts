@@ -1,5 +1,5 @@
 import t from 'tap'
-import { statusRoutes } from '../../../plugins/cluster/routes/status-route.js'
+import { statusRoute } from '../../../plugins/cluster/routes/status-route.js'
 import { eventStoreMetrics } from '../../../plugins/eventstore/metrics.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { CommandResponses, command, messagingWith } from '../../messaging/fixtures.js'
@@ -15,7 +15,7 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
   const { messaging } = messagingWith()
   t.teardown(() => messaging.stop())
   const contexts = () => ['_admin', 'default']
-  const app = await serve(t, [statusRoutes({ messaging, eventStore: node.eventStore, contexts })])
+  const app = await serve(t, [statusRoute({ messaging, eventStore: node.eventStore }, contexts)])
   const status = async (context = '') => (await ask(app, `/v1/public/status${context}`)).body
 
   t.same(await status(), {

@@ -6,7 +6,6 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { connect, type TLSSocket } from 'node:tls'
 import t, { type Test } from 'tap'
-import { needs } from '../../../plugins/rest/needs.js'
 import { issue } from '../../../plugins/tls/certificates/issue.js'
 import tls from '../../../plugins/tls/index.js'
 import { portConfigs, TlsPorts } from '../../../plugins/tls/tls-ports.js'
@@ -16,7 +15,7 @@ import { TestKernel } from '../../../src/testing.js'
 import { TcpListener, Tls, type TlsPort } from '../../../src/wire/index.js'
 import { TestAuthority } from '../../support/certificates.js'
 import { eventually } from '../grpc/fixture.js'
-import { listener } from '../rest/fixtures.js'
+import { listener, textRoute } from '../rest/fixtures.js'
 
 const ssl = 'axoniq.axonserver.ssl'
 
@@ -61,7 +60,7 @@ t.test('HTTP requires a client certificate if configured, but the actuator port 
   })
   const serve = async (port: TlsPort) => {
     const httpPort = listener(t, { tls: ports.port(port) })
-    await httpPort.listen([app => app.get('/', needs('OPEN'), async () => 'here')])
+    await httpPort.listen([textRoute('/', 'here')])
     return httpPort.port
   }
   const [http, actuator] = [await serve('http'), await serve('actuator')]

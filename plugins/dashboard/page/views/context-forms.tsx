@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import type { CreateContextBody, CreateGroupBody } from '../../../../src/api/index.js'
 import type { ContextState, Group, State } from '../../state.js'
 import { names, pairs, roleName } from '../format.js'
 import { Ask } from '../parts/dialog.js'
@@ -17,8 +18,8 @@ export function mayChange({ mayAdminister, isAdminNode }: State): boolean {
 
 export function CreateContext({ state }: { state: State }) {
   const run = (values: Values) =>
-    change('POST', 'v1/context', {
-      context: values.name,
+    change<CreateContextBody>('POST', 'v1/context', {
+      context: values.name!,
       dcbContext: 'dcb' in values,
       ...(values.group ? { replicationGroup: values.group } : { roles: rolesOf(values) }),
       metaData: propertiesOf(values)
@@ -35,7 +36,7 @@ export function CreateContext({ state }: { state: State }) {
 
 export function CreateGroup({ state }: { state: State }) {
   const run = (values: Values) =>
-    change('POST', 'v1/replicationgroups', { name: values.name, roles: rolesOf(values) })
+    change<CreateGroupBody>('POST', 'v1/replicationgroups', { name: values.name!, roles: rolesOf(values) })
   return (
     <Ask label="New group" title="New replication group" submit="Create" run={run}>
       <NameField />

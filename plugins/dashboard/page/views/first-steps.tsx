@@ -1,3 +1,4 @@
+import type { JoinClusterBody } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
 import { Form, type Values } from '../parts/form.js'
 import { change, url } from '../server.js'
@@ -9,7 +10,7 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
   const initialise = ({ context, dcb }: Values) =>
     change('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
   const join = ({ host, port }: Values) =>
-    change('POST', 'v1/cluster', { internalHostName: host, internalGrpcPort: Number(port) })
+    change<JoinClusterBody>('POST', 'v1/cluster', { internalHostName: host!, internalGrpcPort: Number(port) })
   return (
     <>
       <div class="verdict degraded">

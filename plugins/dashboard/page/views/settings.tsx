@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks'
+import type { EnvironmentJson, LocalNodeJson, LoggersJson } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
 import { Ask } from '../parts/dialog.js'
 import { Choice, type Values } from '../parts/form.js'
@@ -9,19 +10,10 @@ import { change, url, useAnswer } from '../server.js'
 import { mayChange } from './context-forms.js'
 import { NodeTable } from './node-table.js'
 
-interface Environment {
-  readonly propertySources: readonly { properties: Record<string, { value: unknown; origin: string }> }[]
-}
-
-interface Loggers {
-  readonly levels: readonly string[]
-  readonly loggers: Record<string, { configuredLevel: string | null; effectiveLevel: string }>
-}
-
 /** How the node that serves the page is set up. */
 export function Settings({ state }: { state: State }) {
   const process = state.nodes.find(({ name }) => name === state.node)?.process
-  const me = useAnswer<{ ssl: boolean; authentication: boolean }>('v1/public/me').value
+  const me = useAnswer<LocalNodeJson>('v1/public/me').value
   const protection = (isOn: boolean) => (
     <Status is={isOn ? 'works' : 'degraded'}>{isOn ? 'On' : 'Off'}</Status>
   )
@@ -58,7 +50,7 @@ export function Settings({ state }: { state: State }) {
 }
 
 function Properties() {
-  const { value, error } = useAnswer<Environment>('actuator/env')
+  const { value, error } = useAnswer<EnvironmentJson>('actuator/env')
   return (
     <Table
       title="Properties"
@@ -83,7 +75,7 @@ function Properties() {
 
 function LogLevels() {
   const [changes, setChanges] = useState(0)
-  const { value, error } = useAnswer<Loggers>('actuator/loggers', changes)
+  const { value, error } = useAnswer<LoggersJson>('actuator/loggers', changes)
   const setLevel = async (name: string, { level }: Values) => {
     await change('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
     setChanges(count => count + 1)

@@ -101,7 +101,11 @@ export class AdminCall {
   }
 
   /** Requests a change, and resolves with the message of the server. */
-  async change(method: 'POST' | 'PUT' | 'PATCH' | 'DELETE', path: string, body?: unknown): Promise<string> {
+  async change<Body>(
+    method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
+    path: string,
+    body?: Body
+  ): Promise<string> {
     const headers = { 'Content-Type': 'application/json' }
     const content = body === undefined ? {} : { headers, body: Buffer.from(JSON.stringify(body)) }
     return messageOf(await this.#send(method, path, content))

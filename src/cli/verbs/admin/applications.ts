@@ -1,11 +1,6 @@
+import type { ApplicationJson } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
-
-interface Application {
-  readonly name: string
-  readonly description: string | null
-  readonly roles: readonly { readonly context: string; readonly roles: readonly string[] }[]
-}
 
 export const applications: AdminCommand = {
   name: 'applications',
@@ -14,7 +9,7 @@ export const applications: AdminCommand = {
   options: [],
   example: 'applications',
   run: (_given, call) =>
-    call.list<Application>('/v1/public/applications', listed =>
+    call.list<ApplicationJson>('/v1/public/applications', listed =>
       table(
         [20, 60, 20],
         [

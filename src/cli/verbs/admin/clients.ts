@@ -1,13 +1,6 @@
+import type { ClientJson } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, fittedTable } from './table.js'
-
-interface Client {
-  readonly name: string
-  readonly componentName: string
-  readonly context: string
-  readonly axonServerNode: string
-  readonly tags: Readonly<Record<string, string>>
-}
 
 export const clients: AdminCommand = {
   name: 'clients',
@@ -16,7 +9,7 @@ export const clients: AdminCommand = {
   options: [{ flags: '-c, --context <name>', description: 'only those of this context' }],
   example: 'clients',
   run: async (given, call) => {
-    const listed = (await call.get<Client[]>('/v1/components/clients'))
+    const listed = (await call.get<ClientJson[]>('/v1/components/clients'))
       .filter(({ context }) => context === (given.text('context') ?? context))
       .sort(byName(({ componentName, name, context }) => [componentName, name, context].join('\n')))
     if (call.isJson) return `${JSON.stringify(listed)}\n`
@@ -24,7 +17,7 @@ export const clients: AdminCommand = {
   }
 }
 
-function rowOf({ componentName, name, context, axonServerNode, tags }: Client): string[] {
+function rowOf({ componentName, name, context, axonServerNode, tags }: ClientJson): string[] {
   const pairs = Object.entries(tags).map(tag => tag.join('='))
   return [componentName, name, context, axonServerNode, pairs.join(',')]
 }

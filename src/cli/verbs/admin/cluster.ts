@@ -1,15 +1,8 @@
+import type { NodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
 import { type AdminCall, AnswerError } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
-
-interface Node {
-  readonly name: string
-  readonly hostName: string
-  readonly grpcPort: number
-  readonly httpPort: number
-  readonly connected: boolean
-}
 
 /** The table goes to standard output, where scripts read it, and what is wrong in the cluster to standard error. */
 export const cluster: AdminCommand = {
@@ -20,7 +13,7 @@ export const cluster: AdminCommand = {
   example: 'cluster',
   failureCode: 1,
   run: async (_given, call, warn) => {
-    const text = await call.list<Node>('/v1/public', nodes =>
+    const text = await call.list<NodeJson>('/v1/public', nodes =>
       table(
         [40, 40, -10, -10, 0],
         [

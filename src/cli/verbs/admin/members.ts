@@ -1,5 +1,5 @@
+import type { MemberJson } from '../../../api/index.js'
 import type { AdminOption, GivenOptions } from './admin-command.js'
-import type { Member } from './table.js'
 
 /** The role for each option. */
 const ROLES = {
@@ -32,7 +32,7 @@ export const PRESERVE_OPTION: AdminOption = {
 }
 
 /** The nodes given by all member options. Throws if a node is given in two roles. */
-export function givenMembers(given: GivenOptions): Member[] {
+export function givenMembers(given: GivenOptions): MemberJson[] {
   const members = Object.entries(ROLES).flatMap(([option, role]) =>
     given.list(option).map(node => ({ node, role }))
   )

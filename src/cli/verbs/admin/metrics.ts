@@ -1,11 +1,7 @@
+import type { MetricJson, MetricNames } from '../../../api/index.js'
 import { AnswerError } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { table } from './table.js'
-
-interface Metric {
-  /** A value is a text if it is not finite. */
-  readonly measurements: readonly { readonly statistic: string; readonly value: number | string }[]
-}
 
 const PATH = '/actuator/metrics'
 
@@ -18,11 +14,11 @@ export const metrics: AdminCommand = {
   options: [{ flags: '--all', description: 'also list the metrics with other names' }],
   example: 'metrics',
   run: async (given, call, warn) => {
-    const { names } = await call.get<{ names: readonly string[] }>(PATH)
+    const { names } = await call.get<MetricNames>(PATH)
     const values: [name: string, value: number][] = []
     for (const name of names.filter(name => given.has('all') || name.startsWith('axon')).sort()) {
       try {
-        values.push([name, countOrValue(await call.get<Metric>(`${PATH}/${encodeURIComponent(name)}`))])
+        values.push([name, countOrValue(await call.get<MetricJson>(`${PATH}/${encodeURIComponent(name)}`))])
       } catch (error) {
         // A metric may be gone by now, with the client or context that it measured.
         if (!(error instanceof AnswerError)) throw error
@@ -37,7 +33,7 @@ export const metrics: AdminCommand = {
   }
 }
 
-function countOrValue({ measurements }: Metric): number {
+function countOrValue({ measurements }: MetricJson): number {
   return Number(
     measurements.findLast(({ statistic }) => statistic === 'COUNT' || statistic === 'VALUE')?.value
   )

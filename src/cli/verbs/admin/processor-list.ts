@@ -1,41 +1,18 @@
+import type { ContextStatus, ProcessorJson } from '../../../api/index.js'
 import type { AdminCall } from './admin-call.js'
 import { fittedTable } from './table.js'
-
-/** An entry of `/v1/processors`. The optional members exist only for streaming processors. */
-export interface Processor {
-  readonly name: string
-  readonly context: string
-  readonly mode: string
-  readonly components: readonly string[]
-  readonly warnings: readonly { readonly message: string }[]
-  readonly tokenStoreIdentifier?: string
-  readonly canPause?: boolean
-  readonly canPlay?: boolean
-  readonly trackers?: readonly Segment[]
-}
-
-interface Segment {
-  readonly segmentId: number
-  readonly onePartOf: number
-  readonly clientId: string
-  readonly tokenPosition: number
-  readonly replaying: boolean
-  readonly errorState: string
-}
 
 type LaggingProcessor = ReturnType<typeof withLag>
 
 /** Adds `lag` to processors and segments: the events after their position, or null if that is not known. */
 export async function withLags(
-  processors: readonly Processor[],
+  processors: readonly ProcessorJson[],
   call: AdminCall
 ): Promise<LaggingProcessor[]> {
   const contexts = [...new Set(processors.map(({ context }) => context))]
   const lastTokens = await Promise.all(
     contexts.map(async context => {
-      const status = await call.get<{ nrOfEvents: number; eventRate: object | null }>(
-        `/v1/public/status?${new URLSearchParams({ context })}`
-      )
+      const status = await call.get<ContextStatus>(`/v1/public/status?${new URLSearchParams({ context })}`)
       return status.eventRate === null ? undefined : status.nrOfEvents
     })
   )
@@ -75,7 +52,7 @@ export function segmentTable(processors: readonly LaggingProcessor[]): string {
   ])
 }
 
-function withLag(processor: Processor, lastToken: number | undefined) {
+function withLag(processor: ProcessorJson, lastToken: number | undefined) {
   const trackers = (processor.trackers ?? []).map(segment => ({
     ...segment,
     lag: lastToken === undefined ? null : Math.max(0, lastToken - segment.tokenPosition)

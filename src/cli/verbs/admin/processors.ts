@@ -1,6 +1,7 @@
+import type { ProcessorJson } from '../../../api/index.js'
 import type { AdminCall } from './admin-call.js'
 import type { AdminCommand, GivenOptions } from './admin-command.js'
-import { type Processor, processorTable, segmentTable, withLags } from './processor-list.js'
+import { processorTable, segmentTable, withLags } from './processor-list.js'
 import { byName } from './table.js'
 
 const LISTS: readonly string[] = ['list', 'segments']
@@ -30,7 +31,7 @@ export const processors: AdminCommand = {
       throw new Error(
         `write "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
       )
-    const found = (await call.get<Processor[]>('/v1/processors'))
+    const found = (await call.get<ProcessorJson[]>('/v1/processors'))
       .filter(
         processor =>
           fits(name, processor.name) &&
@@ -51,7 +52,7 @@ function fits(wanted: string | undefined, value: string | undefined): boolean {
   return wanted === undefined || wanted === value
 }
 
-function theOnly(found: readonly Processor[]): Processor {
+function theOnly(found: readonly ProcessorJson[]): ProcessorJson {
   if (found.length === 1) return found[0]!
   const choices = found.map(
     ({ context, tokenStoreIdentifier = '' }) =>
@@ -63,7 +64,7 @@ function theOnly(found: readonly Processor[]): Processor {
 }
 
 async function change(
-  { name, context, components, tokenStoreIdentifier = '' }: Processor,
+  { name, context, components, tokenStoreIdentifier = '' }: ProcessorJson,
   given: GivenOptions,
   call: AdminCall
 ): Promise<string> {

@@ -1,4 +1,4 @@
-import type { QuarantineStatus, RestoredEntry } from '../../../cluster/index.js'
+import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { askForName } from './confirm-name.js'

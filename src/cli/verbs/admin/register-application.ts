@@ -1,3 +1,4 @@
+import type { SaveApplicationBody } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 
 const TOKEN_CHARACTERS_MIN = 16
@@ -29,7 +30,7 @@ export const registerApplication: AdminCommand = {
       warn(`A token has at least ${TOKEN_CHARACTERS_MIN} characters: nothing was changed`)
       return ''
     }
-    const created = await call.change('POST', '/v1/applications', {
+    const created = await call.change<SaveApplicationBody>('POST', '/v1/applications', {
       name: given.required('application'),
       description: given.text('description') ?? null,
       token: token ?? null,

@@ -1,3 +1,4 @@
+import type { CreateContextBody } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { givenMembers, MEMBER_OPTIONS } from './members.js'
 
@@ -18,7 +19,7 @@ export const registerContext: AdminCommand = {
   run: async (given, call, warn) => {
     const roles = givenMembers(given)
     const metaData = given.map('property')
-    const message = await call.change('POST', '/v1/context', {
+    const message = await call.change<CreateContextBody & { leader: null }>('POST', '/v1/context', {
       context: given.required('context'),
       leader: null,
       replicationGroup: given.text('replication-group') ?? null,

@@ -1,3 +1,4 @@
+import type { JoinClusterBody } from '../../../api/index.js'
 import { ADDRESS_FORMS, parseAddress } from '../../../kernel/index.js'
 import type { AdminCommand } from './admin-command.js'
 
@@ -35,7 +36,7 @@ export const registerNode: AdminCommand = {
     if (!/^\d+$/.test(port)) throw new Error(`"${port}" is no port number`)
     if (address.port !== undefined && address.port !== Number(port))
       throw new Error(`-h names the port ${address.port}, and -p the port ${port}: give one of them`)
-    await call.change('POST', '/v1/cluster', {
+    await call.change<JoinClusterBody>('POST', '/v1/cluster', {
       internalHostName: address.host,
       internalGrpcPort: Number(port),
       context: context ?? null,

@@ -1,3 +1,4 @@
+import type { CreateGroupBody, GroupJson } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { givenMembers, MEMBER_OPTIONS } from './members.js'
 
@@ -11,7 +12,7 @@ export const registerReplicationGroup: AdminCommand = {
   ],
   example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',
   run: async (given, call) => {
-    await call.change('POST', '/v1/replicationgroups', {
+    await call.change<CreateGroupBody & Partial<GroupJson>>('POST', '/v1/replicationgroups', {
       name: given.required('replication-group'),
       leader: null,
       roles: givenMembers(given),

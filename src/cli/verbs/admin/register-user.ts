@@ -1,3 +1,4 @@
+import type { SaveUserBody } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { askPassword } from './ask-password.js'
 
@@ -23,7 +24,11 @@ export const registerUser: AdminCommand = {
     const userName = given.required('username')
     const password = given.has('no-password') ? null : (given.text('password') ?? (await askPassword()))
     const roles = given.list('roles')
-    await call.change('POST', '/v1/users', { userName, password, roles: roles.length === 0 ? null : roles })
+    await call.change<SaveUserBody>('POST', '/v1/users', {
+      userName,
+      password,
+      roles: roles.length === 0 ? null : roles
+    })
     return ''
   }
 }

@@ -1,4 +1,4 @@
-import type { ScrubStatus } from '../../../cluster/index.js'
+import type { RepairBody, RepairResult } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
 import { corruptLines } from './scrub.js'
@@ -32,13 +32,13 @@ export const repair: AdminCommand = {
     const acceptLoss = given.has('accept-loss')
     if (acceptLoss)
       await confirmName(given, context, `The corrupt events of ${context} will be lost for good.`)
-    const answer = await call.change('POST', '/v1/repair', {
+    const answer = await call.change<RepairBody>('POST', '/v1/repair', {
       context,
       from: given.text('from'),
       acceptLoss,
       forgetFolders: given.has('forget-folders')
     })
-    const status = JSON.parse(answer) as ScrubStatus & { readonly lost?: string; readonly repaired?: string }
+    const status = JSON.parse(answer) as RepairResult
     const corrupt = status.corrupt.filter(one => one.context === context)
     const lines = [
       ...(status.repaired === undefined ? [] : [`Repaired the tokens ${status.repaired}`]),

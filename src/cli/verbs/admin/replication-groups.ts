@@ -1,11 +1,6 @@
+import type { GroupJson } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
-import { byName, type Member, members, type Pending, table } from './table.js'
-
-interface Group extends Pending {
-  readonly name: string
-  readonly leader: string | null
-  readonly roles: readonly Member[]
-}
+import { byName, members, table } from './table.js'
 
 export const replicationGroups: AdminCommand = {
   name: 'replication-groups',
@@ -14,14 +9,14 @@ export const replicationGroups: AdminCommand = {
   options: [],
   example: 'replication-groups',
   run: (_given, call) =>
-    call.list<Group>('/v1/public/replicationgroups', groups =>
+    call.list<GroupJson>('/v1/public/replicationgroups', groups =>
       table(
         [20, 20, 60],
         [
           ['Name', 'Leader', 'Members'],
           ...[...groups]
             .sort(byName(({ name }) => name))
-            .map(group => [group.name, group.leader, members(group.roles, group)])
+            .map(group => [group.name, group.leader, members(group)])
         ]
       )
     )

@@ -1,5 +1,5 @@
 import { setTimeout } from 'node:timers/promises'
-import type { ScrubStatus } from '../../../cluster/index.js'
+import type { ScrubStatus } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { parameters } from './members.js'
 

@@ -1,3 +1,4 @@
+import type { LocalNodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
 import type { AdminCall } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
@@ -36,7 +37,7 @@ export const status: AdminCommand = {
 async function ask(call: AdminCall): Promise<Status> {
   const [verdict, me] = await Promise.all([
     call.get<HealthReport>('/v1/public/verdict'),
-    call.get<{ name: string; contextNames: readonly string[] }>('/v1/public/me')
+    call.get<LocalNodeJson>('/v1/public/me')
   ])
   const [first, ...others] = verdict.findings
   if (first === undefined && me.contextNames.length === 0)

@@ -1,13 +1,4 @@
-export interface Member {
-  readonly node: string
-  readonly role: string
-}
-
-export interface Pending {
-  readonly changePending?: boolean
-  readonly pendingSince?: number
-  readonly waitsFor?: string
-}
+import type { MembershipJson } from '../../../api/index.js'
 
 /** Formats rows of cells. A positive width aligns a column left, a negative one right. 0 adds no padding. */
 export function table(widths: readonly number[], rows: readonly (readonly unknown[])[]): string {
@@ -28,7 +19,7 @@ export function fittedTable(rows: readonly (readonly unknown[])[]): string {
 }
 
 /** `node-1[PRIMARY],node-2[PRIMARY]`, followed by the reason why a change is still pending. */
-export function members(roles: readonly Member[], pending: Pending): string {
+export function members({ roles, ...pending }: MembershipJson): string {
   const listed = roles.map(({ node, role }) => `${node}[${role}]`).join(',')
   if (!pending.changePending) return listed
   const since = new Date(pending.pendingSince ?? 0).toISOString()

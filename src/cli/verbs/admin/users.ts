@@ -1,9 +1,6 @@
+import type { UserJson } from '../../../api/index.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
-
-interface User {
-  readonly userName: string
-}
 
 export const users: AdminCommand = {
   name: 'users',
@@ -12,7 +9,7 @@ export const users: AdminCommand = {
   options: [],
   example: 'users',
   run: (_given, call) =>
-    call.list<User>('/v1/public/users', listed =>
+    call.list<UserJson>('/v1/public/users', listed =>
       table(
         [60],
         [['Name'], ...[...listed].sort(byName(({ userName }) => userName)).map(({ userName }) => [userName])]

@@ -1,11 +1,6 @@
 import { isDeepStrictEqual } from 'node:util'
-import type {
-  EventStore,
-  QuarantinedEvents,
-  QuarantineEntry,
-  QuarantineReason,
-  TokenRange
-} from '../../../eventstore/index.js'
+import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
+import type { EventStore, QuarantinedEvents, QuarantineEntry, TokenRange } from '../../../eventstore/index.js'
 import {
   type Clock,
   DelayedTask,
@@ -32,34 +27,6 @@ export interface QuarantineKeeperOptions {
   readonly attest: (node: string | PeerAddress, call: AttestCall) => Promise<AttestAnswer>
   readonly clock: Clock
   readonly log: Logger
-}
-
-/** A quarantine entry, as operators see it. */
-export interface QuarantineStatus {
-  readonly id: string
-  readonly context: string
-  readonly reason: QuarantineReason
-  readonly directory: string
-  /** When the files were quarantined, in milliseconds since the epoch. */
-  readonly atMs: number
-  readonly bytes: number
-  /** Both inclusive. Absent if the entry has no events, or its newest file is corrupt. */
-  readonly firstToken?: number
-  readonly lastToken?: number
-  /** Why the entry has not been purged automatically. */
-  readonly keptBecause: string
-}
-
-export interface RestoredEntry {
-  readonly context: string
-  readonly dcb: boolean
-  readonly events: number
-  /** False: snapshots, scheduled events, persistent streams and changed tags are not restored. */
-  readonly hasState: boolean
-  /** The node that has the store. */
-  readonly node: string
-  /** Where the context can be created. Absent if `node` is a member of `_admin`, or in no cluster. */
-  readonly adminNode?: { readonly host: string; readonly httpPort: number } | undefined
 }
 
 interface Progress {

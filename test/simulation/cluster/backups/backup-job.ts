@@ -1,5 +1,4 @@
-import type { BackupReport } from '../../../../plugins/backup/backup-status.js'
-import type { BackupRequest } from '../../../../plugins/backup/backups.js'
+import type { BackupReport, BackupRequest } from '../../../../plugins/backup/backup-status.js'
 import type { Operation } from '../../../../src/storage/testing/faulty-file-system.js'
 import { between, pick, randomFor } from '../../world/randoms.js'
 import type { ClusterWorld } from '../cluster-world.js'

@@ -1,5 +1,4 @@
-import type { BackupReport } from '../../../../plugins/backup/backup-status.js'
-import type { BackupRequest } from '../../../../plugins/backup/backups.js'
+import type { BackupReport, BackupRequest } from '../../../../plugins/backup/backup-status.js'
 import type { NodeDirectories } from '../../../../plugins/backup/node-directories.js'
 import { type Destruction, FaultyFileSystem } from '../../../../src/storage/testing.js'
 import { randomFor } from '../../world/randoms.js'

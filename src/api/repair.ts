@@ -1,0 +1,97 @@
+import { ContextName, EpochMs, NodeName } from './common.js'
+import type { Infer, RequestBody } from './infer.js'
+import * as Type from './type.js'
+
+const TokenRanges = Type.String({ description: 'Inclusive token ranges', examples: ['7, 20-29'] })
+
+export const ScrubStatus = Type.Object({
+  node: NodeName,
+  state: Type.StringEnum(['idle', 'background', 'requested']),
+  bytesDone: Type.Int64({ description: 'Event bytes verified in the current or last pass' }),
+  bytesTotal: Type.Int64(),
+  completedAtMs: Type.Optional(EpochMs),
+  isOverdue: Type.Boolean({ description: 'Whether the current pass has taken over twice the interval' }),
+  problem: Type.Optional(Type.String({ description: 'A read failure other than corrupt events' })),
+  closed: Type.Array(Type.Object({ context: ContextName, reason: Type.String() }), {
+    description: 'Replicas that cannot be scrubbed because they failed to open'
+  }),
+  filesFound: Type.Integer({ description: 'Corrupt files found since the process started' }),
+  filesRepaired: Type.Integer({ description: 'Corrupt files repaired since the process started' }),
+  corrupt: Type.Array(
+    Type.Object({
+      context: ContextName,
+      file: Type.String(),
+      reason: Type.String(),
+      tokens: TokenRanges,
+      problem: Type.Optional(Type.String({ description: 'Why the last repair attempt failed' })),
+      supplied: Type.Optional(
+        Type.Object(
+          { folders: Type.Array(Type.String()), tokens: TokenRanges, lacking: TokenRanges },
+          {
+            description:
+              'The directories given for a repair contain `tokens`, which could not be stored yet, but not `lacking`'
+          }
+        )
+      )
+    })
+  )
+})
+export type ScrubStatus = Infer<typeof ScrubStatus>
+
+export const RepairBody = Type.Object(
+  {
+    context: ContextName,
+    from: Type.Optional(Type.String()),
+    acceptLoss: Type.Optional(Type.Boolean()),
+    forgetFolders: Type.Optional(Type.Boolean())
+  },
+  {
+    description:
+      '`from` is a backup or a directory of event files on this node, either absolute or relative to the backup location. If it contains events that cannot be stored yet, the node keeps using it until `forgetFolders` is set.',
+    examples: [{ context: 'default', from: '/backups/monday' }]
+  }
+)
+export type RepairBody = RequestBody<typeof RepairBody>
+
+export const RepairResult = Type.Object({
+  ...ScrubStatus.properties,
+  lost: Type.Optional(TokenRanges),
+  repaired: Type.Optional(TokenRanges)
+})
+export type RepairResult = Infer<typeof RepairResult>
+
+export const QuarantineId = Type.String({ description: 'Entry ID', examples: ['orders.member-4'] })
+
+export const QuarantineStatus = Type.Object({
+  id: QuarantineId,
+  context: ContextName,
+  reason: Type.String({ description: 'Why the files were quarantined', examples: ['removed'] }),
+  directory: Type.String({ examples: ['/data/_quarantine/orders.member-4'] }),
+  atMs: EpochMs,
+  bytes: Type.Int64(),
+  firstToken: Type.Optional(Type.Int64()),
+  lastToken: Type.Optional(
+    Type.Int64({
+      description: 'Inclusive. Absent if the entry has no events, or its newest file is corrupt.'
+    })
+  ),
+  keptBecause: Type.String({ description: 'Why the entry has not been purged automatically' })
+})
+export type QuarantineStatus = Infer<typeof QuarantineStatus>
+
+export const RestoredEntry = Type.Object({
+  context: ContextName,
+  dcb: Type.Boolean(),
+  events: Type.Int64({ description: 'Number of events restored' }),
+  hasState: Type.Boolean({
+    description: 'Whether snapshots, scheduled events, persistent streams and changed tags were restored too'
+  }),
+  node: NodeName,
+  adminNode: Type.Optional(
+    Type.Object(
+      { host: Type.String(), httpPort: Type.Integer() },
+      { description: 'Where to create the context. Absent if `node` is in `_admin`, or in no cluster.' }
+    )
+  )
+})
+export type RestoredEntry = Infer<typeof RestoredEntry>
