@@ -48,7 +48,7 @@ export function raftMetrics(consensus: Consensus): MetricsSource {
         consensus.metrics.quiescentGroups
       )
       const { queuedBytes } = consensus
-      yield gauge('Total size of pending proposals', 'Proposals without an answer', queuedBytes, {}, 'bytes')
+      yield gauge('myelin.raft.proposals.queued', 'Total size of pending proposals', queuedBytes, {}, 'bytes')
     }
   }
 }
@@ -64,7 +64,7 @@ function* groupMeasurements(status: GroupStatus): Generator<Measurement> {
   yield gauge('myelin.raft.term', 'Term', status.term, tags)
   yield gauge('myelin.raft.commit', 'Index of the last committed entry', status.commit, tags)
   yield gauge('myelin.raft.applied.index', 'Index of the last applied entry', status.applied, tags)
-  yield gauge('Proposals awaiting a result', 'Proposals without an answer', status.pendingProposals, tags)
+  yield gauge('myelin.raft.proposals.pending', 'Proposals awaiting a result', status.pendingProposals, tags)
   for (const { id, node = String(id), match } of status.peers) {
     yield gauge('myelin.raft.lag', 'Replication lag of a peer, in entries', status.last - match, {
       ...tags,
@@ -77,8 +77,14 @@ function* transferMeasurements(stats: Consensus['transfers']['stats']): Generato
   const { sending, receiving, sentBytes, receivedBytes, completed, failures } = stats
   yield gauge('myelin.raft.states.sending', 'Outgoing state transfers in progress', sending)
   yield gauge('myelin.raft.states.receiving', 'Incoming state transfers in progress', receiving)
-  yield counter('Bytes sent in state transfers', 'Bytes of states sent', sentBytes, {}, 'bytes')
-  yield counter('Bytes received in state transfers', 'Bytes of states received', receivedBytes, {}, 'bytes')
+  yield counter('myelin.raft.states.sent.bytes', 'Bytes sent in state transfers', sentBytes, {}, 'bytes')
+  yield counter(
+    'myelin.raft.states.received.bytes',
+    'Bytes received in state transfers',
+    receivedBytes,
+    {},
+    'bytes'
+  )
   yield counter('myelin.raft.states.completed', 'Successful state transfers', completed)
   const failed = Object.values(failures).reduce((sum, count) => sum + count, 0)
   yield counter('myelin.raft.states.failed', 'Failed state transfers', failed)
