@@ -95,7 +95,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
     const ann = 'username=ann&password=secret'
     const proxied = { Origin: 'http://proxy.example' }
     t.match(await logIn(ann, proxied), /a proxy has changed the Host header/)
-    t.match(await logIn(ann, { Origin: 'null' }), /another server/)
+    t.match(await logIn(ann, { Origin: 'null' }), /Cross-origin request rejected/)
     t.equal(await logIn(ann, { ...proxied, 'X-Forwarded-Host': 'Proxy.example:80' }), 'logged in')
     const guesses = await Promise.all(Array.from({ length: 8 }, () => logIn('username=bob&password=old')))
     t.match(guesses.join(), /password is wrong/)

@@ -53,7 +53,7 @@ t.test(
     await page.locator('.try-out__btn').click()
     await page.locator('.execute').click()
     t.match(await page.locator('.live-responses-table').textContent(), /202.*Context orders created/s)
-    t.match(await (await scrollTo('h3[data-tag="Internal"]')).textContent(), /No public API/)
+    t.match(await (await scrollTo('h3[data-tag="Internal"]')).textContent(), /Not a public API/)
     t.same(faults, [], 'no breach of the policy, no error, no request elsewhere')
   }
 )
