@@ -37,7 +37,7 @@ t.test('a failing file is reported with its command, line, and expected and actu
 
 t.test('a file that cannot be parsed fails', async t => {
   const { status, lines } = run(t.testdir({ 'wrong.txt': 'committed cfg=(1\n----\nok\n' }))
-  t.match(lines[0], /^wrong.txt: line 1: a list without its end/)
+  t.match(lines[0], /^wrong.txt: line 1: unterminated list/)
   t.equal(lines.at(-1), '0 passed, 1 failed')
   t.equal(status, 1)
 })

@@ -7,7 +7,7 @@ t.test(
   async t => {
     const peers = new Peers({ replica: { membership: singleNodeMembership('a') } } as PeersNeeds)
     for (let id = 100; id < 1000; id++) peers.learn(id, `unknown ${id}`)
-    t.equal(peers.nodeOf(999), 'stranger 999')
+    t.equal(peers.nodeOf(999), 'unknown 999')
     t.equal(peers.nodeOf(100), undefined)
     t.equal(peers.nodeOf(1), 'a', "a member's name comes from the table")
   }
