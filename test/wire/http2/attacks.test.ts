@@ -153,7 +153,7 @@ t.test('rejects HPACK bombs (CVE-2016-6581)', t => {
 
 t.test('open requests share a memory budget with a guaranteed minimum per connection (CVE-2026-49975)', t => {
   const memory = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), occupancy: memory }
+  const shared = { ...options(), memory }
   const headers = Buffer.concat([postRequest, encodeLiteralFields([['a', 'b'.repeat(8000)]])])
   const hoarder = new FakeSocket({ onRequest: () => {} }, shared).sendPreface()
   for (let index = 0; index < 200; index++) hoarder.send(frame(1, 4, streamId(index), headers))
@@ -171,7 +171,7 @@ t.test('open requests share a memory budget with a guaranteed minimum per connec
 t.test(
   'unread responses apply backpressure and do not exhaust the memory of other connections (CVE-2019-9517)',
   t => {
-    const shared = { ...options(), occupancy: new MemoryBudget(1024 * 1024) }
+    const shared = { ...options(), memory: new MemoryBudget(1024 * 1024) }
     const responses: boolean[] = []
     const handler = {
       onRequest(stream: Http2Stream) {
@@ -201,7 +201,7 @@ t.test(
 
 t.test('refuses an already open request if memory has run out by the time its body arrives', t => {
   const memory = new MemoryBudget(1024 * 1024)
-  const shared = { ...options(), occupancy: memory }
+  const shared = { ...options(), memory }
   let responses = 0
   const handler = {
     onRequest(stream: Http2Stream) {
@@ -251,7 +251,7 @@ t.test(
   'evicts the largest consumer when responses exceed the memory ceiling or keep the budget exhausted',
   async t => {
     const memory = new MemoryBudget(1024 * 1024)
-    const shared = { ...options(), occupancy: memory }
+    const shared = { ...options(), memory }
     const holding = (bytes: number) => {
       const streams: Http2Stream[] = []
       const socket = new FakeSocket({ onRequest: stream => void streams.push(stream) }, shared).sendPreface()
