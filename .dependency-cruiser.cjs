@@ -140,6 +140,13 @@ module.exports = {
       to: { path: '^src/cluster/', pathNot: `^src/cluster/(${clusterLayers.slice(0, i + 1).join('|')})/` }
     })),
     {
+      name: 'fastify-in-one-file',
+      comment: 'routes are defined with defineRoute, and only the HTTP server mounts them',
+      severity: 'error',
+      from: { pathNot: '^plugins/rest/http-server\\.ts$' },
+      to: { path: 'node_modules/fastify/' }
+    },
+    {
       name: 'libraries-at-the-edge',
       severity: 'error',
       from: { path: '^src/' },

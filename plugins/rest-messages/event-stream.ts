@@ -10,7 +10,7 @@ export function eventStream(events: AsyncGenerator<string>, clock: Clock): HttpR
   return {
     type: 'text/event-stream',
     headers: { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' },
-    body: keptAlive(events, clock)
+    body: withKeepAlive(events, clock)
   }
 }
 
@@ -32,7 +32,7 @@ export function errorEvent(error: unknown): string {
   return serverEvent(toCallStatus(error).description, 'error')
 }
 
-async function* keptAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {
+async function* withKeepAlive(events: AsyncGenerator<string>, clock: Clock): AsyncGenerator<string> {
   let hasStarted = false
   let next: Promise<IteratorResult<string>> | undefined
   try {

@@ -21,7 +21,7 @@ export interface RestOptions {
   readonly actuatorPath: string
   readonly exposes: (endpoint: string) => boolean
   /** Whether health shows its components. */
-  readonly showsDetails: 'always' | 'to the known' | 'never'
+  readonly showsDetails: 'always' | 'when-authorized' | 'never'
   readonly healthCode: (status: HealthStatus) => number
   readonly probes: boolean
   /** Kernel states among the components of health. */
@@ -56,8 +56,8 @@ export function restOptions(settings: Settings): RestOptions {
 }
 
 function showsDetails(settings: Settings): RestOptions['showsDetails'] {
-  const given = settings.string('management.endpoint.health.show-details')
-  return given === 'always' ? 'always' : given === 'when-authorized' ? 'to the known' : 'never'
+  const value = settings.string('management.endpoint.health.show-details')
+  return value === 'always' || value === 'when-authorized' ? value : 'never'
 }
 
 /** Reads the prefix of paths: empty, or with a slash at its beginning. Slashes at its end are removed. */

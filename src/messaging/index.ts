@@ -1,5 +1,5 @@
-export type { ClusterRows, MissingNodes } from './activity/cluster-activity.js'
-export type { HandledCount, ListedClient, ListedStream } from './activity/node-activity.js'
+export type { ClusterRows } from './activity/cluster-activity.js'
+export type { HandledCount, ListedClient } from './activity/node-activity.js'
 export { Admission } from './admission.js'
 export { ClientRegistry } from './clients/client-registry.js'
 export type { CommandHandlerStream } from './command/command-handler-stream.js'

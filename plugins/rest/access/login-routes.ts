@@ -15,10 +15,10 @@ import type { Sessions } from './sessions.js'
 const POLICY =
   "default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
 const MESSAGES: ReadonlyMap<string, string> = new Map([
-  ['error', 'User name or password is wrong.'],
+  ['error', 'Invalid user name or password.'],
   [
     'wait',
-    'Too many logins from your address have failed, so the password was not checked. Try again in a minute.'
+    'There have been too many failed logins from your address, so the password was not checked. Try again in a minute.'
   ],
   ['busy', 'The server is busy with other logins, so the password was not checked. Try again in a moment.'],
   ['origin', FOREIGN_PAGE],

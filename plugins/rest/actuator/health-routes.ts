@@ -41,7 +41,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
   const findCheck = (component: string) => checks.find(({ name }) => name === component)
   const respond = (request: Pick<HttpRequest, 'headers' | 'rights'>, health: Health, always = {}) => {
     const isDetailed =
-      showsDetails === 'always' || (showsDetails === 'to the known' && request.rights.isIdentified)
+      showsDetails === 'always' || (showsDetails === 'when-authorized' && request.rights.isIdentified)
     const json = { ...(isDetailed ? health : { status: health.status }), ...always }
     return { status: healthCode(health.status), type: actuatorType(request), json }
   }

@@ -87,17 +87,17 @@ type TagFilter = readonly (readonly [key: string, value: string])[]
 function meter(all: readonly Measurement[], name: string, tags: TagFilter): string | undefined {
   const named = all.filter(measurement => measurement.name === name)
   if (named.length > 0 || !name.endsWith(PERCENTILE_SUFFIX)) {
-    const wanted = having(named, tags)
-    return wanted.length === 0 ? undefined : metricJson(wanted)
+    const matching = having(named, tags)
+    return matching.length === 0 ? undefined : metricJson(matching)
   }
   const timers = all.filter(timer => hasPercentiles(timer) && timer.name + PERCENTILE_SUFFIX === name)
   const phi = tags.find(([key]) => key === 'phi')?.[1]
-  const wanted = having(
+  const matching = having(
     timers,
     tags.filter(([key]) => key !== 'phi')
   )
   const isKnown = phi === undefined || PHIS.includes(phi)
-  return wanted.length === 0 || !isKnown ? undefined : percentileJson(wanted, phi)
+  return matching.length === 0 || !isKnown ? undefined : percentileJson(matching, phi)
 }
 
 function having(measurements: readonly Measurement[], tags: TagFilter): Measurement[] {
@@ -105,10 +105,10 @@ function having(measurements: readonly Measurement[], tags: TagFilter): Measurem
 }
 
 async function scrape(options: MetricsRoutesOptions): Promise<Buffer> {
-  const pieces: Buffer[] = []
+  const chunks: Buffer[] = []
   for await (const lines of inSlices(prometheusLines(await collect(options))))
-    pieces.push(Buffer.from(lines.join('')))
-  return Buffer.concat(pieces)
+    chunks.push(Buffer.from(lines.join('')))
+  return Buffer.concat(chunks)
 }
 
 async function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Promise<Measurement[]> {

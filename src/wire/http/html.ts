@@ -1,14 +1,14 @@
-/** Markup that is put into a page without escaping. */
+/** Markup that is inserted into a page without escaping. */
 export class Html {
   constructor(readonly text: string) {}
 }
 
-/** `false` and undefined give no text, for optional parts. */
+/** `false` and undefined render as nothing, which allows conditional content. */
 type Value = Html | string | number | false | undefined | readonly Value[]
 
-/** Template tag for markup. Escapes all values except `Html`, so that names cannot inject markup. */
-export function html(parts: TemplateStringsArray, ...values: readonly Value[]): Html {
-  return new Html(parts.reduce((text, part, i) => `${text}${render(values[i - 1])}${part}`))
+/** A template tag for markup. Escapes every value that is not `Html`, which prevents injection. */
+export function html(strings: TemplateStringsArray, ...values: readonly Value[]): Html {
+  return new Html(strings.reduce((text, next, i) => `${text}${render(values[i - 1])}${next}`))
 }
 
 function render(value: Value): string {

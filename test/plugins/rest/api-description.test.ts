@@ -3,7 +3,7 @@ import { findMismatch } from '../../../plugins/rest/openapi/find-mismatch.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { ask, serve } from './fixtures.js'
-import { call } from './http-client.js'
+import { call, json } from './http-client.js'
 
 interface Content {
   readonly content?: Record<string, { schema?: JsonSchema; example?: unknown }>
@@ -49,6 +49,13 @@ t.test('every route has a description, whose examples fit its schemas', async t 
     text: /MIT/
   })
   t.match(await call(`${server.url}/store/swagger-ui/..%2FTHIRD-PARTY-LICENSES.txt`), { status: 404 })
+})
+
+t.test('users and applications can be managed without the access-control plugin', async t => {
+  const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-access-control' } })
+  t.teardown(() => server.stop().then(() => server.remove()))
+  t.equal((await call(`${server.url}/v1/users`, 'POST', json({ userName: 'ann' }))).status, 200)
+  t.strictSame((await call(`${server.url}/v1/public/applications`)).body, [])
 })
 
 t.test('the description of a route of a plugin checks its input', async t => {

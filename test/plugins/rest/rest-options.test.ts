@@ -57,7 +57,7 @@ t.test('health details are shown to all callers, to authorized callers, or to no
   for (const [value, shown] of Object.entries({
     always: 'always',
     never: 'never',
-    'when-authorized': 'to the known'
+    'when-authorized': 'when-authorized'
   })) {
     t.equal(options({ 'management.endpoint.health.show-details': value }).showsDetails, shown, value)
   }

@@ -65,6 +65,19 @@ t.test('the context that a route gets is the one that was checked', async t => {
   t.same(await (await ask('/open', { headers: {} })).json(), [false, false])
 })
 
+t.test('an administration route checks every named context, and otherwise _admin', async t => {
+  const { ask } = await start(
+    t,
+    { adminContext: true },
+    { adminContext: true, method: 'POST', path: '/a/:context' }
+  )
+  const status = async (method: string, path: string) => (await ask(path, { method })).status
+  t.equal(await status('GET', '/a'), 200, 'a GET needs the permission in any context')
+  t.equal(await status('GET', '/a?context=own,other'), 403)
+  t.equal(await status('POST', '/a/own'), 403)
+  t.equal(await status('POST', '/a/other?context=own'), 200)
+})
+
 for (const cause of ['its caller goes', 'its caller is deleted', 'the port closes']) {
   t.test(`an endless answer ends when ${cause}`, async t => {
     let ended: Promise<unknown> | undefined
