@@ -7,7 +7,7 @@ import { type HandlerProtocol, serveHandler } from './handler-protocol.js'
 import { interceptCommand } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
-/** command.proto, `CommandProviderOutbound`. */
+/** The command-specific details of the handler protocol. Field numbers are from `CommandProviderOutbound` in command.proto. */
 const PROTOCOL: HandlerProtocol<HandlerStream> = {
   fields: { ack: 5, instructionId: 6, outboundAck: 1 },
   decodeSubscription: bytes => {

@@ -8,7 +8,7 @@ import { InstructionStream } from './instruction-stream.js'
 import type { RetainedInstructions } from './retained-instructions.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.control.PlatformService'
-/** control.proto, `PlatformInboundInstruction` (sent by clients). `outboundAck` is `PlatformOutboundInstruction.ack`. */
+/** Field numbers of `PlatformInboundInstruction` in control.proto. `outboundAck` is `PlatformOutboundInstruction.ack`. */
 const FIELDS = {
   register: 1,
   eventProcessorInfo: 2,

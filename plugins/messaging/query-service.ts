@@ -6,7 +6,7 @@ import { type HandlerProtocol, type ServeOptions, serveHandler } from './handler
 import { interceptQuery, interceptSubscription } from './interception.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.query.QueryService'
-/** query.proto, `QueryProviderOutbound`. */
+/** Field numbers of `QueryProviderOutbound` in query.proto. `outboundAck` is `QueryProviderInbound.ack`. */
 const FIELDS = { queryComplete: 5, subscriptionQueryResponse: 6, ack: 7, instructionId: 8, outboundAck: 1 }
 const PROTOCOL: HandlerProtocol<QueryHandlerStream> = {
   fields: FIELDS,

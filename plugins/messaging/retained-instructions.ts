@@ -4,23 +4,21 @@ import type { StreamCall } from '../../src/wire/grpc/index.js'
 const DECODED_FACTOR = 4
 const ENTRY_BYTES = 128
 
-/** Charges what a client has registered on a stream to its connection's memory budget, until the stream ends. */
+/** Counts the memory held by a stream's registrations against its connection's memory budget, until the stream ends. */
 export class RetainedInstructions {
   readonly #byName = new Map<string, number>()
   #identityBytes = 0
 
   constructor(private readonly call: Pick<StreamCall, 'occupy'>) {}
 
-  /**
-   * Charges for an instruction that carries the client's names or tags, which the server retains. Only the largest such instruction counts.
-   */
+  /** Accounts for an instruction that carries the client's names or tags, which the server retains. Only the largest one is counted. */
   identify({ length }: Buffer): void {
     if (length <= this.#identityBytes) return
     this.call.occupy?.((length - this.#identityBytes) * DECODED_FACTOR)
     this.#identityBytes = length
   }
 
-  /** Charges for an instruction that registers something under `name`, in addition to earlier charges for that name. */
+  /** Accounts for an instruction that registers `name`, in addition to earlier instructions for that name. */
   add(name: string, instruction: Buffer): void {
     const bytes = ENTRY_BYTES + instruction.length * DECODED_FACTOR
     this.identify(instruction)

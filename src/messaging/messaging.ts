@@ -69,7 +69,7 @@ export class Messaging {
   readonly platform: Platform
   readonly processors: EventProcessors
   readonly processorBalancer: ProcessorBalancer
-  /** Undefined if this node has no peer transport. */
+  /** The components that talk to other nodes, or undefined if this node has no peer transport. */
   readonly peers: PeerMessaging | undefined
   readonly activity: ClusterActivity
   readonly placement: ClientPlacement

@@ -20,7 +20,7 @@ export interface ClusterRows<Row> extends MissingNodes {
 export interface ClusterActivityPorts extends ActivitySources {
   readonly node: string
   readonly served: ServedContexts
-  /** Undefined if this node has no peer transport. */
+  /** Access to the other nodes, or undefined if this node has no peer transport. */
   readonly peers:
     | { rpc: RpcClient; loads: LegacySources['loads']; clients: LegacySources['remoteClients'] }
     | undefined

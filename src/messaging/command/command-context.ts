@@ -185,7 +185,7 @@ export class CommandContext extends RouterContext<CommandHandler, CommandHandler
     return outcome !== 'rejected' || this.#fail(pending, queueFull(pending.head.name, handler))
   }
 
-  /** Routes a command again after its handler has left. A command from another node goes back to that node, which selects the next. */
+  /** Routes a command again after its handler has left. A command from another node is returned, so that its sender can reroute it. */
   #reroute(pending: PendingCommand): void {
     if (typeof pending.caller !== 'function') {
       if (this.#remove(pending) && !pending.isAbandoned) pending.caller.returned(pending)

@@ -4,7 +4,7 @@ import { PermitQueue } from '../flow/permit-queue.js'
 import { HandlerStream, type StreamOwner } from '../handlers/handler-stream.js'
 import type { CommandHandler, PendingCommand } from './pending-command.js'
 
-/** command.proto, `CommandProviderInbound.command`. */
+/** Field number of `CommandProviderInbound.command` in command.proto. */
 const COMMAND_FIELD = 2
 
 /** The open stream of a command handler that is connected to this node. */

@@ -21,8 +21,8 @@ export class BoundedOutput {
   }
 
   /**
-   * Returns true if the unsent bytes have reached `factor` times the limit. Backpressure alone is not a failure: a busy transport may never
-   * drain completely and still make progress.
+   * Returns true if the unsent bytes have reached `factor` times the limit. Backpressure alone is not a failure, because a busy transport
+   * can make progress without ever draining completely.
    */
   exceeds(factor: number): boolean {
     return (

@@ -35,6 +35,6 @@ export class ByteBudget {
 
   /** Returns the error text for a message that does not fit. */
   rejectionMessage(name: string): string {
-    return `The memory limit for messages in progress is reached (${this.#bytes} bytes in use; see myelin.messaging.held-bytes-max). Retry ${name} later.`
+    return `The memory limit for messages in progress has been reached (${this.#bytes} bytes in use; see myelin.messaging.held-bytes-max). Retry ${name} later.`
   }
 }

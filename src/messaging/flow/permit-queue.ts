@@ -16,8 +16,8 @@ export interface PermitQueueOptions<T> {
 
 /**
  * Permit-based flow control for one handler stream. Each item costs one permit. Without permits, items are queued by descending priority,
- * FIFO within a priority. Items are also queued during backpressure, because unlike in the transport's buffer they can be counted and taken
- * back here.
+ * FIFO within a priority. Items are also queued during backpressure, because queued items can be counted and taken back, whereas items in
+ * the transport's buffer cannot.
  */
 export class PermitQueue<T> {
   readonly #waiting = new PriorityFifo<T>()

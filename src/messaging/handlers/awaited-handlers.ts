@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../kernel/index.js'
 
-/** How long a handler is expected to return. The Java connector takes up to five seconds to close its old connection. */
+/** How long a departed handler is expected to come back. The Java connector takes up to five seconds to close its old connection. */
 const EXPECTED_MS = 10_000
 /** Maximum time that one message waits for its handler. */
 const WAIT_MS = 5_000

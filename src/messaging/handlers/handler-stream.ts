@@ -23,7 +23,7 @@ export interface StreamOwner<S> extends HandlerOwner<S> {
 /** The open stream of a handler that is connected to this node. Once it is closed, further input from the client is ignored. */
 export abstract class HandlerStream extends Handler {
   readonly node = undefined
-  /** Empty until the client has identified itself, as is `streamId`. */
+  /** The client id and the stream id. Both are empty until the client has identified itself. */
   clientId = ''
   streamId = ''
   protected abstract override readonly owner: StreamOwner<this>

@@ -28,7 +28,10 @@ export class HandlerLinks {
   readonly #offered = new Set<OfferedHandlers>()
   /** The timeouts for nodes that have not reported their handlers yet, by context and node. */
   readonly #discoveryTimeouts = new Map<string, Timer>()
-  /** Every context and node for which discovery has started. It runs only once; handlers that are lost later are awaited by name. */
+  /**
+   * The (context, node) pairs for which handler discovery has started. Discovery runs once per pair; `AwaitedHandlers` covers handlers that
+   * are lost later.
+   */
   readonly #discoveryStarted = new Set<string>()
   #isWithdrawn = false
   readonly #retry: DelayedTask

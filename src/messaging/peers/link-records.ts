@@ -50,6 +50,7 @@ export const RECORD_KINDS = {
 
 export type RecordKind = (typeof RECORD_KINDS)[keyof typeof RECORD_KINDS]
 
+/** The body of a `handler` record. */
 export interface HandlerJson {
   readonly kind: MessageKind
   readonly clientId: string
@@ -58,17 +59,20 @@ export interface HandlerJson {
   readonly tags: Readonly<Record<string, string>>
 }
 
+/** The body of a `removed` record. */
 export interface RemovalJson {
   readonly name: string
   /** Whether the client was asked to reconnect, and so is expected to register again, possibly on another node. */
   readonly isMoving: boolean
 }
 
+/** The body of a `permits` record: the number of additional permits for each kind of message. */
 export interface PermitsJson {
   readonly commands?: number
   readonly queries?: number
 }
 
+/** The body of a `commandFailed`, `queryFailed` or `subscriptionEnded` record. */
 export interface FailureJson {
   /** The id of the command, query or subscription query. */
   readonly id: string
@@ -78,6 +82,7 @@ export interface FailureJson {
   readonly isRefused?: boolean
 }
 
+/** One decoded message on a link; see `RECORD_KINDS`. */
 export interface LinkRecord {
   readonly kind: number
   /** The number of the handler stream on this link, or 0 if the record does not refer to one. */

@@ -8,7 +8,7 @@ import type { OfferedStreams } from './offered-streams.js'
 import { RemoteCallerQuery, type RemoteQueryCaller } from './remote-caller-query.js'
 import { RemoteCallerSubscriptions } from './remote-caller-subscriptions.js'
 
-/** query.proto, `QueryProviderInbound`. */
+/** Field numbers of `QueryProviderInbound` in query.proto. */
 const FIELDS = { query: 2, subscription: 3, cancel: 5, flowControl: 6, instructionId: 4 }
 
 /** Passes the queries of another node to local handlers, and sends the outcomes back. */

@@ -4,8 +4,8 @@ import { encodeRecord, type RecordKind } from './link-records.js'
 
 const EMPTY = Buffer.alloc(0)
 /**
- * The limit for query responses, as a multiple of the limit for updates. The connection is closed at twice that limit, so the remainder is
- * reserved for command responses.
+ * Limit on unsent bytes for query responses, as a multiple of `unsentBytesMax`. The connection is closed at twice `unsentBytesMax`, so this
+ * leaves headroom for command responses.
  */
 const RESPONSES_FACTOR = 1.5
 

@@ -11,7 +11,7 @@ export interface ClientPlacementPorts {
   readonly served: ServedContexts
   readonly clients: ClientRegistry
   readonly admission: Admission
-  /** Undefined if this node has no peer transport. */
+  /** The client counts of the other nodes, or undefined if this node has no peer transport. */
   readonly loads: NodeLoads | undefined
 }
 

@@ -17,8 +17,9 @@ export interface NodeLoad {
   readonly isLeaving: boolean
 }
 
+/** The rpc that returns a node's client counts. */
 export const LOAD_RPC = defineRpc<object, NodeLoad>('/myelin.Clients/Load')
-/** How long a client that was directed to a node is added to that node's count. By then, the node reports the client itself. */
+/** How long to count a client against the node that it was directed to. After that, the node's own report includes the client. */
 const EXPECTED_MS = 3_000
 const EXPECTED_MAX = 10_000
 
@@ -102,7 +103,7 @@ export class NodeLoads {
     const before = new Map(this.#loads)
     const { responses } = await rpc.broadcast(served.otherNodes, LOAD_RPC, {}, this.intervalMs)
     for (const [node, load] of responses) {
-      // Ignore a stale response: while the broadcast waited for slower nodes, its sender may have announced its shutdown or disconnected.
+      // Ignore a stale response: the node may have announced its shutdown, or disconnected, while the broadcast waited for others.
       if (this.#loads.get(node) === before.get(node)) this.#loads.set(node, load)
     }
   }

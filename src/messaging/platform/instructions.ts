@@ -4,6 +4,7 @@ import { PlatformOutboundInstruction } from '../../wire/generated/control.js'
 import { encodeMessage, isErrorCode, ServerError } from '../../wire/index.js'
 import { reportsResults } from './client-version.js'
 
+/** The content of an instruction to a client: one member of the `oneof` in `PlatformOutboundInstruction`. */
 export type InstructionRequest = NonNullable<PlatformOutboundInstruction['request']>
 
 /** Encodes a `PlatformOutboundInstruction`. Pass an id if the client is expected to respond. */

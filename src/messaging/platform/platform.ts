@@ -131,6 +131,7 @@ export class Platform {
   }
 }
 
+/** The name and address under which clients reach a node. */
 export interface AdvertisedNode {
   readonly name: string
   readonly hostName: string

@@ -49,7 +49,7 @@ export class EventProcessors {
   constructor(
     private readonly infos: ProcessorReports,
     private readonly instructor: ClientInstructor,
-    /** Undefined if this node has no peer transport. */
+    /** The event processors on other nodes, or undefined if this node has no peer transport. */
     private readonly others?: RemoteProcessors
   ) {}
 

@@ -2,9 +2,9 @@ import { QueryFlowControl } from '../../wire/generated/query.js'
 import { encodeMessage, withProcessingInstructions, wrapMessage } from '../../wire/index.js'
 import type { QueryHandler, QueuedInstruction } from './query-handler.js'
 
-/** query.proto, `QueryProviderInbound`. */
+/** Field numbers of `QueryProviderInbound` in query.proto. */
 const FIELDS = { query: 2, queryCancel: 5, queryFlowControl: 6 }
-/** query.proto, `QueryReference.request_id` and `QueryFlowControl.query_reference`. */
+/** Field numbers of `QueryReference.request_id` and `QueryFlowControl.query_reference` in query.proto. */
 const REQUEST_ID_FIELD = 1
 const QUERY_REFERENCE_FIELD = 1
 

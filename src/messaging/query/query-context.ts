@@ -66,7 +66,7 @@ export class QueryContext
     return new QueryHandlerStream(this, out, this.shared.options)
   }
 
-  /** Also sends the active subscription queries of that name to the new handler. */
+  /** Adds a handler to the routing table, and announces the active subscription queries of that name to it. */
   protected addRoute(handler: QueryHandler, registration: HandlerRegistration): void {
     const { name, resultName } = registration
     if (!this.routes.add(name, resultName, handler)) return

@@ -24,7 +24,7 @@ export interface QueuedInstruction {
   sent(): void
 }
 
-/** One handler's share of a query, as seen by that handler. */
+/** A query that has been assigned to a handler and is not complete yet. */
 export interface HandlerTask {
   readonly registration: { readonly query: string }
   /** Whether the query has yet to be delivered to the handler. */

@@ -8,7 +8,7 @@ import type { QueryHandler } from './query-handler.js'
 /** A query that its handlers have not completed yet. It comes from a local caller (`ActiveQuery`) or another node (`RemoteCallerQuery`). */
 export abstract class RunningQuery implements TargetQuery {
   readonly receivedAtMs: number
-  /** Whether this is a streaming query for which one handler has responded and so become the only source. */
+  /** Whether this is a streaming query whose single source has been determined by the first successful response. */
   abstract readonly hasSource: boolean
   protected targets: readonly HandlerTarget[] = []
   readonly #expiresAtMs: number

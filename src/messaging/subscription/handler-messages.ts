@@ -1,9 +1,9 @@
 import { QueryRequest, SubscriptionQuery, SubscriptionQueryRequest } from '../../wire/generated/query.js'
 import { decodeMessage, encodeMessage, wrapMessage } from '../../wire/index.js'
 
-/** query.proto, `QueryProviderInbound.subscription_query_request`. */
+/** Field number of `QueryProviderInbound.subscription_query_request` in query.proto. */
 const REQUEST_FIELD = 3
-/** query.proto, `SubscriptionQueryRequest.unsubscribe`. */
+/** Field number of `SubscriptionQueryRequest.unsubscribe` in query.proto. */
 const UNSUBSCRIBE_FIELD = 2
 
 /** Wraps a subscriber's `SubscriptionQueryRequest` in the `QueryProviderInbound` that a handler receives. */

@@ -15,7 +15,7 @@ import type { BoundedOutput } from '../flow/bounded-output.js'
 import { errorResponse } from '../handlers/error-response.js'
 import type { Subscriber, SubscriptionDescription, SubscriptionQuery } from './subscription-query.js'
 
-/** query.proto, `SubscriptionQueryRequest`, which has no instruction id. */
+/** Field numbers of `SubscriptionQueryRequest` in query.proto, which has no instruction id. */
 const FIELDS = { subscribe: 1, unsubscribe: 2, getInitialResult: 3, flowControl: 4, instructionId: 0 }
 
 /** The operations that a subscriber's call needs from `Subscriptions`. */
