@@ -115,7 +115,7 @@ export function foundLogs(
   return [...groups].map(group => ({
     group,
     lastIndex: consensus.recoveredLog.lastIndex(group),
-    ...(corruptions.has(group) && { damage: corruptions.get(group)! })
+    ...(corruptions.has(group) && { corruption: corruptions.get(group)! })
   }))
 }
 
