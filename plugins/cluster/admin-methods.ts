@@ -1,7 +1,7 @@
 import { type GrpcMethod, listMethod } from '../../src/wire/grpc/index.js'
 import type { Operation } from '../../src/wire/index.js'
 
-/** A change of the cluster. In the protocol its answer is a stream, which ends without a message when the change is accepted. */
+/** Defines a gRPC method that changes the cluster. Its response is a stream that completes without messages once the change is accepted. */
 export function changeMethod(
   path: string,
   operation: Operation,
@@ -14,7 +14,7 @@ export function changeMethod(
   return listMethod(path, answer, about(operation))
 }
 
-/** These calls are about the cluster: the context of the connection does not matter, and may not exist yet. */
+/** Returns the options for a cluster-wide method. The connection's context is irrelevant to it, and may not exist yet. */
 export function about(operation: Operation): { readonly anyContext: true; readonly operation: Operation } {
   return { anyContext: true, operation }
 }

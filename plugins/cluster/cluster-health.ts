@@ -1,7 +1,10 @@
 import type { Administration, ClusterWait } from '../../src/cluster/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
-/** Component `cluster` of /actuator/health: the connections to the other nodes, and the findings of the verdict. It is UP only if all is well. */
+/**
+ * Creates the `cluster` component of /actuator/health, with the peer connections and the health findings. It is UP only if there are no
+ * findings.
+ */
 export function clusterHealth(administration: Administration, wait: Readonly<ClusterWait> = {}): HealthCheck {
   return {
     name: 'cluster',

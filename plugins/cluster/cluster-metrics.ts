@@ -1,7 +1,7 @@
 import type { Administration, FollowerStatus } from '../../src/cluster/index.js'
 import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 
-/** The cluster as this node sees it, and how far the members are behind in the contexts that it leads. */
+/** Creates the metrics for this node's view of the cluster, and for the replication lag in the contexts that it leads. */
 export function clusterMetrics(administration: Administration): MetricsSource {
   return {
     *measurements() {
@@ -9,21 +9,21 @@ export function clusterMetrics(administration: Administration): MetricsSource {
       const contexts = administration.contexts()
       const count = (name: string, description: string, entries: readonly unknown[]) =>
         gauge(`myelin.cluster.${name}`, description, entries.length)
-      yield count('nodes', 'Nodes of the cluster', nodes)
+      yield count('nodes', 'Number of nodes in the cluster', nodes)
       yield count(
         'nodes.silent',
-        'Nodes without a connection to this one',
+        'Number of nodes that are not connected to this node',
         nodes.filter(({ connected }) => !connected)
       )
-      yield count('contexts', 'Contexts that this node knows', contexts)
+      yield count('contexts', 'Number of contexts known to this node', contexts)
       yield count(
         'contexts.leaderless',
-        'Contexts without a leader',
+        'Number of contexts without a leader',
         contexts.filter(({ leader }) => leader === null)
       )
       yield count(
         'changes.pending',
-        'Contexts whose members are being changed',
+        'Number of contexts with a pending membership change',
         contexts.filter(({ changePending }) => changePending)
       )
       for (const { context, followers } of administration.replicas()) {
@@ -36,7 +36,7 @@ export function clusterMetrics(administration: Administration): MetricsSource {
 function* lag(context: string, follower: FollowerStatus): Generator<Measurement> {
   const { node, behindEntries, behindBytes, behindMs } = follower
   const tags = { context, node }
-  const what = 'that the member does not have yet'
+  const what = 'that the member has not replicated yet'
   yield gauge('myelin.replication.lag.entries', `Log entries ${what}`, behindEntries, tags)
   yield gauge('myelin.replication.lag.bytes', `Bytes ${what}`, behindBytes, tags, 'bytes')
   yield gauge(

@@ -2,7 +2,7 @@ import { hostname } from 'node:os'
 import type { Finding } from '../../src/cluster/index.js'
 import { exposuresOf, nodeIdentity, type Settings } from '../../src/kernel/index.js'
 
-/** What `myelin status`, health and the dashboard show about the security settings of this node. */
+/** Returns a health finding for each insecure setting of this node, as shown by `myelin status`, the health endpoint and the dashboard. */
 export function configurationFindings(settings: Settings, startedMs: number): Finding[] {
   return exposuresOf(settings).map(exposure => ({
     ...exposure,

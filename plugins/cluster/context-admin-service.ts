@@ -14,7 +14,7 @@ import { groupMessage } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
-/** io.axoniq.axonserver.grpc.admin.ContextAdminService; a change is answered when it is accepted. */
+/** Implements `io.axoniq.axonserver.grpc.admin.ContextAdminService`. A change completes as soon as it is accepted. */
 export function contextAdminService(administration: Administration): GrpcService {
   const updates = new ContextUpdates(administration)
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
@@ -47,7 +47,7 @@ export function contextAdminService(administration: Administration): GrpcService
           const { name } = decodeMessage(GetContextRequest, request)
           rights.check(name)
           const found = administration.contexts().find(({ context }) => context === name)
-          if (found === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${name}`)
+          if (found === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
           return contextMessage(administration, found)
         },
         about('AUTHENTICATED')

@@ -3,7 +3,7 @@ import { ContextUpdate, ContextUpdateType } from '../../src/wire/generated/admin
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../src/wire/index.js'
 
-/** Tells connected clients when contexts are created, changed or deleted. */
+/** Notifies subscribed clients when contexts are created, updated or deleted. */
 export class ContextUpdates {
   readonly #subscribers = new Set<Subscriber>()
 
@@ -15,7 +15,7 @@ export class ContextUpdates {
     })
   }
 
-  /** Sends only later changes, not the contexts that exist already. */
+  /** Subscribes a client to future changes. Existing contexts are not sent. */
   subscribe(call: StreamCall): StreamListener {
     const subscriber = new Subscriber(call, describeAll(this.administration))
     this.#subscribers.add(subscriber)
@@ -27,17 +27,20 @@ export class ContextUpdates {
     }
   }
 
-  /** Ends all subscriptions because the server stops. Clients subscribe again on other nodes. */
+  /** Completes all subscriptions at shutdown. Clients then resubscribe on other nodes. */
   end(): void {
     for (const subscriber of this.#subscribers) subscriber.end()
     this.#subscribers.clear()
   }
 }
 
-/** Remembers which contexts the client knows. A client that reads slowly gets the difference later; no updates are queued for it. */
+/**
+ * Tracks the contexts that one client has seen. Nothing is queued under backpressure; a slow client receives the difference once it has
+ * drained.
+ */
 class Subscriber {
   #isBehind = false
-  /** Contexts that the client knows, with their descriptions. */
+  /** The description of each context that the client has seen, by name. */
   #known: ReadonlyMap<string, string>
 
   constructor(
@@ -78,7 +81,7 @@ class Subscriber {
   }
 }
 
-/** Contexts by name, with the properties whose changes clients are told. The leader is not one of them. */
+/** Serialises each context's properties that trigger an update, by context name. A leader change does not trigger one. */
 function describeAll(administration: Administration): ReadonlyMap<string, string> {
   const describe = ({ replicationGroup, metaData, roles }: ContextDescription) =>
     JSON.stringify([replicationGroup, metaData, roles])

@@ -5,8 +5,8 @@ import { shortened } from './shortened.js'
 const ADMIN = '_admin'
 
 /**
- * Logs a warning when the number of primaries of a replication group becomes even, because the group can lose no more of them than with
- * one fewer. Only the leader of `_admin` logs it. Groups that were even at the start are not reported.
+ * Logs a warning when a replication group changes to an even number of primaries, which tolerates no more failures than one primary fewer.
+ * Only the leader of `_admin` logs it, and groups that were already even at startup are not reported.
  */
 export function warnOfEvenPrimaries(administration: Administration, log: Logger): void {
   let known = new Set(evenGroups(administration).map(({ name }) => name))
@@ -21,7 +21,7 @@ export function warnOfEvenPrimaries(administration: Administration, log: Logger)
       const names = added.filter(group => group.primaries === primaries).map(({ name }) => name)
       log.warn(
         { replicationGroup: shortened(names), primaries },
-        `an even number of primaries: a group of ${primaries} can lose no more of them than one of ${primaries - 1}`
+        `an even number of primaries: a group of ${primaries} tolerates no more failures than a group of ${primaries - 1}`
       )
     }
   })

@@ -23,13 +23,13 @@ export interface FormationOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly own: NodeDescription
-  /** The node was removed from a cluster, and waits until an operator registers it again. */
+  /** Whether the node was removed from a cluster and is waiting for an operator to register it again. */
   readonly hasLeft: boolean
   readonly wait: ClusterWait
   readonly applyTemplate: ClusterAdministration['applyTemplate']
 }
 
-/** Begins or joins a cluster as template or properties say, if the node has never been in one. Afterwards they have no effect. */
+/** Bootstraps or joins a cluster as the template or the properties specify. Does nothing if the node is, or has been, in a cluster. */
 export async function startFormation(
   administration: Administration,
   formation: FormationOptions
@@ -40,26 +40,26 @@ export async function startFormation(
   const isAlone = isDcb || settings.boolean(`${PREFIX}.standalone`)
   if (first !== undefined && isAlone)
     throw new Error(
-      `${PREFIX}.standalone${isDcb ? '-dcb' : ''} and ${PREFIX}.autocluster.first are both set: one makes a cluster of this node alone, the other joins it to others. Remove one of them`
+      `${PREFIX}.standalone${isDcb ? '-dcb' : ''} and ${PREFIX}.autocluster.first are both set, but a standalone node cannot join other nodes. Remove one of them`
     )
   guard.onDiscarded = () =>
     void startFormation(administration, formation).catch((error: unknown) =>
-      log.error({ reason: reasonOf(error) }, 'autocluster has failed: this node is in no cluster')
+      log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
     )
   if (administration.isInitialised) return
   if (hasLeft) {
-    log.info('this node was removed from its cluster; it joins one again when it is registered')
+    log.info('this node was removed from its cluster, and will not join one until it is registered again')
     return
   }
   const read = await findTemplate(formation)
   if (read !== undefined && isAlone)
     throw new Error(
-      `This node is to run standalone, and has a cluster template (${PREFIX}.clustertemplate.path). Remove one of the two`
+      `This node is configured as standalone, but also has a cluster template (${PREFIX}.clustertemplate.path). Remove one of them`
     )
   if (read !== undefined)
-    log.info('the cluster template forms the cluster; autocluster properties have no effect')
+    log.info('forming the cluster from the template; autocluster properties are ignored')
   if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
-  // The template in the log of `_admin` gives a node its roles, so it asks for no contexts.
+  // A node gets its roles from the template in the `_admin` log, so it does not request any contexts.
   const plan = read
     ? { first: read.first, contexts: [], found: () => formation.applyTemplate(read.template) }
     : first && {
@@ -68,7 +68,7 @@ export async function startFormation(
         dcbContexts: dcbContextsOf(settings)
       }
   if (!plan) return
-  wait.reason = 'The first attempt is not over yet'
+  wait.reason = 'The first attempt is still in progress'
   const options = {
     ...plan,
     own: { host: own.internalHost, port: own.internalPort },
@@ -84,9 +84,9 @@ export async function startFormation(
       wait.reason = reason
     }
   }
-  // The start does not wait for this: other nodes may start later, or their names may resolve only once this node answers.
+  // Do not block startup: other nodes may start later, and their names may not resolve until this node is ready.
   autocluster(options).catch((error: unknown) =>
-    log.error({ reason: reasonOf(error) }, 'autocluster has failed: this node is in no cluster')
+    log.error({ reason: reasonOf(error) }, 'autocluster failed; this node is not in a cluster')
   )
 }
 
@@ -94,7 +94,10 @@ function addressOf(text: string): PeerAddress {
   return { host: text, port: INTERNAL_PORT, ...parseAddress(text) }
 }
 
-/** Undefined: there is no template. An operator who expects one is told so. Throws for a faulty one. */
+/**
+ * Reads the cluster template, and throws if it is invalid. Returns undefined if there is none, with a warning if the operator seems to
+ * expect one.
+ */
 async function findTemplate({
   settings,
   fs,
@@ -107,8 +110,8 @@ async function findTemplate({
   const exists = await fs.exists(file)
   const found = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
   if (found !== undefined || (!exists && !settings.isSet(property))) return found
-  const reason = exists ? `has no key ${PREFIX}.cluster-template` : 'does not exist'
-  wait.unusedTemplate = `The cluster template ${file} is not applied, because it ${reason}. Correct that and start again, or form the cluster in another way (docs/operations.md)`
+  const reason = exists ? `does not contain the key ${PREFIX}.cluster-template` : 'does not exist'
+  wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/operations.md)`
   log.warn(wait.unusedTemplate)
   return undefined
 }
@@ -123,7 +126,7 @@ async function readText(fs: FileSystem, path: string): Promise<string> {
   }
 }
 
-/** `autocluster.dcb` is true for all contexts, false for none, or a list of some. */
+/** Returns the contexts to create as DCB contexts. `autocluster.dcb` is `true` for all, `false` for none, or a list of names. */
 function dcbContextsOf(settings: Settings): readonly string[] {
   const contexts = settings.list(`${PREFIX}.autocluster.contexts`)
   const given = settings.list(`${PREFIX}.autocluster.dcb`)
@@ -132,6 +135,6 @@ function dcbContextsOf(settings: Settings): readonly string[] {
   const unknown = given.find(name => !contexts.includes(name))
   if (unknown === undefined) return given
   throw new Error(
-    `${PREFIX}.autocluster.dcb names ${unknown}, which is not in ${PREFIX}.autocluster.contexts. Give it true, false, or some of those contexts`
+    `${PREFIX}.autocluster.dcb lists ${unknown}, which is not in ${PREFIX}.autocluster.contexts. Set it to true, false, or a subset of those contexts`
   )
 }

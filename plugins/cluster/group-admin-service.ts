@@ -15,7 +15,7 @@ import { groupMessage, roleName } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 
-/** io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService; a change is answered when it is accepted. */
+/** Implements `io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService`. A change completes as soon as it is accepted. */
 export function groupAdminService(administration: Administration): GrpcService {
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
     changeMethod(`${SERVICE}/${method}`, operation, run)
@@ -52,7 +52,7 @@ export function groupAdminService(administration: Administration): GrpcService {
           const { name } = decodeMessage(GetReplicationGroupRequest, request)
           const group = administration.groups().find(group => group.name === name)
           if (group === undefined)
-            throw new ServerError('AXONIQ-2108', `There is no replication group ${name}`)
+            throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
           return encodeMessage(ReplicationGroupOverview, groupMessage(administration, group))
         },
         about('LIST_REPLICATION_GROUPS')

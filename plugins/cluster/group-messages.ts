@@ -2,7 +2,7 @@ import type { Administration, GroupInfo } from '../../src/cluster/index.js'
 import { type ReplicationGroupOverview, Role } from '../../src/wire/generated/admin.js'
 import { ServerError } from '../../src/wire/index.js'
 
-/** Names of the roles, by their numbers in the protocol. */
+/** Role names, by their protobuf enum value. */
 const ROLES: ReadonlyMap<Role, string> = new Map([
   [Role.ROLE_PRIMARY, 'PRIMARY'],
   [Role.ROLE_ACTIVE_BACKUP, 'ACTIVE_BACKUP'],
@@ -11,14 +11,14 @@ const ROLES: ReadonlyMap<Role, string> = new Map([
   [Role.ROLE_SECONDARY, 'SECONDARY']
 ])
 
+/** Returns the name of a protobuf role. Throws AXONIQ-2510 if the value is unknown. */
 export function roleName(role: Role): string {
   const name = ROLES.get(role)
-  if (name === undefined)
-    throw new ServerError('AXONIQ-2510', `There is no role with the number ${role} here`)
+  if (name === undefined) throw new ServerError('AXONIQ-2510', `Unknown role number ${role}`)
   return name
 }
 
-/** A replication group as the admin services return it. The address of a member is the one for other nodes. */
+/** Converts a replication group to its protobuf message. Members are listed with their internal addresses. */
 export function groupMessage(administration: Administration, group: GroupInfo): ReplicationGroupOverview {
   const nodes = new Map(administration.nodes().map(node => [node.name, node]))
   return {

@@ -8,14 +8,14 @@ import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
 import { shortened } from './shortened.js'
 
 const LOOK_MS = 1000
-/** Shorter problems are not logged: an election takes less than the first time, and the restart of a node less than the second. */
+/** Problems that last less than this are not logged. The thresholds exceed a normal election and a normal node restart, respectively. */
 const PATIENCE_MS = { broken: 3000, degraded: 10_000 }
-/** While nothing can be stored in a context, that is logged again after this time. */
+/** The interval at which a broken context is logged again. */
 const REPEAT_MS = 60_000
 
-/** Logs what the verdict finds, every change of a leader, and when events can be stored again; always with the names of the contexts. */
+/** Logs health findings, leader changes and recoveries, each with the names of the affected contexts. */
 export class HealthLog {
-  /** By context that stores nothing: since when, and when that was logged last. */
+  /** For each broken context, when the problem started and when it was last logged. */
   readonly #broken = new Map<string, { readonly since: number; toldMs: number }>()
   #degraded: ReadonlySet<string> = new Set()
   #leaders: ReadonlyMap<string, string | null> = new Map()
@@ -68,10 +68,10 @@ export class HealthLog {
     const sinceMs = Math.min(...ended.map(([, { since }]) => since))
     const seconds = Math.round((this.clock.now() - sinceMs) / 1000)
     const contexts = shortened(ended.map(([name]) => name))
-    this.log.info({ contexts, afterSeconds: seconds }, 'events can be stored again')
+    this.log.info({ contexts, afterSeconds: seconds }, 'appends are possible again')
   }
 
-  /** One line for all contexts with the same change: a node may lead a thousand. */
+  /** Logs one line for all contexts with the same leader change, because a node may lead a thousand contexts. */
   #tellLeaders(contexts: readonly ContextDescription[]): void {
     const changes = new Map<string, string[]>()
     for (const { context, leader } of contexts) {
@@ -87,7 +87,7 @@ export class HealthLog {
       const [before, leader] = JSON.parse(change) as (string | null)[]
       const contexts = shortened(names)
       if (leader === null)
-        this.log.warn({ contexts, before }, 'no leader: nothing can be stored until there is a new one')
+        this.log.warn({ contexts, before }, 'no leader: appends are blocked until a new one is elected')
       else this.log.info({ contexts, leader, ...(before !== null && { before }) }, 'new leader')
     }
   }

@@ -60,7 +60,7 @@ import { scrubMetrics } from './scrub-metrics.js'
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
 
-/** This node's part in a cluster: its contexts, the other nodes, and the interface for operators to change them. */
+/** Runs this node as a member of a cluster: its contexts, its peers, and the administration API for changing them. */
 export default definePlugin({
   name: 'cluster',
   version: '1.0.0',

@@ -2,7 +2,7 @@ import { GetLicenseResponse } from '../../src/wire/generated/license.js'
 import { type GrpcService, unaryMethod } from '../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../src/wire/index.js'
 
-/** Tells clients that ask that all features are there. The text is no signed document. */
+/** Implements `LicenseService`, reporting that all features are available. The returned text is not a signed licence. */
 export function licenseService(): GrpcService {
   const licenseContent = '# This server needs no license, and nothing expires.\nedition=Enterprise\n'
   return {

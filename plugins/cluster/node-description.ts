@@ -3,7 +3,10 @@ import type { Services, Settings } from '../../src/kernel/index.js'
 import { MessagingToken } from '../../src/messaging/index.js'
 import { LogStorage } from '../../src/storage/index.js'
 
-/** Describes this node for other nodes and clients. Ports that the system chooses, and the disk, are known only after the start. */
+/**
+ * Returns a function that describes this node to peers and clients. Dynamically assigned ports and the disk identity are known only after
+ * startup.
+ */
 export function nodeDescription(services: Services, settings: Settings): () => NodeDescription {
   const tags = Object.fromEntries(settings.map('axoniq.axonserver.tags'))
   return () => {

@@ -2,7 +2,7 @@ import type { Administration } from '../../src/cluster/index.js'
 import type { Logger } from '../../src/kernel/index.js'
 import { contextBudget, fileDescriptorLimit } from '../../src/wire/index.js'
 
-/** Warns once when this node stores more contexts than its limit of open files is certain to allow. */
+/** Logs a single warning once this node stores more contexts than its open-file limit safely allows. */
 export function warnOfOpenFiles(
   administration: Pick<Administration, 'onChange'>,
   countContexts: () => number,
@@ -14,7 +14,7 @@ export function warnOfOpenFiles(
     hasWarned = true
     log.warn(
       { contexts: countContexts(), openFilesMax: fileDescriptorLimit() },
-      'this node may run out of open files, because each context keeps one open: raise the limit (ulimit -n, LimitNOFILE) to 65536'
+      'this node may run out of open files, because each context keeps one open; raise the limit (ulimit -n, LimitNOFILE) to 65536'
     )
   }
   administration.onChange(look)

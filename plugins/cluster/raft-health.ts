@@ -2,8 +2,8 @@ import { type Administration, type FollowerStatus, LATE_MS } from '../../src/clu
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /**
- * Component `raft` of /actuator/health: the leader of each replication group and context, which test harnesses wait for. On the leader,
- * it also shows how far the other members are behind.
+ * Creates the `raft` component of /actuator/health. It lists the leader of each replication group and context, which test harnesses wait
+ * for. On a leader, it also shows the replication lag of the other members.
  */
 export function raftHealth(administration: Administration): HealthCheck {
   return {
@@ -31,6 +31,6 @@ export function raftHealth(administration: Administration): HealthCheck {
 function statusOf(follower: FollowerStatus): string {
   const { isAnswering, behindEntries, behindBytes, behindMs } = follower
   const behind = `${behindEntries} entries, ${behindBytes} bytes and ${Math.round(behindMs / 1000)} s behind`
-  if (!isAnswering) return behindEntries === 0 ? 'does not answer' : `does not answer, ${behind}`
+  if (!isAnswering) return behindEntries === 0 ? 'not responding' : `not responding, ${behind}`
   return behindMs < LATE_MS ? 'up to date' : behind
 }

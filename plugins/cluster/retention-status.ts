@@ -1,7 +1,7 @@
 import type { Cluster } from '../../src/cluster/index.js'
 import { counter, gauge, type HealthCheck, type MetricsSource } from '../../src/kernel/index.js'
 
-/** Component `retention` of /actuator/health. */
+/** Creates the `retention` component of /actuator/health. */
 export function retentionHealth({ retention }: Cluster): HealthCheck {
   return {
     name: 'retention',
@@ -18,13 +18,19 @@ export function retentionHealth({ retention }: Cluster): HealthCheck {
   }
 }
 
+/** Creates the metrics for tiered storage and deletion by age. */
 export function retentionMetrics({ retention }: Cluster): MetricsSource {
   const prefix = 'myelin.retention'
   return {
     *measurements() {
       for (const { context, firstToken, offloadedBytes, tombstones, problem } of retention.status()) {
         const tags = { context }
-        yield gauge(`${prefix}.deleted`, 'Events that were deleted for good', firstToken, tags)
+        yield gauge(
+          `${prefix}.deleted`,
+          'Number of events that have been permanently deleted',
+          firstToken,
+          tags
+        )
         yield counter(
           `${prefix}.tombstones`,
           'Tombstones written for the tags and names of deleted events',
@@ -33,22 +39,26 @@ export function retentionMetrics({ retention }: Cluster): MetricsSource {
         )
         yield gauge(
           `${prefix}.dropped`,
-          'Segments that are read from other nodes',
+          'Total size of the offloaded segments',
           offloadedBytes,
           tags,
           'bytes'
         )
         yield gauge(
           `${prefix}.problem`,
-          '1 while health names a problem',
+          '1 if the retention health check reports a problem, otherwise 0',
           Number(problem !== undefined),
           tags
         )
       }
       const { bytes, active, failures } = retention.reads.stats
-      yield counter(`${prefix}.read.bytes`, 'Bytes of old events that were read from other nodes', bytes)
-      yield gauge(`${prefix}.read.active`, 'Reads that wait for another node', active)
-      yield counter(`${prefix}.read.failures`, 'Reads that no other node has answered in time', failures)
+      yield counter(`${prefix}.read.bytes`, 'Bytes of offloaded events read from other nodes', bytes)
+      yield gauge(
+        `${prefix}.read.active`,
+        'Reads of offloaded events currently waiting for another node',
+        active
+      )
+      yield counter(`${prefix}.read.failures`, 'Reads of offloaded events that timed out', failures)
     }
   }
 }

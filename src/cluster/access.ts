@@ -11,7 +11,7 @@ import {
 import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 
-/** The applications and users of the cluster. */
+/** Manages the cluster's applications and users through the `_admin` log. */
 export class ClusterAccess implements AccessAdministration {
   constructor(
     private readonly cluster: Pick<Cluster, 'admin' | 'changes'>,
@@ -24,7 +24,7 @@ export class ClusterAccess implements AccessAdministration {
 
   async saveApplication({ token, ...application }: SaveApplicationRequest): Promise<string> {
     if (token === undefined || token === '') {
-      // The application may exist although this node does not know it yet. A new token would lock it out.
+      // Try an update first: the application may exist without this node knowing yet, and a new token would lock it out.
       const isThere = await this.#change(application)
       if (isThere) return ''
     }
@@ -57,7 +57,7 @@ export class ClusterAccess implements AccessAdministration {
     this.cluster.admin.onAccessChange(listener)
   }
 
-  /** Changes an application and keeps its token. False: there is no such application. */
+  /** Updates an application without changing its token. Returns false if the application does not exist. */
   async #change(application: Omit<SaveApplicationRequest, 'token'>): Promise<boolean> {
     try {
       await this.#send({ kind: 'saveApplication', application })

@@ -5,7 +5,7 @@ import type { JoinRequest } from './membership/joiner.js'
 import type { NodeInfo } from './metadata/node-info.js'
 import type { NodeAndRole } from './metadata/records.js'
 
-/** Roles of a node in a replication group. */
+/** The roles that a node can have in a replication group. */
 export const NODE_ROLES = [
   'PRIMARY',
   'MESSAGING_ONLY',
@@ -14,29 +14,31 @@ export const NODE_ROLES = [
   'SECONDARY'
 ] as const
 
-/** A change that was accepted, and is not carried out everywhere yet. */
+/** The status of a membership change that has been accepted but has not yet taken effect everywhere. */
 export interface PendingChange {
   readonly changePending: boolean
-  /** Milliseconds since the epoch; 0 when nothing is pending. */
+  /** When the change was accepted, in milliseconds since the epoch, or 0 if none is pending. */
   readonly pendingSince: number
-  /** Text for operators: what the change waits for, and for which node. */
+  /** Describes what the change is waiting for, and on which node. */
   readonly waitsFor?: string | undefined
 }
 
+/** A replication group, as reported to operators. */
 export interface GroupInfo extends PendingChange {
   readonly name: string
-  /** Name of the leader's node. */
+  /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
   /** The desired roles. */
   readonly roles: readonly NodeAndRole[]
   readonly contexts: readonly string[]
 }
 
+/** A context, as reported to operators. */
 export interface ContextDescription extends PendingChange {
   readonly context: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>
-  /** Present for a DCB context. */
+  /** Set for a DCB context. */
   readonly dcbContext?: true
   readonly leader: string | null
   readonly roles: readonly NodeAndRole[]
@@ -44,73 +46,75 @@ export interface ContextDescription extends PendingChange {
 
 export interface CreateContext {
   readonly context: string
-  /** The group of the context, which is created with `roles` if it does not exist. Absent: a group with the name of the context. */
+  /** The context's replication group, which is created with `roles` if it does not exist. Defaults to the name of the context. */
   readonly replicationGroup?: string | undefined
-  /** Members of a new group. Absent: the primaries of `_admin`, as primaries. */
+  /** The members of a new group. Defaults to the primaries of `_admin`. */
   readonly roles?: readonly NodeAndRole[] | undefined
   readonly metaData?: Readonly<Record<string, string>> | undefined
   readonly dcbContext?: boolean
 }
 
 export interface Removal {
-  /** The nodes keep their files, and take them up again if the context or the node comes back. */
+  /** Whether the nodes keep their event files, and reuse them if the context is recreated or the node is added again. */
   readonly preserveEventStore: boolean
 }
 
 /**
- * How operators read and change the cluster, on any node. Every change is an entry in the log of `_admin`, and any node of `_admin`
- * takes it. It resolves when it is accepted, and rejects with a `ServerError` (docs/errors.md) when nothing has changed, or with
- * AXONIQ-10003 when that is not known. AXONIQ-7000 means that the change is committed, and this node has yet to carry it out.
- * The lists never wait for other nodes.
+ * The operator API for inspecting and changing the cluster. Every change is an entry in the `_admin` log, and can be submitted to any
+ * member of `_admin`. A change resolves once it is committed. If it rejects with a `ServerError` (docs/errors.md), nothing was changed,
+ * with two exceptions: AXONIQ-10003 means that the outcome is unknown, and AXONIQ-7000 that the change is committed but has not yet taken
+ * effect on this node. The read methods use local state and never wait for other nodes.
  */
 export interface Administration {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
-  /** Random name that the cluster got when it was founded; undefined while this node is in none. */
+  /** The random id assigned to the cluster at bootstrap, or undefined if this node is not in a cluster. */
   readonly cluster: string | undefined
-  /** False: this node has neither founded a cluster nor joined one. */
+  /** Whether this node has bootstrapped or joined a cluster. */
   readonly isInitialised: boolean
-  /** This node is a member of `_admin`. */
+  /** Whether this node is a member of `_admin`. */
   readonly isAdminNode: boolean
-  /** This node was started without its journal, and does not have all its roles again yet. */
+  /** Whether this node started without its journal and has not yet regained all its roles. */
   readonly isRejoining: boolean
 
-  /** Founds a cluster with these contexts, of which `dcbContexts` are DCB contexts; this node leads them. Repeating it changes nothing. */
+  /** Bootstraps a single-node cluster with these contexts. Those also listed in `dcbContexts` are DCB contexts. Idempotent. */
   initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
-  /** Lets this node join a cluster. Resolves when it is admitted. */
+  /** Joins this node to a cluster. Resolves once it has been admitted. */
   join(request: JoinRequest): Promise<void>
   /** Removes a node from every group, and then from the cluster. */
   removeNode(name: string): Promise<void>
 
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void>
-  /** Deletes the group and its contexts. */
+  /** Deletes a replication group and its contexts. */
   deleteGroup(name: string, removal?: Removal): Promise<void>
-  /** Adds a node to a group, or changes its role there. */
+  /** Adds a node to a group, or changes its role. */
   setMember(group: string, member: NodeAndRole): Promise<void>
   removeMember(group: string, node: string, removal?: Removal): Promise<void>
 
-  /** If the name has a preserved event store, the context begins with it. */
+  /** Creates a context. If a preserved event store with the same name exists, the context is initialised from it. */
   createContext(request: CreateContext): Promise<void>
-  /** Makes it a DCB context, for good. Each node then indexes its events in the background. Repeating it changes nothing. */
+  /** Irreversibly converts a context to a DCB context. Each node then indexes the events in the background. Idempotent. */
   convertContext(name: string): Promise<void>
-  /** Adds to the properties of a context, or changes them. */
+  /** Sets the given properties of a context, and leaves the others unchanged. */
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void>
   deleteContext(name: string, removal?: Removal): Promise<void>
-  /** Removes all events and snapshots; handlers stay connected. */
+  /** Deletes all events and snapshots of a context. Handlers stay connected. */
   purgeContext(name: string): Promise<void>
 
-  /** Contains this node even before it is in a cluster. */
+  /** Returns the nodes of the cluster, or just this node if it is not in a cluster. */
   nodes(): readonly NodeInfo[]
   groups(): readonly GroupInfo[]
   contexts(): readonly ContextDescription[]
-  /** Every context that has a log on this node. */
+  /** Returns the status of every replica on this node. */
   replicas(): readonly ReplicaStatus[]
-  /** Whether all is well. `isVisible`: the contexts that it may name; all unless given. */
+  /** Returns the cluster's health report. If `isVisible` is given, the report mentions only the contexts that it accepts. */
   health(isVisible?: (context: string) => boolean): HealthReport
-  /** Called after the lists may have changed, but not for a new leader of a context. */
+  /**
+   * Registers a listener that is called when nodes, groups or contexts may have changed. It is not called when a context changes leader.
+   */
   onChange(listener: () => void): void
 
-  /** Hands the leadership of a context over, to the best primary unless one is named. Resolves with the name of the new leader's node. */
+  /** Transfers the leadership of a context to `node`, or to the best primary. Resolves with the name of the new leader's node. */
   transferLeadership(context: string, node?: string): Promise<string>
 }
 

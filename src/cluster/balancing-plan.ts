@@ -3,7 +3,7 @@ import { ServerError } from '../wire/index.js'
 import type { Cluster } from './cluster.js'
 import type { ContextRecord } from './metadata/records.js'
 
-/** The balanced processors are part of the record of their context, and its leader balances them. */
+/** Creates a `BalancingPlan` that stores the balanced event processors in their context's record. The context's leader balances them. */
 export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
   const includes = (processor: ProcessorIdentity) => {
     const record = cluster.admin.metadata.find(processor.context)
@@ -15,11 +15,12 @@ export function balancingPlan(cluster: Cluster, node: string): BalancingPlan {
       cluster.admin.metadata.contexts
         .filter(({ balanced, group }) => balanced !== undefined && cluster.reports.leaderOf(group) === node)
         .flatMap(balancedIn),
-    // Applications send their strategy at every start, to whichever node they use. So any node takes it, and only a difference is stored.
+    // Clients send their strategy on every start, to whichever node they connect to. So any node accepts it, and stores it only if it has
+    // changed.
     set: async (processor, isBalanced) => {
       const { context, name, tokenStoreIdentifier } = processor
       if (cluster.admin.metadata.find(context) === undefined)
-        throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
+        throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
       if (includes(processor) === isBalanced) return
       await cluster.changes.send({
         kind: 'balanceProcessor',

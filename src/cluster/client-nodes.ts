@@ -2,13 +2,13 @@ import type { ClientNode, MessagingPeers } from '../messaging/index.js'
 import type { Cluster } from './cluster.js'
 import type { NodeDescription } from './metadata/records.js'
 
-/** Tells messaging which nodes the clients of each context may connect to. */
+/** Provides the messaging layer with the nodes that the clients of each context may connect to. */
 export function clientNodes(cluster: Cluster, describe: () => NodeDescription): MessagingPeers {
   return {
     contexts: () => {
       const { metadata } = cluster.admin
       const own = nodeOf(describe(), true)
-      // Without records, this is the only node. With records, a renamed node has its old name there until the new one is recorded.
+      // Without node records, this is the only node. With them, a renamed node is listed under its old name until the new one is recorded.
       if (metadata.nodes.length === 0) return new Map(metadata.contexts.map(({ name }) => [name, [own]]))
       const connected = new Set(cluster.connected())
       const nodes = new Map(metadata.nodes.map(node => [node.name, nodeOf(node, connected.has(node.name))]))

@@ -28,15 +28,18 @@ export interface ClusterAdministrationOptions {
   readonly randomId: () => string
   readonly clock: Clock
   readonly wait?: Readonly<ClusterWait>
-  /** Warnings about the configuration of this node, which every health report includes. */
+  /** Warnings about this node's configuration, which are included in every health report. */
   readonly warnings?: HealthReport['findings']
-  /** For the commands in remedies. Absent: plain HTTP. */
+  /** The scheme and context path for the commands that remedies suggest. Defaults to plain HTTP. */
   readonly http?: HttpEndpoint
 }
 
-/** Carries out what operators ask for, over any interface. */
+/** Implements `Administration` on top of a `Cluster`, for the gRPC, HTTP and dashboard front ends. */
 export class ClusterAdministration implements Administration {
-  /** Runs one `initialise` or `join` at a time. Otherwise commands, `standalone` and `autocluster` could begin two clusters. */
+  /**
+   * Serialises `initialise` and `join`. Otherwise an operator command, `standalone` and `autocluster` could race and bootstrap two
+   * clusters.
+   */
   readonly #initialisation = new Mutex()
   readonly #health = new HealthEvaluator()
 
@@ -74,7 +77,7 @@ export class ClusterAdministration implements Administration {
         if (this.#hasFounded()) return
         throw new ServerError(
           'AXONIQ-2306',
-          'This node has joined the cluster of another one. Create contexts there with register-context'
+          'This node has already joined a cluster. To create contexts in it, use "myelin register-context"'
         )
       }
       await admin.found()
@@ -89,7 +92,7 @@ export class ClusterAdministration implements Administration {
     })
   }
 
-  /** Founds a cluster as the template says. Changes nothing on a node that is in a cluster. */
+  /** Bootstraps a cluster from a template. Does nothing if this node is already in a cluster. */
   applyTemplate(template: ClusterTemplate): Promise<void> {
     return this.#initialisation.run(async () => {
       if (this.isInitialised) return
@@ -190,7 +193,7 @@ export class ClusterAdministration implements Administration {
     })
   }
 
-  /** A node outside `_admin` lists only the contexts of which it is a member. */
+  /** Returns the contexts. A node outside `_admin` lists only those that it is a member of. */
   contexts(): ContextDescription[] {
     const { metadata } = this.options.cluster.admin
     return this.#shownContexts().map(context => {
@@ -224,9 +227,9 @@ export class ClusterAdministration implements Administration {
   async transferLeadership(context: string, node?: string): Promise<string> {
     const { metadata } = this.options.cluster.admin
     const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
-    if (record === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
+    if (record === undefined) throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
     if (node !== undefined && !metadata.groupOf(record).members.some(member => member.node === node)) {
-      throw new ServerError('AXONIQ-2307', `${node} is no member of context ${context}`)
+      throw new ServerError('AXONIQ-2307', `${node} is not a member of context ${context}`)
     }
     return this.options.cluster.transferLeadership(record, node)
   }
@@ -253,10 +256,12 @@ export class ClusterAdministration implements Administration {
     return this.isAdminNode ? all : all.filter(context => this.#isMember(context))
   }
 
-  /** Makes a change for an operator. Only nodes of `_admin` take it, so that access to other nodes is not enough to change anything. */
+  /**
+   * Submits an operator's change. Only members of `_admin` accept changes, so access to any other node is not enough to alter the cluster.
+   */
   async #ask(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
-    // Not a rule of the metadata, because its log may have any values from earlier versions.
+    // Validate here rather than in the state machine, because the log may contain arbitrary values written by earlier releases.
     if ('metaData' in change) {
       const stored =
         change.kind === 'updateContext' ? this.options.cluster.admin.metadata.find(change.name) : undefined
@@ -270,7 +275,7 @@ export class ClusterAdministration implements Administration {
     if (failure !== undefined)
       throw new ServerError(
         'AXONIQ-7000',
-        `The change is committed, so do not repeat it. But ${this.node} could not carry it out yet, and keeps trying: ${failure.reason}`
+        `The change is committed, so do not repeat it. However, ${this.node} has failed to apply it and keeps retrying: ${failure.reason}`
       )
   }
 
@@ -278,7 +283,7 @@ export class ClusterAdministration implements Administration {
     if (!this.isInitialised)
       throw new ServerError(
         'AXONIQ-1400',
-        'This node is in no cluster yet: initialise it first (myelin init-cluster, or POST /v1/context/init), or let it join one (myelin register-node)'
+        'This node is not in a cluster yet. Initialise one (myelin init-cluster, or POST /v1/context/init), or join an existing one (myelin register-node)'
       )
     if (!this.isAdminNode) throw this.#notHere()
   }
@@ -288,7 +293,7 @@ export class ClusterAdministration implements Administration {
     const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
     return new ServerError(
       'AXONIQ-1100',
-      `${this.node} is no node of ${ADMIN_CONTEXT}, which takes all changes of the configuration. Ask ${admins.join(' or ') || 'another node'}`
+      `${this.node} is not a member of ${ADMIN_CONTEXT}, so it cannot change the cluster configuration. Send the request to ${admins.join(' or ') || 'another node'}`
     )
   }
 
@@ -296,7 +301,7 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.changes.send(change)
   }
 
-  /** Repeating the command on the node that began the cluster succeeds. */
+  /** Returns whether this node bootstrapped the cluster, in which case repeating `initialise` succeeds. */
   #hasFounded(): boolean {
     const { record } = this.options.cluster
     return record === undefined || record.member === 1
@@ -306,7 +311,7 @@ export class ClusterAdministration implements Administration {
     return this.options.cluster.reports.leaderOf(group) ?? null
   }
 
-  /** A group without contexts has no log, and so no leader. Scripts wait for a leader before they create a context, so this names one. */
+  /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before they create a context. */
   #firstPrimary({ members }: GroupRecord): string | null {
     const connected = [this.options.cluster.record?.name, ...this.options.cluster.connected()]
     const found = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))
@@ -331,7 +336,7 @@ export class ClusterAdministration implements Administration {
   }
 }
 
-/** The field is left out unless it is set, so that plain removals work beside older nodes. */
+/** Omits `preserve` unless it is set, so that ordinary removals still work in a cluster with older nodes. */
 function preserving(removal: Removal | undefined): { preserve?: true } {
   return removal?.preserveEventStore ? { preserve: true } : {}
 }

@@ -8,8 +8,9 @@ import type { NodeDescription } from './metadata/records.js'
 import type { ChangeSchema } from './metadata/schema.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
 
+/** The dependencies and settings of a `Cluster`. */
 export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | 'secondaryTimeoutMs'> {
-  /** Describes this node as it was started. Ports that the system chooses are known only after the start. */
+  /** Returns this node's current description. Ports assigned by the operating system are known only after startup. */
   readonly describe: () => NodeDescription
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
@@ -35,25 +36,25 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   >
   readonly calls: NodeCalls
   readonly link: PeerLink
-  /** Drops the handlers of a context that this node does not serve any more; `isElsewhere`: other nodes serve it. */
+  /** Disconnects the clients of a context that this node no longer serves. `isElsewhere` says whether other nodes still serve it. */
   readonly messaging: { closeContext(name: string, isElsewhere: boolean): void }
   readonly clock: Clock
   readonly log: Logger
-  /** The changes of the configuration that this node knows; absent: those of this version. */
+  /** The metadata changes that this node supports. Defaults to `CHANGE_SCHEMA`. */
   readonly schema?: ChangeSchema | undefined
-  /** Gives a new cluster its name. */
+  /** Generates the id of a new cluster. */
   readonly randomId: () => string
-  /** Rejects where the name of the host cannot be resolved. */
+  /** Resolves a host name, and rejects if the lookup fails. */
   readonly resolve: (host: string) => Promise<unknown>
-  /** replication.wait-for-leader-timeout */
+  /** The value of `replication.wait-for-leader-timeout`. */
   readonly waitForLeaderMs: number
   readonly backupsTakeMessages: boolean
-  /** The properties let this node begin or join a cluster without a command. */
+  /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
   readonly markers: Markers
-  /** Ends the process. */
+  /** Terminates the process with a fatal error. */
   readonly end: (reason: string, error: unknown) => void
-  /** Name of a cluster whose majority is lost for good, and which this node is to continue alone. */
+  /** The id of a cluster that has permanently lost its quorum, and that this node should recover as the sole survivor. */
   readonly continueAlone?: string | undefined
 }

@@ -11,7 +11,10 @@ import { Startup } from './startup.js'
 
 const POLL_MS = 1000
 
-/** This node's part in a cluster of one or more nodes. It runs the life cycle of the components: start, changes, departure and stop. */
+/**
+ * This node's participation in a cluster of one or more nodes. Drives the components through startup, metadata changes, removal and
+ * shutdown.
+ */
 export class Cluster {
   readonly admin: Components['admin']
   readonly changes: Components['changes']
@@ -24,7 +27,7 @@ export class Cluster {
   readonly founding: Components['founding']
   readonly quarantine: Components['quarantine']
   readonly quorumRecovery: Components['quorumRecovery']
-  /** Everything that other nodes may call on this one. */
+  /** All RPCs that other nodes can call on this node. */
   readonly service: NodeService
   readonly survey: Components['survey']
   readonly replicas: Components['replication']
@@ -32,7 +35,7 @@ export class Cluster {
   readonly #startup: Startup
   readonly #timer: Timer
   readonly #listeners = new Set<() => void>()
-  /** Contexts whose clients may connect to this node. */
+  /** The contexts whose clients may connect to this node. */
   #served: ReadonlySet<string> = new Set()
   #isLeaving = false
   #isStopped = false
@@ -75,7 +78,7 @@ export class Cluster {
     })
     options.consensus.subscribe({
       removed: group => void (group === ADMIN_GROUP ? this.#leave() : components.local.reconcile()),
-      // Listeners look at all contexts, so they must not be called for the election of each one.
+      // Listeners scan all contexts, so calling them for every context's election would be quadratic.
       leaderChanged: group => {
         if (group === ADMIN_GROUP) this.#notify()
       }
@@ -83,12 +86,12 @@ export class Cluster {
     this.#timer = options.clock.every(POLL_MS, () => this.#poll())
   }
 
-  /** The record of this node in the metadata. */
+  /** This node's record in the cluster metadata. */
   get record(): NodeRecord | undefined {
     return this.#components.ownRecord.current
   }
 
-  /** Defined if this node knows that there are two clusters, one of which counts a node of the other as its member. */
+  /** Describes a split brain, if this node has detected one: two clusters, one of which lists a node of the other as a member. */
   get split(): SplitFacts | undefined {
     const { rival, isSuspended } = this.founding
     const { rivals } = this.#components.fence
@@ -98,12 +101,12 @@ export class Cluster {
     return { rivals: rival === undefined ? [] : [rival], strays: [this.router.node], suspendedCluster }
   }
 
-  /** Brings the node back to where it stopped: the metadata first, then every replica that it has. */
+  /** Recovers the node's state from disk: first the metadata, then every local replica. */
   open(): Promise<void> {
     return this.#startup.open()
   }
 
-  /** Names of the nodes that this one has a connection to. */
+  /** Returns the names of the nodes that this node is connected to. */
   connected(): string[] {
     return this.options.link
       .peers()
@@ -111,12 +114,12 @@ export class Cluster {
       .map(({ node }) => node)
   }
 
-  /** The actual members of a group, if this node has a replica. */
+  /** Returns the actual members of a group, or undefined if this node has no replica of it. */
   membersOf(group: number): readonly Member[] | undefined {
     return this.options.consensus.membershipOf(group)?.members
   }
 
-  /** Hands the leadership of a context over, wherever it is led. Resolves with the name of the new leader's node. */
+  /** Transfers the leadership of a context, whichever node holds it. Resolves with the name of the new leader's node. */
   transferLeadership(record: ContextRecord, to?: string): Promise<string> {
     const { reports, rpc, router } = this.#components
     return transferLeadership(record, to, {
@@ -132,14 +135,14 @@ export class Cluster {
     this.#listeners.add(listener)
   }
 
-  /** Stops all timers. The event store stays open, and the plugin closes it. */
+  /** Stops all timers. The event store stays open; the plugin closes it. */
   stop(): void {
     this.#isStopped = true
     this.#timer.cancel()
     for (const component of this.#components.running) component.stop()
   }
 
-  /** Carries a committed change out on this node, also if another node has proposed it. */
+  /** Reconciles this node with a committed metadata change, whichever node proposed it. */
   async #changed(): Promise<void> {
     this.#components.topology.update()
     this.#serve()
@@ -148,7 +151,7 @@ export class Cluster {
     this.#notify()
   }
 
-  /** Makes the metadata known to the network, to clients and to listeners. */
+  /** Publishes the current metadata to the peer network, the clients and the listeners. */
   #publish(): void {
     this.#components.topology.update()
     this.#serve()
@@ -159,7 +162,7 @@ export class Cluster {
     for (const listener of this.#listeners) listener()
   }
 
-  /** Disconnects the clients of contexts that this node does not serve any more, so that they connect to other nodes. */
+  /** Disconnects the clients of contexts that this node no longer serves, so that they reconnect to other nodes. */
   #serve(): void {
     const { metadata } = this.admin
     const isAlone = metadata.nodes.length === 0
@@ -180,7 +183,7 @@ export class Cluster {
     if (membershipState?.kind === 'leaving' && this.options.eventStore.checkpointer.isStarted)
       void this.#leave()
     const isJoining = membershipState?.kind === 'joining'
-    // After the loss of the journal, the removal of its old id does not mean that this node was removed.
+    // After a journal loss, the removal of the node's old member id does not mean that the node itself was removed.
     if (
       isJournalLost ||
       this.#isLeaving ||
@@ -189,9 +192,9 @@ export class Cluster {
     )
       return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
-    // The leader disconnects a node as soon as the metadata forgets it, which may be before the group can tell it of its removal.
+    // The leader disconnects a node as soon as its record is deleted, which may be before Raft has notified the node of its removal.
     if (metadata.hasRemoved(this.router.node, ownId)) void this.#leave()
-    // A member that was removed while it was disconnected, or before it had received the metadata, has to ask.
+    // A member that was removed while disconnected, or before it received the metadata, is never notified and has to poll.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
       void removals.has(ADMIN_GROUP, ownId, this.connected()).then(isGone => {
         if (isGone && this.admin.ownId === ownId) void this.#leave()
@@ -199,7 +202,7 @@ export class Cluster {
     } else if (hasLeader && !isJoining) ownRecord.update()
   }
 
-  /** Gives up the cluster and all replicas. Unless it is to be `asNew`, the node joins a cluster again only when an operator registers it. */
+  /** Leaves the cluster and removes all replicas. Unless `asNew` is set, the node then waits for an operator to register it again. */
   async #leave({ asNew = false } = {}): Promise<void> {
     if (this.#isLeaving) return
     this.#isLeaving = true
@@ -209,7 +212,7 @@ export class Cluster {
     if (!asNew && !isRetry)
       log.warn(
         { name: this.router.node },
-        'this node was removed from its cluster: it has no contexts any more. Register it again to use it (myelin register-node)'
+        'this node was removed from its cluster and no longer has any contexts; to use it again, run "myelin register-node"'
       )
     try {
       await this.admin.leave(() => local.removeAll(), { asNew })
@@ -217,7 +220,7 @@ export class Cluster {
       this.#publish()
       if (this.admin.membershipState === undefined) this.founding.onDiscarded()
     } catch (error) {
-      if (!isRetry) log.error({ error }, 'this node could not give up all its replicas yet, and keeps trying')
+      if (!isRetry) log.error({ error }, 'failed to remove all replicas from this node; retrying')
     } finally {
       this.#isLeaving = false
     }

@@ -35,11 +35,11 @@ import { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type FailingChange } from './rpc/protocol.js'
 import { Retention } from './tiering/retention.js'
 
-/** What the components need from the node's life cycle, which `Cluster` runs. */
+/** The life-cycle callbacks that `Cluster` provides to its components. */
 export interface LifeCycle {
-  /** Names of the nodes that this one has a connection to. */
+  /** Returns the names of the nodes that this node is connected to. */
   readonly connected: () => readonly string[]
-  /** Carries out a committed change of the metadata. */
+  /** Reconciles this node with a committed metadata change. */
   readonly changed: () => Promise<void>
   readonly leave: (options?: { readonly asNew: boolean }) => Promise<void>
   readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
@@ -48,16 +48,19 @@ export interface LifeCycle {
 
 export type Components = Readonly<ReturnType<typeof createComponents>>
 
-/** A report lists at most this many failing changes. They mostly have one cause. */
+/** The maximum number of failures in a node report. They usually share a single cause. */
 const FAILING_MAX = 20
 
-/** Keeps every replica that an I/O error has stopped: the status would take the others for lost, and advise quorum-loss recovery. */
+/**
+ * Truncates the list of failures, but retains every storage failure. Otherwise the health report would consider the omitted replicas lost,
+ * and recommend quorum-loss recovery.
+ */
 function abridge(failing: readonly FailingChange[]): FailingChange[] {
   const changes = failing.filter(({ work }) => work !== 'storage')
   return [...failing.filter(({ work }) => work === 'storage'), ...changes.slice(0, FAILING_MAX)]
 }
 
-/** Who knows whom in the cluster code of one node. A component gets those that are made before it, and callbacks for the others. */
+/** Creates and wires the cluster components of one node. Each receives the components created before it, and callbacks for later ones. */
 export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) {
   const { eventStore, consensus, link } = options
   const { connected, isStopped } = lifeCycle
@@ -65,7 +68,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const rpc = new RpcClient(options.calls, options.clock)
   const isConnected = (other: string) => connected().includes(other)
 
-  // The metadata, and how it is changed.
+  // The cluster metadata and its write path.
   const admin: AdminGroup = new AdminGroup({
     ...options,
     schema: options.schema ?? CHANGE_SCHEMA,
@@ -102,7 +105,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const relocation: Relocation = new Relocation({ ...common, changes, changed: () => topology.update() })
   const topology = new Topology({ ...common, relocation })
   const ownRecord = new OwnRecord({ ...common, changes, isMoving: () => relocation.isMoving })
-  // Without its journal, this node must not act as the member that the metadata still names.
+  // A node that has lost its journal must not act as the member that the metadata still lists.
   const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
   const joiner = new Joiner({
     ...common,
@@ -132,7 +135,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     stopGroup: group => consensus.stop(group),
     resignGroup: async group => {
       await consensus.resign(group)
-      // The I/O error may have come between the checkpoint of a received state and the reset of the log.
+      // The I/O error may have struck after a received snapshot was checkpointed but before the log was reset.
       const newest = eventStore.checkpointer.newest(group)
       if (newest !== undefined) consensus.checkpointed(group, newest.position)
     },
@@ -158,7 +161,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   })
   const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
 
-  // Work on the groups.
+  // Background work on the groups.
   const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.damage })
   const retention: Retention = new Retention(common)
   const repair: ClusterRepair = new ClusterRepair({
@@ -194,7 +197,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     reports,
     formsByItself
   })
-  /** Everything with a timer. */
+  /** The components that have timers to stop. */
   const running = [
     rejoiner,
     reconciler,

@@ -12,12 +12,12 @@ import type { NodeReports } from './routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from './rpc/protocol.js'
 
 export interface ClusterServiceOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
   readonly attester: Attester
   readonly changes: MetadataWriter
-  /** Resolves when this node has applied all committed changes of the metadata. */
+  /** Resolves when this node has applied all committed metadata changes. */
   readonly caughtUp: () => Promise<unknown>
   readonly stores: StoreAnswers
   readonly reports: NodeReports
@@ -31,7 +31,7 @@ export interface ClusterServiceOptions {
 /** Implements the methods of `ClusterRpc`. */
 export function clusterService(options: ClusterServiceOptions): NodeService {
   const { admin, changes, caughtUp, reports, consensus, clock, log } = options
-  const refusals = new RefusalLog(log, clock, 'a node that wants to join is refused')
+  const refusals = new RefusalLog(log, clock, "rejected a node's request to join")
   const isForming = () =>
     !admin.metadata.initialised &&
     (!admin.isOpen ||
@@ -76,8 +76,9 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
 }
 
 /**
- * True if the member was removed, or will never be added. A node that is removed and added again at once may wait under its first id,
- * which the group never had. Ids grow and a node has one member in a group, so a later id of the same node proves it.
+ * Returns whether a member has been removed or will never be added. A node that is removed and immediately added again may still be waiting
+ * under its first id, which the group never had. Ids only increase and a node has at most one member per group, so a higher id on the same
+ * node proves that the first is obsolete.
  */
 function isGone(membership: Membership | undefined, member: number, node: string): boolean {
   const { members = [], removed = [] } = membership ?? {}

@@ -10,15 +10,15 @@ export interface StartupOptions extends ClusterOptions {
   readonly components: Components
   /** Finishes leaving the cluster. */
   readonly leave: () => Promise<void>
-  /** Called when the metadata is loaded and the replicas are open. */
+  /** Called once the metadata is loaded and the replicas are open. */
   readonly opened: () => void
 }
 
-/** Opens the groups of a node in a safe order: at its start, and again when it continues its cluster alone. */
+/** Opens a node's Raft groups in a safe order, at startup and again during quorum-loss recovery. */
 export class Startup {
   constructor(private readonly options: StartupOptions) {}
 
-  /** Brings the node back to where it stopped: the metadata first, then every replica that it has. */
+  /** Recovers the node's state from disk: first the metadata, then every local replica. */
   async open(): Promise<void> {
     const { eventStore, markers, continueAlone: named, clock, log } = this.options
     const cluster = clusterAt((await eventStore.open()).get(ADMIN_GROUP))
@@ -31,11 +31,17 @@ export class Startup {
     await eventStore.quarantine
       .adoptSetAside()
       .catch((error: unknown) =>
-        log.warn({ error }, 'files that an earlier release has set aside stay where they are')
+        log.warn(
+          { error },
+          'failed to quarantine files that an earlier release set aside; leaving them in place'
+        )
       )
   }
 
-  /** Closes all groups, and opens them as a start with `myelin.cluster.continue-alone` does. After a crash, the marker leads there too. */
+  /**
+   * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. A marker file makes the next
+   * startup resume this after a crash.
+   */
   async reopenAlone(order: SurvivorOrder): Promise<void> {
     const { eventStore, consensus, markers, randomId, end } = this.options
     const { admin, topology, fence, rejoiner, local } = this.options.components
@@ -45,7 +51,7 @@ export class Startup {
     if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < admin.appliedIndex)
       throw new ServerError(
         'AXONIQ-9100',
-        'Nothing was changed, because this node cannot store its state now: see its log'
+        'Nothing was changed, because this node failed to write a checkpoint. See its log for the cause'
       )
     try {
       await markers.set('continuing', lost)
@@ -59,12 +65,12 @@ export class Startup {
       admin.closed()
       await this.#openGroups(logs, lost, order)
     } catch (error) {
-      end('quorum-loss recovery has failed; it resumes at the next start', error)
+      end('quorum-loss recovery failed; it resumes at the next start', error)
       throw error
     }
   }
 
-  /** `lost`: the id of a cluster that this node is to continue alone, because of `order`. */
+  /** Opens all groups. If `lost` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `order`. */
   async #openGroups(
     logs: readonly OpenedGroup[],
     lost: string | undefined,
@@ -89,7 +95,7 @@ export class Startup {
     if (metadata.cluster !== undefined)
       log.info(
         { cluster: admin.metadata.cluster, nodes: metadata.nodes.length },
-        'this node belongs to a cluster'
+        'this node is a member of a cluster'
       )
     if (admin.isJournalLost) rejoiner.start(position!)
     eventStore.checkpointer.startTimer()
@@ -98,7 +104,7 @@ export class Startup {
     await eventStore.integrity.start()
   }
 
-  /** Resolves with the position of the checkpoint of `_admin` from which the log was replayed. */
+  /** Opens `_admin`, and resolves with the position of the checkpoint from which its log was replayed. */
   async #openMetadata(
     logs: readonly OpenedGroup[],
     lost: string | undefined,
@@ -114,7 +120,8 @@ export class Startup {
     const newId = randomId()
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
     const oldId = clusterAt(checkpoint)
-    // Before any group runs: otherwise a survivor would tell the nodes of the old cluster that they are removed, and they would obey.
+    // Switch ids before any group runs. Otherwise a survivor would notify the old cluster's nodes that they were removed, and they would
+    // leave.
     link.setCluster(isSurvivor ? newId : oldId)
     const position = checkpoint?.position
     const isLost = position !== undefined && consensus.recoveredLog.isLost(ADMIN_GROUP, position)
@@ -124,7 +131,8 @@ export class Startup {
       isLost
     )
     if (isSurvivor) {
-      // Before the contexts open, which may take minutes: a change or a crash until then would connect this node to the old cluster again.
+      // Persist the new id before opening the contexts, which can take minutes. A change or crash in that time would reconnect to the old
+      // cluster.
       await renameCluster(admin, { cluster: newId, node, checkpointer, order }, log)
       await checkpointer.run()
       if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await markers.remove('continuing', lost)

@@ -5,26 +5,26 @@ import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
 import { urlOf } from './node-url.js'
 import type { Finding } from './report.js'
 
-/** The events of a context that some replica has corrupt. */
+/** How many intact replicas remain of a context's corrupt events. */
 export interface IntactCount {
-  /** The members with corrupt events. */
+  /** The nodes whose replicas have corrupt events. */
   readonly nodes: readonly string[]
-  /** The lowest number of intact replicas that any of these events has on the nodes that answer. */
+  /** The lowest number of intact, reachable replicas of any corrupt event. */
   readonly intact: number
-  /** The events that have only so many. */
+  /** The events that have only that many intact replicas. */
   readonly ranges: readonly TokenRange[]
-  /** The replicas that the context should have. */
+  /** The number of replicas that the context should have. */
   readonly desired: number
 }
 
 const MANUAL = 'see "Corruption" in docs/operations.md'
 
-/** Undefined when no replica is known to be corrupt. */
+/** Counts the intact replicas of a context's corrupt events. Returns undefined if no replica is known to be corrupt. */
 export function countIntact({ members }: ContextFacts): IntactCount | undefined {
   const replicas = members.filter(isReplica)
   const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)
   if (affected.length === 0) return undefined
-  // Element n holds the events that are intact on exactly n of the replicas so far.
+  // `byCount[n]` holds the events that are intact on exactly n of the replicas examined so far.
   let byCount = [joinRanges(affected.flatMap(({ corrupt }) => corrupt!.ranges))]
   for (const replica of replicas.filter(canBeRead)) {
     const lacking: TokenRange[] = [...(replica.corrupt?.ranges ?? []), [0, replica.offloadedBefore ?? 0]]
@@ -43,7 +43,7 @@ export function countIntact({ members }: ContextFacts): IntactCount | undefined 
   }
 }
 
-/** The texts of a finding of kind `corruptEvents` or `eventsUnreadable`. It is about one context. */
+/** Describes a `corruptEvents` or `eventsUnreadable` finding, which always concerns a single context. */
 export function corruptionTexts(
   name: string,
   facts: ClusterFacts
@@ -56,18 +56,18 @@ export function corruptionTexts(
   const missing = context.members.filter(({ corrupt }) => corrupt?.isMissing).map(({ node }) => node)
   const others = nodes.filter(node => !missing.includes(node))
   const details = [
-    ...(others.length > 0 ? [`The files of ${formatList(others)} are corrupt`] : []),
-    ...(missing.length > 0 ? [`Event files of ${formatList(missing)} are missing`] : []),
+    ...(others.length > 0 ? [`Event files on ${formatList(others)} are corrupt`] : []),
+    ...(missing.length > 0 ? [`Event files on ${formatList(missing)} are missing`] : []),
     ...(closed.length > 0 ? [`The context is closed on ${formatList(closed)} until they are repaired`] : []),
-    ...(problem === undefined ? [] : [`The last repair has failed: ${problem}`])
+    ...(problem === undefined ? [] : [`The last repair attempt failed: ${problem}`])
   ]
   if (intact > 0)
     return {
       title: `${events}: ${intact} of ${desired} replicas are intact`,
       meaning: details.join('. '),
-      remedy: `Wait: the nodes repair their files from the intact replicas. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
+      remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
     }
-  // A member that is empty, or still waits for these very events, has nothing to give.
+  // A member that is empty, or is still waiting for these same events, cannot supply them.
   const away = context.members.filter(
     member =>
       isReplica(member) && !canBeRead(member) && (member.state === 'silent' || member.state === 'stopped')
@@ -79,36 +79,40 @@ export function corruptionTexts(
   const command = `myelin repair -c ${name}${server}`
   return {
     title: `${events}: no replica is intact`,
-    meaning: [...details, ...(closed.length > 0 ? [] : ['Reads of these events fail; all others work'])].join(
-      '. '
-    ),
+    meaning: [
+      ...details,
+      ...(closed.length > 0 ? [] : ['Reads of these events fail; other reads are not affected'])
+    ].join('. '),
     remedy:
       away.length > 0
-        ? `Bring ${formatList(away.map(({ node }) => node))} back, which may have them intact. Otherwise ${MANUAL}`
-        : `Repair them from a backup, or from the old directory of another node: ${command} --from FOLDER. If there is none, give ${supplied ? 'up those that no folder has' : 'them up'}: ${command} --accept-loss`
+        ? `Bring ${formatList(away.map(({ node }) => node))} back online, because the events may be intact there. Otherwise ${MANUAL}`
+        : `Repair the events from a backup, or from another node's old directory: ${command} --from DIRECTORY. If there is no such source, accept the loss${supplied ? ' of those that no directory has' : ''}: ${command} --accept-loss`
   }
 }
 
-/** A closed replica follows no log, so it may wait for content that the others have transformed or deleted since. */
+/**
+ * Advises replacing a closed replica that cannot be repaired. It does not follow the log, so it may be waiting for content that the other
+ * members have since transformed or deleted.
+ */
 function replacementAdvice({ context, leader, members }: ContextFacts): string {
   const stuck = members.find(({ corrupt }) => corrupt?.isClosed && corrupt.problem !== undefined)
   if (stuck === undefined || leader === null) return ''
   const target = `-c ${context} -n ${stuck.node}`
-  return `. If the repair keeps failing on ${stuck.node} while all members answer, they have transformed or deleted these events. Then replace that replica: myelin delete-node-from-context ${target}, and myelin add-node-to-context ${target} -r ${stuck.role}`
+  return `. If the repair keeps failing on ${stuck.node} although all members are reachable, the others have transformed or deleted these events. In that case, replace the replica: myelin delete-node-from-context ${target}, then myelin add-node-to-context ${target} -r ${stuck.role}`
 }
 
 function describeSupply({ node, corrupt }: MemberFacts, unreadable: readonly TokenRange[]): string {
   const { folders, ranges } = corrupt!.supply!
   const lacking = subtractRanges(unreadable, ranges)
-  const has = `Tokens ${formatRanges(ranges)} are in ${formatList(folders)} on ${node}`
-  return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not` : ''}. Leave that in place: --accept-loss takes them from there`
+  const has = `Tokens ${formatRanges(ranges)} are available in ${formatList(folders)} on ${node}`
+  return `${has}${lacking.length > 0 ? `; ${formatRanges(lacking)} are not` : ''}. Leave those files in place, because --accept-loss recovers the events from them`
 }
 
 function isReplica({ role }: MemberFacts): boolean {
   return role !== 'MESSAGING_ONLY'
 }
 
-/** A replica that corruption keeps closed still gives its records to the others. */
+/** Returns whether a replica can serve as a repair source. One that is closed because of corruption still can. */
 function canBeRead({ state, corrupt }: MemberFacts): boolean {
   return corrupt !== undefined || state === 'works' || state === 'late' || state === 'full'
 }

@@ -3,12 +3,12 @@ import { isCorruption, type Problem, problemsOf } from './problems.js'
 import type { HealthReport } from './report.js'
 import { type Subject, textsOf } from './texts.js'
 
-/** Makes the health report from the facts, and remembers since when there is each problem. */
+/** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
 export class HealthEvaluator {
-  /** In milliseconds since the epoch, by the key of the problem. */
+  /** When each problem was first seen, in milliseconds since the epoch, by problem key. */
   #sinceMs: ReadonlyMap<string, number> = new Map()
 
-  /** `isVisible`: the contexts that the health report may name. */
+  /** Returns the health report. It mentions only the contexts that `isVisible` accepts. */
   evaluate(
     facts: ClusterFacts,
     nowMs: number,
@@ -22,12 +22,14 @@ export class HealthEvaluator {
   }
 }
 
-/** While nothing can be stored in a context, the reason may change: first there is no leader, then nodes turn out to be missing. */
+/**
+ * Identifies a problem over time. An outage keeps its key even if its cause changes, for example from "no leader" to "nodes unreachable".
+ */
 function keyOf({ kind, severity, context, nodes }: Problem): string {
   return JSON.stringify(severity === 'broken' ? [severity, context] : [kind, context, nodes])
 }
 
-/** Problems with the same cause in several contexts are one finding. */
+/** Builds the report, merging problems that have the same cause in several contexts into one finding. */
 function reportOn(
   problems: readonly Problem[],
   facts: ClusterFacts,
@@ -54,7 +56,7 @@ function reportOn(
     return { kind, severity, contexts, nodes, since, ...textsOf(subject, facts) }
   })
   const broken = findings.filter(({ severity }) => severity === 'broken')
-  // What is broken names the missing nodes already.
+  // Omit degraded findings about nodes that a broken finding already names.
   const named = new Set(broken.flatMap(({ kind, nodes }) => (isCorruption(kind) ? [] : nodes)))
   const degraded = findings.filter(
     ({ kind, severity, nodes }) =>

@@ -2,94 +2,99 @@ import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
 import type { CorruptionReport, FailingChange, HeldStore } from '../rpc/protocol.js'
 
-/** What a node knows of its cluster. The health report depends on nothing else. */
+/** One node's view of its cluster. This is the only input to the health report. */
 export interface ClusterFacts {
-  /** Name of the node that knows this. */
+  /** The name of the observing node. */
   readonly node: string
-  /** Why this node, which is to enter a cluster by itself, is in none yet. */
+  /** Why this node has not joined its cluster yet, if it is configured to join automatically. */
   readonly notJoined?: string | undefined
   readonly split?: SplitFacts | undefined
   readonly nodes: readonly NodeFacts[]
   readonly contexts: readonly ContextFacts[]
-  /** `_admin`, which a node outside it does not have among `contexts`. It decides which remedies can work. */
+  /** The state of `_admin`, which determines the remedies that can work. On a node outside `_admin`, it is not listed in `contexts`. */
   readonly admin?: ContextFacts | undefined
   readonly http?: HttpEndpoint | undefined
 }
 
-/** How operators reach this node, apart from host and port. Remedies assume the same of all nodes. */
+/** The parts of this node's HTTP URL other than host and port. Remedies assume that they are the same on all nodes. */
 export interface HttpEndpoint {
   readonly scheme: 'http' | 'https'
-  /** Empty, or a path with a leading slash. */
+  /** Either empty, or a path with a leading slash. */
   readonly contextPath: string
 }
 
+/** A split brain: two clusters that both claim the same node. */
 export interface SplitFacts {
-  /** The nodes that are known to be in the other cluster. May be empty after a restart. */
+  /** The nodes known to be in the other cluster. May be empty after a restart. */
   readonly rivals: readonly string[]
-  /** The nodes that one cluster counts as its members, and that are in the other. */
+  /** The nodes that one cluster lists as members but that belong to the other. */
   readonly strays: readonly string[]
-  /** The id of this node's cluster, if it refuses appends because of the split. */
+  /** The id of this node's cluster, if it is rejecting appends because of the split brain. */
   readonly suspendedCluster: string | undefined
 }
 
+/** The observed state of a node. */
 export interface NodeFacts extends NodeInfo {
-  /** The node runs, and is in no cluster: it has lost its data. */
+  /** Whether the node is running but is not in a cluster, which means that it has lost its data. */
   readonly isEmpty: boolean
   readonly failing?: readonly FailingChange[]
-  /** Why its scrub does not vouch for its data. */
+  /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
 }
 
+/** The observed state of a context and its members. */
 export interface ContextFacts {
   readonly context: string
-  /** Name of the leader's node. */
+  /** The name of the leader's node, or null if there is no leader. */
   readonly leader: string | null
-  /** Primaries among the members that are in force. */
+  /** The number of primaries among the actual members. */
   readonly primaries: number
-  /** Active backups that have to confirm every append. */
+  /** The number of active backups that must acknowledge every append. */
   readonly backupsNeeded: number
-  /** Every replica that answers lacks events that were offloaded. */
+  /** Whether every reachable replica is missing some offloaded events. */
   readonly lacksOldEvents?: boolean
-  /** Why the leader does not delete expired events, and what to do. */
+  /** Why deletion by age is suspended, and what to do about it. */
   readonly deletionSuspended?: string | undefined
-  /** The desired members, and those that are still to leave. */
+  /** The desired members, plus the primaries that are still being removed. */
   readonly members: readonly MemberFacts[]
-  /** What the nodes report, also those that only follow `_admin`. */
+  /** The forks reported by any node, including nodes that only replicate `_admin`. */
   readonly forks?: readonly ForkFacts[]
-  /** Replicas whose applied state differs from the leader's, and the log index at which they noticed it. */
+  /** The replicas whose applied state has diverged from the leader's, and the log index at which each noticed. */
   readonly differingStates?: readonly { readonly node: string; readonly index: number }[]
 }
 
+/** A fork in a context's history, as reported by `node`. */
 export interface ForkFacts extends Fork {
   readonly node: string
-  /** The peer has been removed, emptied or restored since, so the fork may be gone. */
+  /** Whether the peer has since been removed, wiped or restored, so that the fork may no longer exist. */
   readonly isOutdated: boolean
 }
 
+/** The observed state of one member of a context. */
 export interface MemberFacts {
   readonly node: string
   readonly role: string
   readonly state: MemberState
   readonly held?: HeldStore | undefined
   readonly corrupt?: CorruptionReport | undefined
-  /** An I/O error has stopped the replica. */
+  /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
-  /** The member may have left the events before this token to a SECONDARY. */
+  /** The token below which the member may have offloaded events to a SECONDARY. */
   readonly offloadedBefore?: number | undefined
 }
 
 export type MemberState =
-  /** Takes part. */
+  /** The member is participating normally. */
   | 'works'
-  /** Takes part, and is far behind. */
+  /** The member is participating, but is far behind the leader. */
   | 'late'
-  /** Stores nothing more, because its disk is full. */
+  /** The member rejects writes because its disk is full. */
   | 'full'
-  /** Its node is connected, and its replica does not follow the leader. */
+  /** The node is connected, but its replica is not following the leader. */
   | 'stopped'
-  /** Not in force yet: it still fetches the events. */
+  /** The member is still receiving the events, so its role is not in effect yet. */
   | 'incomplete'
-  /** Its node runs without its data. */
+  /** The node is running without its data. */
   | 'empty'
-  /** Its node does not answer. */
+  /** The node is unreachable. */
   | 'silent'

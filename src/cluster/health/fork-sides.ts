@@ -1,24 +1,25 @@
 import type { ContextFacts, ForkFacts } from './facts.js'
 
-/** The members that are known to share a history. */
+/** One side of a fork: the members that are known to share a history. */
 export interface Side {
   readonly nodes: readonly string[]
-  /** Its primaries that answer, stopped or not, can elect a leader. */
+  /** Whether this side's reachable primaries, including stopped ones, could elect a leader. */
   readonly hasQuorum: boolean
 }
 
+/** The two sides of a forked context. */
 export interface Sides {
-  /** Sorted by node, so that all nodes give the same advice. Never empty. */
+  /** The reported forks, sorted by node so that all nodes give the same advice. Never empty. */
   readonly forks: readonly ForkFacts[]
-  /** Nodes whose replicas have stopped for a history that their peer no longer has. The sides mean nothing until they have restarted. */
+  /** The nodes whose replicas stopped over a history that their peer no longer has. The sides are meaningless until these nodes restart. */
   readonly outdated: readonly string[]
-  /** The side of the node that reports the first fork. */
+  /** The side of the node that reported the first fork. */
   readonly own: Side
-  /** The side of its peer. */
+  /** The side of that node's peer. */
   readonly other: Side
 }
 
-/** Divides the members of a context by the forks that they report, assuming two histories. Undefined: none is reported. */
+/** Partitions a context's members by the forks that they report, assuming two histories. Returns undefined if no fork is reported. */
 export function sidesOf({
   forks: reported = [],
   members,
@@ -36,7 +37,8 @@ export function sidesOf({
     if (!isOwn.has(node)) isOwn.set(node, isOwn.get(peer) !== true)
     if (!isOwn.has(peer)) isOwn.set(peer, !isOwn.get(node))
   }
-  // A member that follows a leader has compared its history with the leader's. Without a leader, the side of the others is unknown.
+  // A member that follows the leader has verified that it shares the leader's history. Without a leader, the remaining members' side is
+  // unknown.
   if (leader !== null) {
     const isLeadersOwn = isOwn.get(leader) ?? false
     for (const { node, role, state } of members) {

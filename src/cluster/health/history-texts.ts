@@ -9,18 +9,19 @@ import type { Finding } from './report.js'
 
 type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
+/** The node and contexts that a finding about diverging histories concerns. */
 export interface HistorySubject {
   readonly node: string
   readonly contexts: readonly string[]
-  /** The command that lets an empty node join again through a member. */
+  /** Returns the command that rejoins an empty node through an existing member. */
   readonly registration: (node: string, through: string) => string
 }
 
 const FORKED_HISTORY = 'see "A forked history" in docs/recovery.md'
-/** More contexts than this would bury the remedy. The log of the node has the heads of all. */
+/** Listing more contexts than this would bury the remedy. The node's log has the positions for all of them. */
 const HEADS_MAX = 3
 
-/** The texts for contexts in which the same members have contradicting histories. */
+/** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
 export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
   const contexts = named(subject.contexts, facts)
   const { forks, outdated, own, other } = sidesOf(contexts[0]!)!
@@ -28,8 +29,8 @@ export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
     const names = formatList(outdated)
     const peers = formatList([...new Set(forks.filter(fork => fork.isOutdated).map(({ peer }) => peer))])
     return {
-      title: forkTitle(contexts, `has stopped on ${names} at a fork that may be gone`),
-      meaning: `The other history was that of ${peers}, whose replica has been removed, emptied or restored since. A stopped replica compares its history again only when its node starts`,
+      title: forkTitle(contexts, `has stopped on ${names} because of a fork that may no longer exist`),
+      meaning: `The conflicting history was on ${peers}, whose replica has since been removed, wiped or restored. A stopped replica compares histories again only when its node restarts`,
       remedy: `Restart ${names}, and keep ${outdated.length === 1 ? 'its' : 'their'} data, which may be the only copy of acknowledged events`
     }
   }
@@ -37,25 +38,25 @@ export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
   const sides = other.hasQuorum ? ([other, own] as const) : ([own, other] as const)
   const [first, second] = sides.map(({ nodes }) => formatList(nodes))
   const quorum = sides[0].hasQuorum
-    ? `The history of ${first} has a quorum of the primaries, and that of ${second} has none`
+    ? `The history on ${first} has a quorum of the primaries; the history on ${second} does not`
     : 'Neither history is known to have a quorum of the primaries'
   const stopped = forks.filter(({ kind }) => kind === 'diverged').map(fork => fork.node)
   const effect =
     stopped.length === 0
       ? 'The two sides do not vote for each other, so there is no leader'
-      : `These replicas have stopped on ${formatList(stopped)}, and their files are kept`
+      : `The replicas on ${formatList(stopped)} have stopped, and their files are retained`
   const absent = contexts[0]!.members
     .filter(({ role, state }) => role === 'PRIMARY' && state === 'silent')
     .map(member => member.node)
   const opening =
     sides[0].hasQuorum || absent.length === 0
-      ? 'Delete nothing, and choose'
-      : `Delete nothing. Start ${formatList(absent)} if you can, which may give one side a quorum. Otherwise choose`
+      ? 'Do not delete anything. Choose'
+      : `Do not delete anything. Start ${formatList(absent)} if possible, which may give one side a quorum. Otherwise choose`
   const choices = [keeping(sides[0], sides[1], subject, facts), keeping(sides[1], sides[0], subject, facts)]
   return {
     title: forkTitle(contexts, `has forked between ${node} and ${peer}`),
     meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${headsOf(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
-    remedy: `${opening} one history (${FORKED_HISTORY}). ${choices.join('. ')}`
+    remedy: `${opening} which history to keep (${FORKED_HISTORY}). ${choices.join('. ')}`
   }
 }
 
@@ -66,20 +67,20 @@ function forkTitle(contexts: readonly ContextFacts[], predicate: string): string
   const history = `history of ${namesOf(contexts)} ${predicate}`
   if (down.length === 0) return `The ${history}`
   return stores.length === 0
-    ? `Nodes, contexts and users cannot be changed: the ${history}`
-    : `Nothing can be stored in ${namesOf(stores)}: the ${history}`
+    ? `Changes to nodes, contexts and users are blocked: the ${history}`
+    : `Appends to ${namesOf(stores)} are blocked: the ${history}`
 }
 
-/** The steps that end with the history of `kept` on all members. */
+/** Describes the steps that leave all members with the history of `winner`. */
 function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, facts: ClusterFacts): string {
-  const goal = `To keep that of ${formatList(kept.nodes)}`
+  const goal = `To keep the history on ${formatList(kept.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
-  // A node that does not answer may have been emptied, and then the other side has the only replicas.
+  // An unreachable node may have been wiped, in which case the other side has the only replicas.
   const away = kept.nodes.filter(node => !isConnected(node))
   const survivor = facts.nodes.find(({ name }) => kept.nodes.includes(name) && isConnected(name))
-  if (survivor === undefined) return `${goal}: start ${formatList(away)}, and read the status again`
+  if (survivor === undefined) return `${goal}: start ${formatList(away)}, and check the status again`
   if (!kept.hasQuorum)
-    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${urlOf(survivor, facts)}", then start the others empty and register them. This keeps only the data of ${survivor.name}, in all contexts`
+    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${urlOf(survivor, facts)}", then start the other nodes empty and register them. In every context, only the data on ${survivor.name} survives`
   const names = formatList(dropped.nodes)
   const [its, it] = dropped.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
   const stopped = kept.nodes.filter(node =>
@@ -87,7 +88,7 @@ function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, fa
   )
   const steps = [
     ...(facts.contexts.some(context => needsAnyOf(dropped.nodes, context))
-      ? [`add primaries on other nodes to each context that has no quorum without ${names}`]
+      ? [`add primaries on other nodes to every context that would lose its quorum without ${names}`]
       : []),
     `stop ${names}`,
     `move ${its} directories aside and keep them`,
@@ -95,7 +96,7 @@ function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, fa
     `start ${names} empty`
   ]
   const commands = dropped.nodes.map(node => registration(node, survivor.name))
-  return `${goal}: ${steps.join(', ')}, and let ${it} join again: ${commands.join('; ')}`
+  return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
 }
 
 function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFacts): boolean {
@@ -103,16 +104,16 @@ function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFac
   return count > 0 && 2 * count >= primaries
 }
 
-/** The texts for a node that has lost entries that it had acknowledged. The group still has them. */
+/** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
 export function rollbackTexts({ node, contexts }: HistorySubject, facts: ClusterFacts): Texts {
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
-    meaning: `It was restored from an older copy, so it may also have forgotten its votes. ${headsOf(forksOf(node, contexts, facts))}. These replicas have stopped on ${node}`,
-    remedy: `Stop ${node}, move only its journal away, and start it: it keeps its events, and joins again as a new member`
+    meaning: `It was restored from an older copy, so it may also have lost its votes. ${headsOf(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
+    remedy: `Stop ${node}, move only its journal away, and start it again. It will keep its events and rejoin as a new member`
   }
 }
 
-/** The texts for a node whose applied state differs from the leader's, although their logs are equal. */
+/** Describes a `stateDiffers` finding: a node's applied state differs from the leader's, although their logs are identical. */
 export function stateTexts({ node, contexts }: HistorySubject, facts: ClusterFacts): Texts {
   const positions = named(contexts, facts)
     .slice(0, HEADS_MAX)
@@ -122,9 +123,9 @@ export function stateTexts({ node, contexts }: HistorySubject, facts: ClusterFac
     })
   return {
     title: `The state of ${formatList(contexts)} on ${node} differs from the leader's`,
-    meaning: `The replicas have applied the same log with different results, so they may give different answers. On ${node}, ${positions.join('; ')}`,
+    meaning: `The replicas applied the same log with different results, so they may return different responses. On ${node}, ${positions.join('; ')}`,
     remedy:
-      'Keep all data, report this as a bug, and replace the replica that differs from the majority: see "Replicas whose states differ" in docs/recovery.md'
+      'Keep all data, report this as a bug, and replace the replica that differs from the majority (see "Replicas whose states differ" in docs/recovery.md)'
   }
 }
 

@@ -1,12 +1,13 @@
-/** Length of a log at one moment. */
+/** The size of a log at one point in time. */
 export interface LogLength {
   readonly atMs: number
-  /** Index of the last entry. */
+  /** The index of the last entry. */
   readonly last: number
-  /** Bytes written until then. */
+  /** The total number of bytes written so far. */
   readonly bytes: number
 }
 
+/** How far a member is behind its leader, in entries, bytes and milliseconds. */
 export interface Lag {
   readonly entries: number
   readonly bytes: number
@@ -16,21 +17,21 @@ export interface Lag {
 const SAMPLES_MAX = 256
 
 /**
- * Remembers how a log has grown, so that a member's last index tells how many bytes and how much time it is behind. Older
- * samples are further apart.
+ * Samples a log's growth, so that a member's match index can be converted into a lag in bytes and time. Older samples are spaced further
+ * apart.
  */
 export class LagHistory {
   readonly #samples: LogLength[] = []
 
   record(sample: LogLength): void {
     const samples = this.#samples
-    // If nothing was written for a while, only the first and the last sample of that time matter.
+    // For a period without writes, only the first and last samples matter.
     if (samples.at(-1)?.last === sample.last && samples.at(-2)?.last === sample.last) samples.pop()
     samples.push(sample)
     if (samples.length > SAMPLES_MAX) samples.splice(this.#mostNeedless(sample.atMs), 1)
   }
 
-  /** Index of the sample to drop: the one whose neighbours are closest together in relation to its age. */
+  /** Returns the index of the sample to evict: the one whose neighbours are closest together relative to its age. */
   #mostNeedless(nowMs: number): number {
     const samples = this.#samples
     let found = 1
@@ -44,7 +45,7 @@ export class LagHistory {
     return found
   }
 
-  /** Lag of a member that has the entries up to `match`, when the log has the length of `now`. */
+  /** Estimates the lag of a member that has the entries up to index `match`, given the log's current size. */
   lag(match: number, now: LogLength): Lag {
     if (match >= now.last) return { entries: 0, bytes: 0, ms: 0 }
     const samples = [...this.#samples, now]

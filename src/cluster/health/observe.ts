@@ -6,8 +6,9 @@ import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
 import type { ClusterFacts, ContextFacts, ForkFacts, HttpEndpoint, MemberState, SplitFacts } from './facts.js'
 
+/** The local state from which the cluster facts are collected. */
 export interface Observation {
-  /** Name of this node in the metadata. */
+  /** This node's name in the metadata. */
   readonly node: string
   readonly notJoined: string | undefined
   readonly split: SplitFacts | undefined
@@ -16,11 +17,11 @@ export interface Observation {
   readonly contexts: readonly ContextRecord[]
   readonly metadata: ClusterMetadata
   readonly reports: NodeReports
-  /** The members of a group that are in force, if this node has a replica. */
+  /** Returns the actual members of a group, or undefined if this node has no replica of it. */
   readonly membersOf: (group: number) => readonly Member[] | undefined
 }
 
-/** Gathers the facts for the health report. It waits for nothing: the nodes report to each other all the time. */
+/** Collects the input for the health report. It makes no remote calls, because the nodes continuously report to each other. */
 export function observe(observation: Observation): ClusterFacts {
   const { node, notJoined, split, http, nodes, contexts, metadata, reports } = observation
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
@@ -44,7 +45,7 @@ export function observe(observation: Observation): ClusterFacts {
   }
 }
 
-/** A node that only follows `_admin` does not show it, unless replicas of it disagree: its own may be one of them. */
+/** Returns `_admin` on a node that normally hides it, but only if its replicas have diverged, since this node's replica may be affected. */
 function hiddenAdmin(knowledge: Knowledge): ContextFacts[] {
   const { admin } = knowledge.metadata
   if (knowledge.contexts.some(({ group }) => group === admin.group)) return []
@@ -64,7 +65,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
   const leader = reports.leaderOf(record.group) ?? null
   const leading = leader === null ? undefined : groupsOf(leader)?.get(record.group)
   const known = leading ?? groupsOf(self)?.get(record.group)
-  // Primaries that are still to leave count for the majority until then.
+  // Departing primaries count towards the quorum until they are removed.
   const leavers = (membersOf(record.group) ?? []).filter(
     ({ node, role }) => role === 'PRIMARY' && !desired.some(member => member.node === node)
   )
@@ -96,7 +97,7 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
   }
 }
 
-/** A replica reports a fork as it found it. One that has not stopped for it needs no attention once the peer has changed. */
+/** Checks whether a reported fork is outdated. If the replica has not stopped because of it, it is ignored once the peer has changed. */
 function forkFacts(
   node: string,
   fork: Fork,
@@ -108,17 +109,19 @@ function forkFacts(
   const { member = peerId, term = peerHead.term } = groups?.get(group) ?? {}
   const isGone =
     !nodes.some(({ name }) => name === peer) || reports.isEmpty(peer) || groups?.has(group) === false
-  // Only a restore lowers the term of a member.
+  // A member's term can decrease only through a restore.
   const isOutdated = isGone || member !== peerId || term < peerHead.term
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
 
-/** Release 0.3.0 does not say how much it has offloaded. */
+/** Returns a replica's offload watermark. Release 0.3.0 does not report one, so everything is assumed to be offloaded. */
 function offloadedBefore(report: GroupReport | undefined): number | undefined {
   return report?.hasDropped ? (report.droppedBefore ?? Number.MAX_SAFE_INTEGER) : undefined
 }
 
-/** Members that are to leave count too. A node that has not reported yet is taken to have everything. */
+/**
+ * Returns whether any connected replica, even a departing one, has all events. A node that has not reported yet is assumed to have them.
+ */
 function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
   return [...connected].some(node => {
     const groups = groupsOf(node)
@@ -128,7 +131,7 @@ function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Kno
   })
 }
 
-/** `leading`: the report of the leader, which knows best who answers it. */
+/** Determines a member's state. `leading` is the leader's report, which is the best source on which members are responding. */
 function stateOf(
   { node, role }: Pick<Member, 'node' | 'role'>,
   record: ContextRecord,
@@ -141,7 +144,7 @@ function stateOf(
   if (leading?.silent?.includes(node)) return isConnected ? 'stopped' : 'silent'
   const isSettled = record.settled >= metadata.groupOf(record).revision
   if (!isConnected) {
-    // Another node leads, and hears the member: only the connection to this node is lost.
+    // If another node is the leader and does not report the member as unresponsive, only the connection to this node is down.
     const isHeard = leading !== undefined && !groupsOf(self)?.get(record.group)?.leads
     return !isHeard ? 'silent' : isSettled ? 'works' : 'incomplete'
   }
@@ -149,7 +152,7 @@ function stateOf(
   const groups = groupsOf(node)
   const replica = groups?.get(record.group)
   if (replica?.isStuck) return 'stopped'
-  // A node that was connected a moment ago has not reported yet.
+  // A node that has only just connected has not sent a report yet.
   if (groups !== undefined && replica?.role !== role) return isSettled ? 'stopped' : 'incomplete'
   return leading?.late?.includes(node) ? 'late' : 'works'
 }

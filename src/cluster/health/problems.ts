@@ -3,15 +3,15 @@ import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './fac
 import { sidesOf } from './fork-sides.js'
 import type { Finding, FindingKind } from './report.js'
 
-/** Something that is wrong in one context, or with one node. */
+/** A single problem in one context or on one node. Problems with the same cause are merged into a finding. */
 export interface Problem {
   readonly kind: FindingKind
   readonly severity: Finding['severity']
   readonly context?: string
   readonly nodes: readonly string[]
-  /** The context works, and stops when one more node fails. */
+  /** Whether the context is still available, but would not survive one more node failure. */
   readonly isAtRisk?: boolean
-  /** Problems that differ in this need different remedies, so they are never one finding. */
+  /** Distinguishes problems that need different remedies, so that they are never merged into one finding. */
   readonly variant?: string
 }
 
@@ -24,7 +24,7 @@ const KINDS: Partial<Record<MemberState, FindingKind>> = {
   silent: 'nodeSilent'
 }
 
-/** Everything that is wrong. A context that stores nothing has one problem: the cause. */
+/** Returns all problems in the cluster. For a context whose appends are blocked, only the root cause is reported. */
 export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterFacts): Problem[] {
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
@@ -33,7 +33,7 @@ export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterF
     ...nodes.flatMap(({ name, failing = [] }) =>
       failing.flatMap(({ context, work }) => {
         if (work === 'storage') return storageFailure(name, context, contexts)
-        // The state of the member says that its replica is closed, and that finding gives the reason.
+        // The finding for the member's state already reports the closed replica and the reason.
         return work === 'open' ? [] : { ...degraded('changeFailing', name), context }
       })
     ),
@@ -69,7 +69,10 @@ function corruptionIn(facts: ContextFacts): Problem[] {
   ]
 }
 
-/** The context would have a majority if its corrupt and failed replicas were open. They open by themselves, so no node should continue alone. */
+/**
+ * Returns whether the context would have a quorum if its corrupt and failed replicas were open. They reopen automatically, so quorum-loss
+ * recovery must not be recommended.
+ */
 function awaitsClosedReplicas(facts: ContextFacts): boolean {
   const repaired = facts.members.map(
     (member): MemberFacts => (isClosed(member) ? { ...member, state: 'works' } : member)
@@ -77,7 +80,7 @@ function awaitsClosedReplicas(facts: ContextFacts): boolean {
   return hasLostMajority(facts) && !hasLostMajority({ ...facts, members: repaired })
 }
 
-/** A fork replaces the other problems of its node, whose remedies would not help. */
+/** Returns a context's problems, including forks. A fork hides the other problems of its node, because their remedies would not help. */
 function withHistoryProblems(facts: ContextFacts): Problem[] {
   const { context, forks = [], differingStates = [] } = facts
   const broken = (kind: FindingKind, node: string): Problem => ({
@@ -94,7 +97,7 @@ function withHistoryProblems(facts: ContextFacts): Problem[] {
   ]
 }
 
-/** One problem for all members that report the fork, because advice for each alone could empty a quorum. */
+/** Returns a single problem for all members that report the fork, because following separate advice for each could wipe a quorum. */
 function forkIn(facts: ContextFacts): Problem[] {
   const sides = sidesOf(facts)
   if (sides === undefined) return []
@@ -104,11 +107,12 @@ function forkIn(facts: ContextFacts): Problem[] {
   return [{ kind: 'historyForked', severity: 'broken', context, nodes, variant }]
 }
 
+/** Returns whether the context currently cannot accept writes. */
 export function storesNothing(facts: ContextFacts): boolean {
   return stoppageOf(facts) !== undefined
 }
 
-/** While a SECONDARY is only away, the finding about that node says what to do. */
+/** Reports offloaded events that no reachable replica has. If a SECONDARY is merely unreachable, the finding for that node covers it. */
 function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextFacts): Problem[] {
   const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'silent')
   return lacksOldEvents && leader !== null && !isAway
@@ -116,11 +120,15 @@ function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextF
     : []
 }
 
-/** Findings of these kinds name tokens, so each is about one context, and no other finding makes it redundant. */
+/**
+ * Returns whether a finding is about corrupt events. Such findings name tokens, so they are never merged across contexts or hidden by other
+ * findings.
+ */
 export function isCorruption(kind: FindingKind): boolean {
   return kind === 'corruptEvents' || kind === 'eventsUnreadable'
 }
 
+/** Returns whether the context has too few working primaries to elect a leader. */
 export function hasLostMajority(facts: ContextFacts): boolean {
   const kind = stoppageOf(facts)?.kind
   return kind === 'noMajority' || kind === 'copiesLost'
@@ -144,7 +152,7 @@ function problemsIn(facts: ContextFacts): Problem[] {
   })
 }
 
-/** Why nothing can be stored in the context; undefined: events can be stored. */
+/** Returns why the context cannot accept writes, or undefined if it can. */
 function stoppageOf(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | undefined {
   const { leader, members, primaries, backupsNeeded } = facts
   const majority = majorityOf(primaries)
@@ -163,7 +171,7 @@ function stoppageOf(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | unde
       ? { kind: 'noMajority', nodes: namesOf(others) }
       : { kind: 'copiesLost', nodes: namesOf(lost) }
   }
-  // A leader has heard a majority a moment ago, so only disks and backups can prevent that events are stored.
+  // A leader has recently been in contact with a quorum, so only full disks or missing backups can block writes.
   if (primaries - full.length < majority) return { kind: 'disksFull', nodes: namesOf(full) }
   const backups = members.filter(({ role }) => role === 'ACTIVE_BACKUP')
   const missing = backups.filter(member => !isRunning(member))

@@ -5,26 +5,28 @@ import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import { LagHistory, type LogLength } from './lag-history.js'
 
-/** The log of a context on this node. */
+/** The Raft status of a context's replica on this node. */
 export interface ReplicaStatus {
   readonly context: string
-  /** leader, follower, candidate or preCandidate; fatal: the group has stopped on this node; removed: this node has left the group. */
+  /**
+   * `leader`, `follower`, `candidate` or `preCandidate`; `fatal` if the group has stopped on this node; `removed` if this node has left it.
+   */
   readonly state: string
   readonly term: number
-  /** Index of the last committed entry, and of the last one that is applied here. */
+  /** The indexes of the last committed entry and of the last entry applied on this node. */
   readonly committed: number
   readonly applied: number
-  /** Why the group has stopped on this node. */
+  /** Why the group has stopped on this node, if it has. */
   readonly failure: string | undefined
-  /** The other members, where this node leads; empty elsewhere. */
+  /** The other members if this node is the leader, and otherwise empty. */
   readonly followers: readonly FollowerStatus[]
 }
 
-/** How far a member is behind the leader. If the member was behind before this node started, bytes and time are lower bounds. */
+/** A member's replication lag. If the member fell behind before this node started, the bytes and time are lower bounds. */
 export interface FollowerStatus {
   readonly node: string
   readonly role: string
-  /** The member has answered the leader recently. */
+  /** Whether the member has recently responded to the leader. */
   readonly isAnswering: boolean
   readonly behindEntries: number
   readonly behindBytes: number
@@ -33,7 +35,7 @@ export interface FollowerStatus {
 
 export interface ReplicationMonitorOptions {
   readonly metadata: () => ClusterMetadata
-  /** How the log of `_admin` is corrupt, in which case its group does not run; undefined: it is not. */
+  /** Describes the corruption in the `_admin` log, if any. The group does not run in that case. */
   readonly adminCorruption: () => string | undefined
   readonly consensus: Pick<Consensus, 'status' | 'groups'>
   readonly clock: Clock
@@ -41,9 +43,9 @@ export interface ReplicationMonitorOptions {
 
 const SAMPLE_MS = 1000
 
-/** The logs on this node and, for the groups that it leads, how far the other members are behind. */
+/** Reports the status of the local replicas, and the replication lag in the groups that this node leads. */
 export class ReplicationMonitor {
-  /** By group. Also kept for groups that other nodes lead, because this node may lead them next. */
+  /** The log history by group. Also recorded for groups led by other nodes, because this node may become their leader. */
   readonly #histories = new Map<number, LagHistory>()
   readonly #timer: Timer
 
@@ -63,7 +65,7 @@ export class ReplicationMonitor {
       const status = this.options.consensus.status(context.group)
       if (status === undefined) return context.group === ADMIN_GROUP ? this.#corruptAdmin() : []
       const { role, term, commit, applied, failure } = status
-      // Nodes outside `_admin` follow its log as well, but are not shown to operators as members.
+      // Nodes outside `_admin` also replicate its log, but are not shown to operators as members.
       const desired = new Set(metadata.groupOf(context).members.map(({ node }) => node))
       const followers = this.followers(status).filter(
         ({ node }) => context.group !== ADMIN_GROUP || desired.has(node)
@@ -82,14 +84,14 @@ export class ReplicationMonitor {
     this.#timer.cancel()
   }
 
-  /** The other members of a group, if this node leads it. */
+  /** Returns the lag of a group's other members, or an empty array if this node is not the leader. */
   followers(status: GroupStatus): FollowerStatus[] {
     const history = this.#histories.get(status.group) ?? new LagHistory()
     const length = this.#length(status)
     return status.peers.flatMap(({ id, match, isActive }) => {
       const member = status.membership.members.find(member => member.id === id)
       if (member === undefined) return []
-      // A new leader does not know which entries a member has that has not answered since the election.
+      // A new leader does not know the match index of a member that has not responded since the election.
       const isKnown = isActive || match > 0
       const { entries, bytes, ms } = history.lag(isKnown ? match : length.last, length)
       const behind = { behindEntries: entries, behindBytes: bytes, behindMs: ms }

@@ -1,78 +1,82 @@
-/** `degraded`: everything works, and the next failure may stop something. `broken`: something does not work. */
+/**
+ * The overall health: `works` if there are no findings, `degraded` if service continues but is at risk, and `broken` if something is
+ * failing.
+ */
 export type Severity = 'works' | 'degraded' | 'broken'
 
+/** The kinds of finding. The values are part of the HTTP API. */
 export type FindingKind =
-  /** This node is to enter a cluster by itself, and is in none yet. */
+  /** This node is configured to join a cluster automatically, but has not joined yet. */
   | 'notJoined'
-  /** Too few primaries answer, so that there is no leader. */
+  /** Too few primaries are reachable to elect a leader. */
   | 'noMajority'
-  /** Too many replicas are lost, and the remaining ones do not form a quorum. */
+  /** So many replicas are lost that the remaining ones cannot form a quorum. */
   | 'copiesLost'
-  /** Enough primaries answer, and have no leader yet. */
+  /** A quorum of the primaries is reachable, but has not elected a leader yet. */
   | 'noLeader'
-  /** An active backup is missing that has to confirm every append. */
+  /** An active backup that must acknowledge every append is unavailable. */
   | 'backupMissing'
-  /** Too many disks are full. */
+  /** A node's disk is full. The finding is `broken` if that leaves no quorum. */
   | 'disksFull'
-  /** There is no connection to the node. */
+  /** The node is unreachable. */
   | 'nodeSilent'
-  /** The node runs without its data, and is in no cluster. */
+  /** The node is running without its data, and is not in a cluster. */
   | 'nodeEmpty'
-  /** The node answers, and its replica does not follow the leader. */
+  /** The node is reachable, but its replica is not following the leader. */
   | 'copyStopped'
-  /** The replica of the node is far behind the leader. */
+  /** The node's replica is far behind the leader. */
   | 'copyLate'
-  /** The node still fetches the events, and counts for no majority yet. */
+  /** The node is still receiving the events, and does not count towards the quorum yet. */
   | 'copyIncomplete'
-  /** The preserved event store of the node is being checked, or was refused. */
+  /** The node's preserved event store is being verified or has been rejected. */
   | 'storeHeld'
-  /** Every replica that answers lacks events that were offloaded. */
+  /** Every reachable replica is missing some offloaded events. */
   | 'oldEventsMissing'
-  /** A node cannot carry out a change of a context, such as its creation, removal or erasure. */
+  /** A node keeps failing to apply a change to a context, such as its creation, removal or erasure. */
   | 'changeFailing'
-  /** An I/O error in the event storage of the node has stopped its replica. */
+  /** An I/O error in the node's event storage has stopped its replica. */
   | 'storageFailed'
-  /** A node is a member of this cluster according to some nodes, and of another one according to the rest. */
+  /** Split brain: some nodes consider a node a member of this cluster, while it belongs to another. */
   | 'splitCluster'
-  /** The configuration of the node leaves a way around a protection that it asks for. */
+  /** The node's configuration enables a security feature but leaves a way to bypass it. */
   | 'insecureConfiguration'
-  /** A context is to delete old events, and cannot. */
+  /** A context is configured to delete expired events, but currently cannot. */
   | 'deletionSuspended'
-  /** Events are corrupt on some replicas, and intact on others. */
+  /** Events are corrupt on some replicas but intact on others. */
   | 'corruptEvents'
-  /** Events are corrupt, and no replica that answers has them intact. */
+  /** Events are corrupt, and no reachable replica has them intact. */
   | 'eventsUnreadable'
-  /** The scrub of the node fails, or is overdue. */
+  /** The node's scrub is failing or overdue. */
   | 'scrubFailing'
-  /** The nodes and other members have committed different entries, because a node was restored from an older copy. */
+  /** Members have committed different entries, because a node was restored from an older copy. */
   | 'historyForked'
   /** The node has lost entries that it had acknowledged. */
   | 'replicaRolledBack'
-  /** The node has applied the same log as the leader with another result. */
+  /** The node applied the same log as the leader but reached a different state. */
   | 'stateDiffers'
 
-/** Something that operators should know, with its texts. */
+/** A health problem, with an explanation and a remedy for operators. */
 export interface Finding {
   readonly kind: FindingKind
   readonly severity: Exclude<Severity, 'works'>
-  /** The affected contexts. Empty: none. */
+  /** The affected contexts, if any. */
   readonly contexts: readonly string[]
-  /** The nodes that cause it. */
+  /** The nodes that cause the problem. */
   readonly nodes: readonly string[]
-  /** Since when this node has seen it, in milliseconds since the epoch. */
+  /** When this node first saw the problem, in milliseconds since the epoch. */
   readonly since: number
-  /** What does not work, or what is missing. */
+  /** A one-line summary of what is wrong. */
   readonly title: string
-  /** Why, and what it means for applications. */
+  /** The cause, and the impact on applications. */
   readonly meaning: string
-  /** What to do. */
+  /** What the operator should do. */
   readonly remedy: string
 }
 
-/** Whether all is well in the cluster, as one node sees it. */
+/** The health of the cluster, as seen from one node. */
 export interface HealthReport {
-  /** The worst one of the findings. */
+  /** The highest severity among the findings. */
   readonly severity: Severity
-  /** What is broken comes first. */
+  /** The findings, with the `broken` ones first. */
   readonly findings: readonly Finding[]
 }

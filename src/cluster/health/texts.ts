@@ -12,10 +12,11 @@ const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
 const LOST_MAJORITY = 'see "A majority lost for good" in docs/operations.md'
 const INTERNAL_PORT = 8224
 
+/** A finding before its title, meaning and remedy have been written. */
 export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
-  /** Contexts that work, and stop when one more node fails. */
+  /** The contexts that are still available, but would not survive one more node failure. */
   readonly atRisk: readonly string[]
-  /** Something else is broken. */
+  /** Whether the report also has a `broken` finding. */
   readonly isWorse: boolean
 }
 
@@ -27,13 +28,13 @@ const HISTORY_TEXTS: Partial<Record<FindingKind, (subject: HistorySubject, facts
   stateDiffers: stateTexts
 }
 
-/** The texts of a finding, for operators. */
+/** Returns the title, meaning and remedy of a finding. */
 export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   if (subject.kind === 'notJoined') {
     return {
-      title: `${facts.node} is not in its cluster yet`,
-      meaning: `It takes no clients. The reason: ${facts.notJoined}`,
-      remedy: 'Remove that cause. The node keeps trying'
+      title: `${facts.node} has not joined its cluster yet`,
+      meaning: `It does not accept clients. Reason: ${facts.notJoined}`,
+      remedy: 'Fix the cause. The node keeps retrying'
     }
   }
   if (subject.kind === 'splitCluster') return splitTexts(facts)
@@ -43,8 +44,8 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
   if (subject.kind === 'scrubFailing') {
     const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
     return {
-      title: `The scrub of ${name} does not get through its data`,
-      meaning: `Corruption may go unnoticed there: ${scrubProblem}`,
+      title: `The scrub on ${name} is not completing`,
+      meaning: `Corruption on this node may go undetected: ${scrubProblem}`,
       remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
     }
   }
@@ -65,27 +66,29 @@ function splitTexts({ node, split }: ClusterFacts): Texts {
   const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
   const effect =
     suspendedCluster === undefined
-      ? 'Applications may be storing events in both, and the two histories are never merged'
-      : `${node} refuses appends until you decide`
+      ? 'Applications may be appending events to both, and the two histories can never be merged'
+      : `${node} rejects appends until you decide which cluster to keep`
   const resume =
     suspendedCluster === undefined
       ? ''
       : `, and restart ${node} once with myelin.cluster.continue-alone=${suspendedCluster}`
   return {
-    title: `Split cluster: ${node} and ${others} are in different clusters`,
-    meaning: `One of the two counts ${formatList(strays)} as a member, which belongs to the other. ${effect}`,
-    remedy: `Stop ${formatList(strays)}, move the data directories aside, and start empty to join again. Keep the old directories: they have the events of the second cluster. To keep two clusters instead, run "myelin unregister-node -n ${strays[0]}" in the first one${resume}`
+    title: `Split brain: ${node} and ${others} are in different clusters`,
+    meaning: `One cluster lists ${formatList(strays)} as ${strays.length === 1 ? 'a member' : 'members'}, although ${strays.length === 1 ? 'it belongs' : 'they belong'} to the other. ${effect}`,
+    remedy: `Stop ${formatList(strays)}, move the data directories aside, and restart with empty ones to rejoin. Keep the old directories, because they hold the events of the second cluster. To keep both clusters instead, run "myelin unregister-node -n ${strays[0]}" in the original cluster${resume}`
   }
 }
 
 const FAILING_WORK = {
-  replica: 'a change',
-  members: 'a change of the members',
-  retention: 'the retention',
+  replica: 'a replica change',
+  members: 'a membership change',
+  retention: 'retention',
   transformation: 'a transformation'
 }
 
-/** Gives the first reason for each kind of work, because failures of one kind mostly have one cause. */
+/**
+ * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
+ */
 function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
   const firsts = failing
@@ -94,26 +97,26 @@ function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): 
     )
     .filter(({ work }, i, all) => all.findIndex(other => other.work === work) === i)
   const works = firsts.map(({ work }) => FAILING_WORK[work ?? 'replica'] ?? FAILING_WORK.replica)
-  const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Remove the cause on ${nodes[0]}`))
+  const remedies = new Set(firsts.map(({ remedy }) => remedy ?? `Fix the cause on ${nodes[0]}`))
   return {
-    title: `${nodes[0]} cannot carry out ${formatList(works)} of ${formatList([...new Set(contexts)])}`,
+    title: `${nodes[0]} cannot complete ${formatList(works)} in ${formatList([...new Set(contexts)])}`,
     meaning: `${firsts.map(({ context, reason }) => `Context ${context}: ${reason}. `).join('')}Other contexts are not affected`,
-    remedy: `${[...remedies].join('. ')}. The node keeps trying`
+    remedy: `${[...remedies].join('. ')}. The node keeps retrying`
   }
 }
 
-/** Gives the first reason, because the contexts mostly share a volume. */
+/** Describes a `storageFailed` finding. Only the first reason is shown, because the contexts usually share a volume. */
 function failedStorageTexts({ contexts, nodes: [node], severity }: Subject, facts: ClusterFacts): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === node)!
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
   const effect =
     severity === 'broken'
-      ? `Until it works again, ${stopped(contexts)}`
-      : 'This replica has stopped, and counts for no majority'
+      ? `Until the storage is available again, ${stopped(contexts)} are blocked`
+      : 'The replica has stopped and does not count towards the quorum'
   return {
     title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
     meaning: `${reason}. ${effect}. Other contexts are not affected`,
-    remedy: `Repair or remount that volume on ${node}, and keep its journal, which has the newest events. The replica then resumes by itself. If the files are lost, see "A volume that fails" in docs/operations.md`
+    remedy: `Repair or remount the volume on ${node}, and keep the node's journal, which holds the newest events. The replica then resumes automatically. If the files are lost, see "A volume that fails" in docs/operations.md`
   }
 }
 
@@ -122,11 +125,12 @@ function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFa
     .filter(({ context }) => contexts.includes(context))
     .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
   const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
-  const effect = severity === 'broken' ? stopped(contexts) : 'the node counts for no majority there'
+  const effect =
+    severity === 'broken' ? `${stopped(contexts)} are blocked` : 'the node does not count towards the quorum'
   return {
-    title: `${nodes[0]} ${remedy ? 'refuses' : 'checks'} its preserved event store of ${formatList(contexts)}`,
+    title: `${nodes[0]} ${remedy ? 'has rejected' : 'is verifying'} its preserved event store of ${formatList(contexts)}`,
     meaning: `${reason}. The files are unchanged, and ${effect}`,
-    remedy: remedy ?? 'Wait: all its files are read once'
+    remedy: remedy ?? 'Wait for the verification to finish. It reads all files once'
   }
 }
 
@@ -134,9 +138,9 @@ function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
   const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   const text = stopped(contexts)
-  const title = `${text[0]!.toUpperCase()}${text.slice(1)}`
+  const title = `${text[0]!.toUpperCase()}${text.slice(1)} are blocked`
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
-  const also = isAlsoAdmin ? '. Nodes, contexts and users cannot be changed either' : ''
+  const also = isAlsoAdmin ? '. Changes to nodes, contexts and users are also blocked' : ''
   const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : stoppage(subject, facts)
   return { title, meaning: `${why}${also}`, remedy }
 }
@@ -149,25 +153,25 @@ function lostReplicas({ contexts, nodes }: Subject, facts: ClusterFacts) {
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
   )
   const holders = [...new Set(copies.map(({ node }) => node))]
-  const lost = `${formatList(nodes)} ${nodes.length === 1 ? 'has' : 'have'} no complete copy`
+  const lost = `${formatList(nodes)} ${nodes.length === 1 ? 'has' : 'have'} no complete replica`
   if (holders.length === 0)
     return {
       why: `${lost}, and no other node has one`,
-      remedy: `Keep what is left on ${formatList(nodes)}, and restore the directories from a backup, without the journal, or ${LOST_NODES}`
+      remedy: `Keep any remaining data on ${formatList(nodes)}, and restore the directories from a backup, without the journal, or ${LOST_NODES}`
     }
   const isOne = holders.length === 1
   const left = isOne
-    ? `One copy is left, on ${holders[0]}, which is`
-    : `The copies that are left, on ${formatList(holders)}, are`
+    ? `The only remaining replica, on ${holders[0]}, does`
+    : `The remaining replicas, on ${formatList(holders)}, do`
   return {
-    why: `${lost}. ${left} no majority. So there is no leader that could complete the others, and waiting does not help`,
-    remedy: `Keep all data, and let ${isOne ? holders[0] : 'the node with the most events'} continue alone ${quorumRecovery(contexts, facts)}`
+    why: `${lost}. ${left} not form a quorum. Without a leader the other replicas cannot be rebuilt, so waiting will not help`,
+    remedy: `Keep all data, and recover from the quorum loss on ${isOne ? holders[0] : 'the node with the most events'} ${quorumRecovery(contexts, facts)}`
   }
 }
 
-/** The command for a majority that is lost for good, addressed to a node that still has a replica. It must end the remedy. */
+/** Returns the quorum-loss recovery command, addressed to a node that still has a replica. It must come last in the remedy. */
 function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): string {
-  // A single context can be continued only while `_admin` has its majority.
+  // A single context can be recovered only while `_admin` has a quorum.
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
   const isAdminLost = admin !== undefined && hasLostMajority(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
@@ -177,8 +181,8 @@ function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): strin
 }
 
 /**
- * The node with the most working replicas of these contexts. Every node has the metadata, so `_admin` only breaks a tie. If the other nodes
- * leave the cluster, their offloaded events are out of reach, so a replica that lacks them counts half, as a corrupt one does.
+ * Returns the node with the most healthy replicas of these contexts. Every node has the metadata, so `_admin` only breaks ties. A corrupt
+ * replica counts half. So does one with offloaded events if the other nodes leave the cluster, because those events become unreachable.
  */
 function bestSurvivor(
   contexts: readonly ContextFacts[],
@@ -200,58 +204,58 @@ function bestSurvivor(
 function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
   const names = formatList(nodes)
   const isOne = nodes.length === 1
-  const answer = isOne ? 'does not answer' : 'do not answer'
+  const answer = isOne ? 'is unreachable' : 'are unreachable'
   switch (kind) {
     case 'noMajority':
       if (nodes.some(node => whyClosed(node, contexts, facts) !== undefined))
         return closedReplicas({ nodes, contexts }, facts)
       return {
-        why: `${names} ${answer}, and the other primaries are no majority`,
-        remedy: `Start ${names} again${isOne ? '' : ': a majority of the primaries is enough'}. If ${isOne ? 'it is' : 'they are'} gone for good, let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
+        why: `${names} ${answer}, and the remaining primaries do not form a quorum`,
+        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${quorumRecovery(contexts, facts)}`
       }
     case 'backupMissing': {
       const empty = facts.nodes.find(({ name, isEmpty }) => isEmpty && nodes.includes(name))
       if (empty !== undefined)
         return {
-          why: `Every event has to be confirmed by an active backup, and ${empty.name} runs without its data. Events can still be read`,
+          why: `Every append must be acknowledged by an active backup, and ${empty.name} is running without its data. Events can still be read`,
           remedy: emptyNodeRemedy(empty.name, 'again', facts)
         }
       return {
-        why: `Every event has to be confirmed by an active backup, and ${names} ${answer}. Events can still be read`,
+        why: `Every append must be acknowledged by an active backup, and ${names} ${answer}. Events can still be read`,
         remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
       }
     }
     case 'disksFull':
       return {
-        why: `The disk of ${names} is full, or nearly full. Events can still be read`,
-        remedy: `Free some space on ${names}, or enlarge the disk`
+        why: `The disk of ${names} is full or nearly full. Events can still be read`,
+        remedy: `Free up space on ${names}, or enlarge the disk`
       }
     default:
       return {
-        why: `${names} ${isOne ? 'is' : 'are'} choosing a leader, which takes seconds`,
-        remedy: `Wait. If this lasts for longer than a minute, the log of ${formatList(nodes, 'or')} says why`
+        why: `${names} ${isOne ? 'is' : 'are'} electing a leader, which normally takes a few seconds`,
+        remedy: `Wait. If this lasts longer than a minute, check the log of ${formatList(nodes, 'or')} for the cause`
       }
   }
 }
 
-/** A quorum is missing, and not only because nodes are down. The reason why a replica is closed says how to open it. */
+/** Describes a quorum loss in which some replicas are closed on running nodes. Each replica's reason explains how to reopen it. */
 function closedReplicas({ nodes, contexts }: Pick<Subject, 'nodes' | 'contexts'>, facts: ClusterFacts) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)
-    return reason === undefined ? `${node} does not answer` : `${node} cannot open its replica: ${reason}`
+    return reason === undefined ? `${node} is unreachable` : `${node} cannot open its replica: ${reason}`
   })
   const affected = facts.contexts.filter(({ context }) => contexts.includes(context))
   const lastResort =
     bestSurvivor(affected, facts, false) === undefined
       ? 'see docs/recovery.md'
-      : `let a surviving node continue alone ${quorumRecovery(contexts, facts)}`
+      : `recover from the quorum loss on a surviving node ${quorumRecovery(contexts, facts)}`
   return {
     why: causes.join('. '),
-    remedy: `Bring ${formatList(nodes)} back into service. If that is impossible, ${lastResort}`
+    remedy: `Bring ${formatList(nodes)} back into service. If that is not possible, ${lastResort}`
   }
 }
 
-/** Why a node keeps its replica of one of these contexts closed; undefined if it reports no reason. */
+/** Returns why a node cannot open its replica of one of these contexts, or undefined if it reports no reason. */
 function whyClosed(node: string, contexts: readonly string[], facts: ClusterFacts): string | undefined {
   const { failing = [] } = facts.nodes.find(({ name }) => name === node) ?? {}
   return failing.find(({ context, work }) => work === 'open' && contexts.includes(context))?.reason
@@ -261,68 +265,68 @@ function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, fact
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
   const risk = isWorse
-    ? `${node} takes no full part at the moment`
+    ? `${node} is currently not participating fully`
     : tiered.length > 0 && atRisk.length === 0
-      ? `Events can be stored, but ${node} is a SECONDARY of ${formatList(tiered)}: old events that only it has may be unreadable, and the primaries drop no more. Keep its data`
+      ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}: offloaded events that only it holds may be unreadable, and the primaries have stopped offloading. Keep its data`
       : riskText(atRisk)
   const where = `of ${formatList(contexts)} on ${node}`
   switch (kind) {
     case 'oldEventsMissing':
       return {
-        title: `No node that answers has all old events of ${formatList(contexts)}`,
+        title: `No reachable node has all offloaded events of ${formatList(contexts)}`,
         meaning:
-          'Retention has dropped them there. Events can be stored, but reads of old aggregates and replays may fail',
+          'These events were offloaded to a node that is no longer available. Appends are not affected, but replays and reads of old aggregates may fail',
         remedy:
-          'Bring back a node that has them, or their files from a backup: see "Retention" in docs/operations.md'
+          'Bring back a node that has them, or restore their files from a backup (see "Retention" in docs/operations.md)'
       }
     case 'deletionSuspended':
       return {
         title: `Deletion by age is suspended in ${formatList(contexts)}`,
-        meaning: `Expired events are kept, and the disks fill up. ${suspensions(contexts, facts)}`,
+        meaning: `Expired events are not being deleted, so disk usage keeps growing. ${suspensions(contexts, facts)}`,
         remedy:
-          'Remove the cause, and deletion resumes by itself: see "Deletion by age" in docs/operations.md'
+          'Fix the cause, and deletion resumes automatically (see "Deletion by age" in docs/operations.md)'
       }
     case 'nodeEmpty':
       return {
-        title: `${node} runs without its data, and is in no cluster`,
+        title: `${node} is running without its data and is not in a cluster`,
         meaning: risk,
-        remedy: emptyNodeRemedy(node, isWorse ? 'when a majority answers again' : 'again', facts)
+        remedy: emptyNodeRemedy(node, isWorse ? 'again once a quorum is available' : 'again', facts)
       }
     case 'copyStopped':
       return {
-        title: `The copy ${where} does not follow the leader`,
+        title: `The replica ${where} is not following the leader`,
         meaning: risk,
         remedy:
-          whyClosed(node, contexts, facts) ?? `The log of ${node} says why, and so does its /actuator/health`
+          whyClosed(node, contexts, facts) ?? `Check the log and /actuator/health of ${node} for the cause`
       }
     case 'copyLate':
       return {
-        title: `The copy ${where} is far behind`,
+        title: `The replica ${where} is far behind the leader`,
         meaning: risk,
-        remedy: `It catches up by itself. If it does not, look for a slow disk or network on ${node}`
+        remedy: `It should catch up automatically. If it does not, check for a slow disk or network on ${node}`
       }
     case 'copyIncomplete':
       return {
-        title: `The copy ${where} is not complete yet`,
+        title: `The replica ${where} is still being built`,
         meaning: risk,
-        remedy: 'Wait: the events are being copied. "myelin contexts" shows the progress'
+        remedy: 'Wait while the events are copied. "myelin contexts" shows the progress'
       }
     case 'disksFull':
       return {
-        title: `The disk of ${node} is full, or nearly full`,
+        title: `The disk of ${node} is full or nearly full`,
         meaning: risk,
-        remedy: `Free some space on ${node}, or enlarge the disk`
+        remedy: `Free up space on ${node}, or enlarge the disk`
       }
     default:
       return {
-        title: `${node} does not answer`,
+        title: `${node} is unreachable`,
         meaning: risk,
-        remedy: `Start ${node} again${isWorse ? '' : `. If it is gone for good, remove it: myelin unregister-node -n ${node}`}`
+        remedy: `Start ${node} again${isWorse ? '' : `. If it is permanently lost, remove it: myelin unregister-node -n ${node}`}`
       }
   }
 }
 
-/** Each reason once, with the contexts that it applies to. */
+/** Lists each suspension reason once, with the contexts that it applies to. */
 function suspensions(contexts: readonly string[], facts: ClusterFacts): string {
   const suspended = facts.contexts.filter(({ context }) => contexts.includes(context))
   const withReason = (reason: string | undefined) =>
@@ -338,23 +342,23 @@ function isSecondary(node: string, context: string, facts: ClusterFacts): boolea
 }
 
 function riskText(atRisk: readonly string[]): string {
-  if (atRisk.length === 0) return 'Everything works'
-  return `Everything works, but if one more node fails, ${stopped(atRisk)}`
+  if (atRisk.length === 0) return 'Service is not affected'
+  return `Service is not affected, but one more node failure would block ${stopped(atRisk)}`
 }
 
-/** `_admin` stores no events, so it is named only by what does not work without it. */
+/**
+ * Names the operations that depend on these contexts. `_admin` stores no events, so it is described by what cannot be changed without it.
+ */
 function stopped(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
-  return stores.length === 0
-    ? 'nodes, contexts and users cannot be changed'
-    : `nothing can be stored in ${formatList(stores)}`
+  return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, let it join ${when}: ${registration(node, facts)}`
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registration(node, facts)}`
 }
 
-/** The command that lets a node join the cluster again. */
+/** Returns the command that rejoins a node to the cluster. */
 function registration(name: string, facts: ClusterFacts): string {
   const { node: self, nodes } = facts
   const newcomer = nodes.find(node => node.name === name)

@@ -16,22 +16,23 @@ export interface AdmissionOptions {
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
   readonly now: () => number
-  /** Resolves when this node has applied all committed changes of the metadata. */
+  /** Resolves when this node has applied all committed metadata changes. */
   readonly caughtUp: () => Promise<unknown>
-  /** This node is on its way into a cluster, and needs no command for that. */
+  /** Returns whether this node is itself still bootstrapping or joining a cluster automatically. */
   readonly isForming: () => boolean
   readonly refusals: Pick<RefusalLog, 'refused'>
 }
 
-/** Admits a node that wants to join. Any node of the cluster can do it. */
+/** Handles requests to join the cluster. Any member can admit a node. */
 export class Admission {
   constructor(private readonly options: AdmissionOptions) {}
 
+  /** Registers the calling node, and returns its member id and peers. Rejects with a `ServerError` if the node cannot join. */
   async admit(call: JoinCall): Promise<JoinAnswer> {
     try {
       return await admit(call, this.options)
     } catch (error) {
-      // Nodes that are started together ask too early, which is no reason for a warning.
+      // Nodes that start together routinely send their requests too early, which does not merit a warning.
       if (this.options.isForming()) throw error
       const { name, internalHost, internalPort } = call.node
       const place = formatAddress(internalHost, internalPort)
@@ -45,13 +46,13 @@ export class Admission {
     }
   }
 
-  /** Gives a member with a new journal new ids in its old roles. A node that was removed does not get back in this way. */
+  /** Assigns new member ids, in its old roles, to a node that has lost its journal. A node that was removed cannot rejoin this way. */
   async readmit({ node, member, rulesMax = 1 }: RejoinCall): Promise<RejoinAnswer> {
     const { metadata, isJournalLost } = this.options.admin
-    if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has lost its journal, too')
+    if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has also lost its journal')
     if (metadata.hasRemoved(node.name, member)) return { member: null }
     if (!metadata.nodes.some(({ name, leaving }) => name === node.name && leaving === undefined))
-      throw new ServerError('AXONIQ-2307', `it does not know ${node.name} as a member`)
+      throw new ServerError('AXONIQ-2307', `it does not list ${node.name} as a member`)
     const answer = await admit({ protocol: CLUSTER_PROTOCOL, rulesMax, node, contexts: [] }, this.options)
     return { member: answer.member }
   }
@@ -66,44 +67,44 @@ async function admit(
     throw new ServerError(
       'AXONIQ-2502',
       isForming()
-        ? 'That node is still forming or joining its cluster: try again in a moment'
-        : 'That node is in no cluster itself. Initialise it first (myelin init-cluster), or name another one'
+        ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
+        : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
   if (protocol !== CLUSTER_PROTOCOL)
     throw new ServerError(
       'AXONIQ-2502',
-      `The node speaks version ${protocol} of the protocol between nodes, and this cluster ${CLUSTER_PROTOCOL}: install the same version on all`
+      `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL}. Install the same version on all nodes`
     )
   if (rulesMax < admin.featureVersion)
     throw new ServerError(
       'AXONIQ-2502',
-      `${node.name} runs an earlier version of Myelin, which cannot read the configuration of this cluster: install the version of the other nodes`
+      `${node.name} runs an earlier version of Myelin that cannot read this cluster's configuration. Upgrade it to the version of the other nodes`
     )
   if (itsCluster !== undefined && itsCluster !== cluster)
     throw new ServerError(
       'AXONIQ-2306',
-      `${node.name} belongs to another cluster, and event stores are never merged. To let it join this one, start it with new, empty directories. Keep the old ones, which may hold the only copy of its events`
+      `${node.name} belongs to another cluster, and event stores are never merged. To join this cluster, start it with new, empty directories. Keep the old ones, because they may hold the only copy of its events`
     )
   const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
   if (itsCluster === undefined && isAutomatic && isReplaced) {
     await caughtUp()
     refuseEmptySecondary(admin.metadata, node.name)
   }
-  // This node must have applied the registration: an older record has an id that was removed, or whose votes the node has lost.
+  // Wait until the registration is applied locally. An older record would have an id that was removed, or whose votes the node has lost.
   if (
     itsCluster === undefined &&
     !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: now() }))
   )
     throw new ServerError(
       'AXONIQ-2307',
-      `${node.name} is admitted, and this node does not know its new id yet: repeat this in a moment`
+      `${node.name} has been admitted, but this node has not learned its new member id yet. Try again shortly`
     )
   const { nodes } = admin.metadata
   const record = nodes.find(({ name, leaving }) => name === node.name && leaving === undefined)
   if (record === undefined)
     throw new ServerError(
       'AXONIQ-2307',
-      `${node.name} has been removed from this cluster, and is still leaving it: repeat this in a moment`
+      `${node.name} was removed from this cluster and has not finished leaving it. Try again shortly`
     )
   const others = nodes.filter(other => other !== record)
   return {
@@ -116,8 +117,9 @@ async function admit(
 }
 
 /**
- * A bare mount point looks like a new disk. Primaries would offload to it, and mounting the volume would then hide the only copy of those
- * events. Only an operator can tell the two apart (ADR 25).
+ * Rejects the automatic rejoin of an empty SECONDARY, because an unmounted volume looks like a new disk. Primaries would offload to the
+ * bare mount point, and mounting the volume would then hide the only copy of those events. Only an operator can distinguish the two cases
+ * (ADR 25).
  */
 function refuseEmptySecondary(metadata: ClusterMetadata, name: string): void {
   const contexts = metadata.contexts
@@ -128,6 +130,6 @@ function refuseEmptySecondary(metadata: ClusterMetadata, name: string): void {
   if (contexts.length > 0)
     throw new ServerError(
       'AXONIQ-2502',
-      `${name} is a SECONDARY of ${formatList(contexts)} and has started without its data, so it does not join by itself. If a volume is not mounted, mount it and restart ${name}. If the data is lost, let it join with "myelin register-node"`
+      `${name} is a SECONDARY of ${formatList(contexts)} and has started without its data, so it will not rejoin automatically. If a volume is not mounted, mount it and restart ${name}. If the data is lost, rejoin the node with "myelin register-node"`
     )
 }

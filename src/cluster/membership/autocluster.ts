@@ -5,15 +5,15 @@ import type { FoundingGuard, FoundingPolicy } from './founding-guard.js'
 import type { JoinRequest } from './joiner.js'
 
 export interface AutoclusterOptions {
-  /** `autocluster.first`: the node that begins the cluster. */
+  /** The node that bootstraps the cluster (`autocluster.first`). */
   readonly first: PeerAddress
-  /** `autocluster.contexts`: the contexts that the first node creates, and the others join. */
+  /** The contexts that the first node creates and the other nodes join (`autocluster.contexts`). */
   readonly contexts: readonly string[]
-  /** `autocluster.dcb`: those that it creates as DCB contexts. */
+  /** The subset of `contexts` to create as DCB contexts (`autocluster.dcb`). */
   readonly dcbContexts?: readonly string[]
-  /** Begins the cluster in another way than with `contexts`. */
+  /** Overrides how the cluster is bootstrapped. The default is to initialise it with `contexts`. */
   readonly found?: () => Promise<void>
-  /** Where other nodes reach this one. */
+  /** This node's internal address. */
   readonly own: PeerAddress
   readonly administration: {
     readonly isInitialised: boolean
@@ -24,29 +24,29 @@ export interface AutoclusterOptions {
   readonly rules: FoundingPolicy
   readonly clock: Clock
   readonly log: Logger
-  /** Called with the reason why the node is not in its cluster yet, and with undefined once it is. */
+  /** Called with the reason why the node has not joined yet, and with undefined once it has. */
   readonly onWaiting: (reason: string | undefined) => void
 }
 
-/** How long an empty first node waits for a call. Nodes call a member that they have lost at least once a second. */
+/** How long an empty first node listens for peers before bootstrapping. Peers redial a disconnected member at least once a second. */
 const LISTEN_MS = 2000
 const RETRY_MS = 1000
-/** The same failure is logged again after this time. */
+/** The interval at which an unchanged failure is logged again. */
 const REPEAT_LOG_MS = 60_000
 
 /**
- * Forms a cluster without commands. The nodes may start in any order. Resolves when this node is in the cluster. If the first node
- * comes back empty, it joins the others again instead of founding a second cluster: see `FoundingGuard`.
+ * Forms a cluster without operator commands, and resolves once this node is a member. The nodes may start in any order. If the first node
+ * restarts with an empty disk, it rejoins the others instead of bootstrapping a second cluster; see `BootstrapGuard`.
  */
 export async function autocluster(options: AutoclusterOptions): Promise<void> {
   const { first, own, contexts, administration, guard, clock, log } = options
   const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
   const join = (through: PeerAddress) => administration.join({ first: through, contexts, isAutomatic: true })
-  // Nodes that are started together wait for each other at first, which is no reason for a warning.
+  // Nodes that start together routinely wait for each other, which does not merit a warning.
   if (!isOwn(first)) return untilInside(options, 'info', () => join(first))
   const rules = { ...options.rules, peers: options.rules.peers.filter(peer => !isOwn(peer)) }
   await sleep(clock, LISTEN_MS)
-  // All others wait for this node, so it tries again after a failure: its disk may be full for a while.
+  // All other nodes depend on this one, so retry after any failure. The disk may be only temporarily full, for example.
   await untilInside(options, 'warn', async () => {
     const member = await guard.findCluster(rules)
     if (administration.isInitialised) return
@@ -54,7 +54,7 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
       await join(member)
       log.warn(
         { through: formatAddress(member.host, member.port) },
-        'this node was empty, and its cluster still lives: it joins again instead of beginning another one'
+        'this node started empty but its cluster still exists; rejoining it instead of bootstrapping a new one'
       )
       return
     }
@@ -65,7 +65,9 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
   })
 }
 
-/** Tries until this node is in a cluster. `firstLevel`: log level of failures in the first minute. */
+/**
+ * Repeats `attempt` until this node is in a cluster. Failures are logged at `firstLevel` for the first minute, and as warnings after that.
+ */
 async function untilInside(
   { first, administration, clock, log, onWaiting }: AutoclusterOptions,
   firstLevel: 'info' | 'warn',
@@ -83,7 +85,7 @@ async function untilInside(
       if (reason !== told.reason || nowMs - told.atMs >= REPEAT_LOG_MS) {
         const level = nowMs - startedMs >= REPEAT_LOG_MS ? 'warn' : firstLevel
         const place = formatAddress(first.host, first.port)
-        log[level]({ first: place, reason }, 'this node is not in the cluster yet, and tries again')
+        log[level]({ first: place, reason }, 'this node has not joined the cluster yet; retrying')
         told = { reason, atMs: nowMs }
       }
       await sleep(clock, RETRY_MS)

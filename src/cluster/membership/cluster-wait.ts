@@ -1,10 +1,10 @@
 import { token } from '../../kernel/index.js'
 
-/** Tells operators why a node that is to enter a cluster by itself is not in it yet. */
+/** The status of automatic cluster formation on this node, for health reports. */
 export interface ClusterWait {
-  /** Undefined: the node is in a cluster, or waits for a command. */
+  /** Why the node has not joined yet. Undefined if it is in a cluster, or is waiting for an operator command. */
   reason?: string | undefined
-  /** Says that the node had a cluster template at its start and has not applied it. */
+  /** Explains why the configured cluster template was not applied. */
   unusedTemplate?: string | undefined
 }
 

@@ -10,7 +10,7 @@ import { ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
 export interface FoundingGuardOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
   readonly eventStore: EventStore
@@ -18,39 +18,41 @@ export interface FoundingGuardOptions {
   readonly link: Pick<PeerLink, 'onHandshake'>
   readonly rpc: RpcClient
   readonly markers: Markers
-  /** Rejects if the host name cannot be resolved. */
+  /** Resolves a host name, and rejects if the lookup fails. */
   readonly resolve: (host: string) => Promise<unknown>
-  /** Gives up the cluster that this node has founded, so that the node is as new. */
+  /** Discards the cluster that this node bootstrapped, returning the node to the uninitialised state. */
   readonly discard: () => Promise<void>
   readonly clock: Clock
   readonly log: Logger
 }
 
+/** The settings that decide whether an empty first node may bootstrap a cluster. */
 export interface FoundingPolicy {
-  /** myelin.autocluster.peers, without this node. */
+  /** The nodes in `myelin.autocluster.peers`, excluding this one. */
   readonly peers: readonly PeerAddress[]
-  /** myelin.event.take-over-unknown: the operator wants a new cluster on the event files of an earlier one. */
+  /** Whether to bootstrap despite event files from an earlier cluster (`myelin.event.take-over-unknown`). */
   readonly mayTakeOver: boolean
 }
 
-/** Nodes call a member that they have lost at least once a second, so a longer silence means that they have stopped. */
+/** Peers redial a disconnected member at least once a second, so a peer that is silent for this long has stopped. */
 const CALLER_VALID_MS = 10_000
 
 /**
- * Keeps an empty `autocluster.first` from founding a second cluster, and limits the harm if it does (ADR 26). Silent peers cannot be told
- * from none, so a founding is provisional: if a cluster that lists this node calls before anything is stored, the node gives its own up.
- * If it calls later, the node refuses appends until an operator has chosen.
+ * Prevents an empty `autocluster.first` node from bootstrapping a second cluster, and limits the impact of a split brain if it does (ADR
+ * 26). Unreachable peers are indistinguishable from no peers, so a bootstrap is provisional. If a cluster that lists this node connects
+ * before anything has been stored, the node discards its own cluster. If it connects later, the node rejects appends until an operator
+ * intervenes.
  */
 export class FoundingGuard {
-  /** Called after a provisional cluster has been given up, so that the node joins the one that has called. */
+  /** Called after a provisional cluster has been discarded, so that the node can join the existing one. */
   onDiscarded: () => void = () => {}
   #caller: (PeerHandshake & { readonly atMs: number }) | undefined
   #isChecking = false
-  /** The id of the cluster whose appends are refused. */
+  /** The id of the cluster in which appends are suspended. */
   #suspended: string | undefined
 
   constructor(private readonly options: FoundingGuardOptions) {
-    // From the moment the port opens, because a start may take longer than the callers' patience.
+    // Listen as soon as the port opens, because peers may stop dialling before startup has finished.
     options.link.onHandshake(greeting => {
       if (greeting.target !== options.node || !this.#isForeign(greeting)) return
       this.#caller = { ...greeting, atMs: options.clock.monotonicMs() }
@@ -58,7 +60,7 @@ export class FoundingGuard {
     })
   }
 
-  /** A node of another cluster that counts this node as its member, and has called recently. */
+  /** The name of a node in another cluster that lists this node as a member and has recently connected to it. */
   get rival(): string | undefined {
     const caller = this.#caller
     if (caller === undefined || this.options.admin.metadata.cluster === undefined) return undefined
@@ -66,13 +68,14 @@ export class FoundingGuard {
     return (isRecent || this.isSuspended) && this.#isForeign(caller) ? caller.node : undefined
   }
 
+  /** Whether this node rejects appends because of a split brain. */
   get isSuspended(): boolean {
     return this.#suspended !== undefined
   }
 
   /**
-   * Resolves with the address of a node whose cluster this empty node must join, or with undefined if it may found one. Rejects, with a text
-   * for operators, while that is not known.
+   * Looks for an existing cluster that this empty node must join. Resolves with the address of a member, or with undefined if the node may
+   * bootstrap a new cluster. Rejects with an explanation for operators while that is uncertain.
    */
   async findCluster({ peers, mayTakeOver }: FoundingPolicy): Promise<PeerAddress | undefined> {
     const answers = await Promise.all(peers.map(peer => this.#ask(peer)))
@@ -84,16 +87,19 @@ export class FoundingGuard {
       .map(({ host, port }) => formatAddress(host, port))
     if (silent.length > 0)
       throw new Error(
-        `This node founds no cluster until ${silent.join(', ')} of myelin.autocluster.peers have answered that they are in none. Start them, or run "myelin init-cluster" if you are sure that there is no cluster`
+        `This node will not bootstrap a cluster until it has confirmed that the peers ${silent.join(', ')} (myelin.autocluster.peers) are not in one. Start them, or run "myelin init-cluster" if you are sure that no cluster exists`
       )
     if (label !== undefined)
       throw new Error(
-        `This node founds no cluster, because it has event files of context ${label.name} of the cluster ${label.cluster}. Start the other nodes, and it joins them again. If there are none, restore its state store and journal, or see docs/recovery.md`
+        `This node will not bootstrap a cluster, because it has event files of context ${label.name} from cluster ${label.cluster}. Start the other nodes, and it will rejoin them. If there are none, restore its state store and journal, or see docs/recovery.md`
       )
     return undefined
   }
 
-  /** Runs `found`, and records that the cluster was founded without a command. After a crash in between, `open` records it. */
+  /**
+   * Runs `bootstrap`, and records that the cluster was bootstrapped automatically. If the node crashes in between, `open` completes the
+   * record.
+   */
   async foundProvisionally(found: () => Promise<void>): Promise<void> {
     await this.options.markers.set('founding', '')
     try {
@@ -104,7 +110,7 @@ export class FoundingGuard {
     await this.check()
   }
 
-  /** Reacts to a rival, or to the mark that one has left. Call this at the start, and once a second. Never rejects. */
+  /** Handles a detected split brain, and resumes appends once it is resolved. Call this once a second. Never rejects. */
   async check(): Promise<void> {
     const { admin, eventStore, log } = this.options
     const { cluster, nodes } = admin.metadata
@@ -116,12 +122,12 @@ export class FoundingGuard {
       return
     this.#isChecking = true
     await this.#yield(cluster!).catch((error: unknown) =>
-      log.error({ reason: reasonOf(error) }, 'this node could not give way to the cluster that calls it')
+      log.error({ reason: reasonOf(error) }, 'failed to yield to the existing cluster that lists this node')
     )
     this.#isChecking = false
   }
 
-  /** Suspends appends again if an earlier run of this node has. Must run before clients are served. */
+  /** Restores an append suspension from a previous run. Must be called before clients are served. */
   async open(): Promise<void> {
     if (await this.options.markers.has('founding', '')) await this.#recordFounding()
     const { cluster, nodes } = this.options.admin.metadata
@@ -146,14 +152,14 @@ export class FoundingGuard {
     if (await this.#haltIfUnused()) {
       log.warn(
         { through: this.#caller!.node },
-        'this node has founded a cluster by mistake, and gives it up before it has stored anything'
+        'this node bootstrapped a second cluster by mistake; discarding it, since nothing has been stored'
       )
       await discard()
     } else {
       await markers.set('split', cluster)
       log.error(
         { rival: this.#caller!.node },
-        'split cluster: this node refuses appends. See "myelin status"'
+        'split brain: this node is rejecting appends; run "myelin status" for details'
       )
     }
   }
@@ -161,10 +167,10 @@ export class FoundingGuard {
   #suspend(cluster: string): void {
     this.#suspended = cluster
     this.options.eventStore.writesSuspended =
-      'This node has founded a second cluster, and refuses writes until an operator has decided which one goes on: see "myelin status"'
+      'This node has bootstrapped a second cluster (split brain), and rejects writes until an operator decides which cluster to keep. Run "myelin status" for details'
   }
 
-  /** Stops all groups, in the same turn in which it has made sure that none has accepted a write. */
+  /** Halts all groups if none has accepted a write. The check and the halt run in the same tick, so no write can slip in between. */
   async #haltIfUnused(): Promise<boolean> {
     const { admin, eventStore, consensus, markers } = this.options
     const { metadata } = admin
@@ -184,7 +190,10 @@ export class FoundingGuard {
     return isUnused
   }
 
-  /** The nodes that quorum-loss recovery has given up may call for ever. They are fenced, and no rivals. */
+  /**
+   * Returns whether a handshake comes from another cluster. Nodes fenced by quorum-loss recovery do not count, as they may keep dialling
+   * forever.
+   */
   #isForeign({ cluster }: PeerHandshake): boolean {
     const { metadata, membershipState } = this.options.admin
     const own =
@@ -196,7 +205,10 @@ export class FoundingGuard {
     )
   }
 
-  /** A name that does not exist counts as absent, so that the pods of a StatefulSet can start one after the other. A failing resolver proves nothing. */
+  /**
+   * Asks a peer whether it is in a cluster. A host name that does not exist counts as an empty node, so that the pods of a StatefulSet can
+   * start one after another. Any other DNS failure is inconclusive.
+   */
   async #ask(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
     const { resolve, rpc, node } = this.options
     try {
@@ -211,7 +223,7 @@ export class FoundingGuard {
   }
 }
 
-/** Covers all that an operator can have changed, and leaves out what the node and its applications record by themselves. */
+/** Hashes everything that an operator can change, and omits what the node and its clients record automatically. */
 function fingerprintOf({ cluster, nodes, groups, contexts, access }: ClusterMetadata): string {
   const settings = contexts.map(({ contextId, metaData, dcb }) => [contextId, metaData, dcb])
   const text = JSON.stringify([cluster, nodes.length, groups.map(({ name }) => name), settings, access])

@@ -6,11 +6,11 @@ import type { NodeDescription } from '../metadata/records.js'
 import { CLUSTER_PROTOCOL, ClusterRpc, type JoinAnswer } from '../rpc/protocol.js'
 
 export interface JoinRequest {
-  /** Address of a node that is in the cluster. */
+  /** The internal address of any node that is already in the cluster. */
   readonly first: PeerAddress
-  /** `all` includes `_admin`. With an empty list, the node joins the cluster and no context. */
+  /** The contexts to join. `all` includes `_admin`. With an empty list, the node joins the cluster but no context. */
   readonly contexts: 'all' | readonly string[]
-  /** No operator has ordered it, so nobody has looked at why the node is empty. */
+  /** Whether autocluster initiated the join, in which case no operator has checked why the node is empty. */
   readonly isAutomatic?: boolean
 }
 
@@ -20,23 +20,23 @@ export interface JoinerOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly describe: () => NodeDescription
-  /** Why other nodes cannot reach this one. */
+  /** Returns why other nodes cannot reach this node, if they cannot. */
   readonly problem: () => string | undefined
-  /** Rejects where the name of the host cannot be resolved. */
+  /** Resolves a host name, and rejects if the lookup fails. */
   readonly resolve: (host: string) => Promise<unknown>
-  /** Called when this node belongs to a cluster, with the nodes of that cluster. */
+  /** Called with the cluster id and the other nodes once this node has been admitted. */
   readonly admitted: (cluster: string, nodes: Readonly<Record<string, PeerAddress>>) => void
 }
 
-/** A removed node learns of its removal within this time, if the cluster works. */
+/** In a healthy cluster, a removed node learns of its removal within this time. */
 const LEAVING_MS_MAX = 10_000
 const RETRY_MS = 100
 
-/** Lets this node join a cluster. After a crash at any point, it can ask again: a second registration changes nothing. */
+/** Joins this node to a cluster. Registration is idempotent, so it is safe to retry after a crash at any point. */
 export class Joiner {
   constructor(private readonly options: JoinerOptions) {}
 
-  /** A node that was removed a moment ago has to finish leaving first, so this asks again for a while. */
+  /** Joins the cluster. Retries for up to 10 s if this node was just removed and has not finished leaving. */
   async join(request: JoinRequest): Promise<void> {
     const { clock } = this.options
     const untilMs = clock.monotonicMs() + LEAVING_MS_MAX
@@ -56,10 +56,13 @@ export class Joiner {
     const node = describe()
     const address = formatAddress(first.host, first.port)
     if (isSameHost(first.host, node.internalHost) && first.port === node.internalPort)
-      throw new ServerError('AXONIQ-2502', `${address} is this node itself: name a node that is in a cluster`)
+      throw new ServerError(
+        'AXONIQ-2502',
+        `${address} is this node's own address. Specify a node that is already in a cluster`
+      )
     const problem = this.options.problem()
     if (problem !== undefined)
-      throw new ServerError('AXONIQ-2502', `The cluster could not reach this node. ${problem}`)
+      throw new ServerError('AXONIQ-2502', `The cluster would not be able to reach this node. ${problem}`)
     const { cluster, initialised } = admin.metadata
     const own = admin.membershipState?.kind === 'joining' ? admin.membershipState.cluster : cluster
     await this.#checkHost(first.host)
@@ -79,7 +82,7 @@ export class Joiner {
     if (own !== undefined || initialised) throw hasCluster(undefined)
     await this.#enter(answer)
     admitted(answer.cluster, answer.nodes)
-    log.info({ through: address, member: answer.member }, 'this node has joined a cluster')
+    log.info({ through: address, member: answer.member }, 'joined a cluster')
   }
 
   #enter({ cluster, member, nodes }: JoinAnswer): Promise<void> {
@@ -92,18 +95,18 @@ export class Joiner {
     } catch (error) {
       throw new ServerError(
         'AXONIQ-2501',
-        `The host name ${host} cannot be resolved on this node (${reasonOf(error)}): correct it, or the name service`
+        `The host name ${host} cannot be resolved on this node (${reasonOf(error)}). Check the name and the DNS configuration`
       )
     }
   }
 }
 
-/** Keeps the errors of the other node. If nothing answers, there may be no node at this address. */
+/** Adds a hint to a connection failure, since the address may be wrong. Errors returned by the remote node pass through unchanged. */
 function notAdmitted(address: string, error: unknown): unknown {
   if (!(error instanceof ServerError) || error.code !== 'AXONIQ-1500') return error
   return new ServerError(
     'AXONIQ-2502',
-    `No node of a cluster answers at ${address} (${error.message}). Give the internal port of a node that is there, by default 8224; ports for clients and HTTP do not take nodes`
+    `No cluster node responds at ${address} (${error.message}). Specify the internal port of a running node (8224 by default), not its gRPC or HTTP port`
   )
 }
 
@@ -112,6 +115,6 @@ function hasCluster(cause: unknown): ServerError {
     return cause
   return new ServerError(
     'AXONIQ-2306',
-    'This node has contexts of its own, so it is a cluster already, and event stores are never merged. Let the other node join this one, or start this node with new, empty directories. Keep the old ones, which may hold the only copy of its events'
+    'This node already has its own cluster and contexts, and event stores are never merged. Join the other node to this one instead, or start this node with new, empty directories. Keep the old ones, because they may hold the only copy of its events'
   )
 }

@@ -1,38 +1,43 @@
 import type { Member, MemberChange, Membership, PeerStatus } from '../../consensus/index.js'
 import { storesEvents } from '../metadata/records.js'
 
-/** What the leader of a group knows of it. */
+/** A leader's view of its Raft group. */
 export interface GroupFacts {
   readonly membership: Membership
-  /** Index of the last entry of the leader's log. */
+  /** The index of the last entry in the leader's log. */
   readonly last: number
   readonly peers: readonly PeerStatus[]
-  /** Monotonic time since when this leader knows the desired members. A member that died before may still count as active. */
+  /** When this leader first saw the desired members, on the monotonic clock. A member that died earlier may still appear active. */
   readonly sinceMs: number
 }
 
+/** The reconciler's next action for a Raft group. */
 export type Step =
   | { readonly kind: 'change'; readonly changes: readonly MemberChange[] }
-  /** Nothing can be done now. `for`: what the change waits for, as a text for operators. */
+  /** No change is possible yet. `for` describes what the reconciler is waiting for. */
   | { readonly kind: 'wait'; readonly for: string }
-  /** The members are as they are desired. */
+  /** The actual members match the desired members. */
   | { readonly kind: 'settled' }
 
-/** A member that is at most this many entries behind may get a role in which it counts. */
+/** The maximum lag, in entries, at which a member can be promoted to PRIMARY or ACTIVE_BACKUP. */
 const LAG_MAX = 1000
 
-/** What can stop while a member is missing. 2: elections and appends; 1: appends; 0.5: reads of old events; 0: nothing. */
+/**
+ * Ranks the roles by what a missing member can block: 2 for elections and appends, 1 for appends, 0.5 for reads of old events, 0 for
+ * nothing.
+ */
 const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.5, MESSAGING_ONLY: 0 }
 
 /**
- * The next step from the current members of a group to the desired ones. The leader takes it and asks again. So nothing is lost when the
- * leader dies between two steps, and only the latest desired members count.
+ * Returns the next step from a group's actual members towards the desired ones. The leader executes the step and calls this again, so a
+ * leader failure between steps loses nothing, and only the latest desired state matters.
  *
- * New members begin as PASSIVE_BACKUP, for which the group never waits: they may have to copy a large store, or never start.
+ * New primaries and active backups start as PASSIVE_BACKUP, which the group never waits for: they may have a large store to copy, or may
+ * never start.
  */
 export function nextStep(desired: readonly Member[], facts: GroupFacts): Step {
   const { membership, peers } = facts
-  if (membership.conf.outgoing.length > 0) return { kind: 'wait', for: 'the last change of the members' }
+  if (membership.conf.outgoing.length > 0) return { kind: 'wait', for: 'the previous membership change' }
   const isDead = ({ id }: Member) =>
     id !== membership.self && !peers.some(peer => peer.id === id && peer.isActive)
   const leavers = membership.members.filter(member => !desired.some(({ id }) => id === member.id))
@@ -53,18 +58,18 @@ export function nextStep(desired: readonly Member[], facts: GroupFacts): Step {
   if (missing === undefined && leavers.length === 0) return { kind: 'settled' }
   return {
     kind: 'wait',
-    for: missing === undefined ? 'a majority of the other primaries' : progressOf(missing, facts)
+    for: missing === undefined ? 'a quorum of the other primaries' : progressOf(missing, facts)
   }
 }
 
-/** Like `nextStep`, but the `needed` members stay as they are. All other changes go on meanwhile. */
+/** Like `nextStep`, but leaves the `needed` members unchanged. All other changes still proceed. */
 export function nextStepKeeping(
   needed: readonly Member[],
   desired: readonly Member[],
   facts: GroupFacts
 ): Step {
   const { membership } = facts
-  // Below, each needed member replaces the desired member of its node, so `nextStep` could not apply this rule itself.
+  // `nextStep` cannot apply this rule itself, because each needed member replaces its node's desired member in the list passed below.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
     !needed.some(({ id }) => id === member.id) &&
@@ -88,7 +93,7 @@ function renames(desired: readonly Member[], { members }: Membership): MemberCha
   })
 }
 
-/** Dead members go first, because other steps may wait for them. If the node is desired under a new id, the same change adds that member. */
+/** Removes one dead member. This comes first, because other steps may be waiting for it. */
 function removalOfDead(
   dead: readonly Member[],
   desired: readonly Member[],
@@ -103,20 +108,22 @@ function removalOfDead(
   return [{ kind: 'remove', id: gone.id }, ...(successor === undefined ? [] : [addition(successor)])]
 }
 
-/** A node has one member in a group, so a new member waits until the old one of the same node is removed. */
+/** Adds the missing members. A node has at most one member per group, so a new member waits until its predecessor has been removed. */
 function joins(desired: readonly Member[], { members }: Membership): MemberChange[] {
   return desired
     .filter(({ id, node }) => !members.some(member => member.id === id || member.node === node))
     .map(addition)
 }
 
-/** Promotes one member at a time: each change needs a majority that includes the promoted member. */
+/** Promotes one member at a time, because each change needs a quorum that includes the promoted member. */
 function promotion(desired: readonly Member[], facts: GroupFacts): MemberChange[] | undefined {
   const next = desired.find(member => rise(facts.membership, member) > 0 && hasCaughtUp(member, facts))
   return next === undefined ? undefined : [{ kind: 'role', id: next.id, role: next.role }]
 }
 
-/** True if an active member is still to become PRIMARY. `departure` waits for it, because it may replace a member that leaves. */
+/**
+ * Returns whether an active member is waiting to become a PRIMARY. Removals wait for it, because it may be replacing a departing member.
+ */
 function isAnybodyComing(desired: readonly Member[], { membership, peers }: GroupFacts): boolean {
   return desired.some(
     member =>
@@ -126,7 +133,7 @@ function isAnybodyComing(desired: readonly Member[], { membership, peers }: Grou
   )
 }
 
-/** Removes or demotes one member. The leader itself goes last, because it has to hand over the leadership first. */
+/** Removes or demotes one member. The leader goes last, because it has to transfer its leadership first. */
 function departure(
   desired: readonly Member[],
   leavers: readonly Member[],
@@ -137,13 +144,13 @@ function departure(
   const demoted = desired.filter(member => rise(membership, member) < 0)
   const going = [...leavers, ...demoted].filter(member => mayGo(member, desired, facts))
   const primaries = desired.filter(({ role }) => role === 'PRIMARY')
-  // As the last primary, a member could never make room for the new member of its own node. So it goes while there are others.
+  // A member that became the last primary could never be replaced by a new member on the same node, so remove it while others remain.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
     ? undefined
     : going.find(({ node }) => primaries.some(member => member.node === node))
   const next = urgent ?? going.find(({ id }) => id !== self) ?? going[0]
   if (next === undefined) return undefined
-  // A dead member becomes PASSIVE_BACKUP, because an active backup would have to catch up first.
+  // Demote a dead member to PASSIVE_BACKUP, because an active backup would have to catch up first.
   const isThere = next.id === self || facts.peers.some(({ id, isActive }) => id === next.id && isActive)
   if (demoted.includes(next))
     return [{ kind: 'role', id: next.id, role: isThere ? next.role : 'PASSIVE_BACKUP' }]
@@ -153,7 +160,7 @@ function departure(
   return [{ kind: 'remove', id: next.id }, ...(successor === undefined ? [] : [addition(successor)])]
 }
 
-/** A new member gets a role in which it counts only after it has caught up. */
+/** Adds a member. A future primary or active backup starts as PASSIVE_BACKUP, and is promoted once it has caught up. */
 function addition(member: Member): MemberChange {
   return { kind: 'add', member: isCounting(member) ? { ...member, role: 'PASSIVE_BACKUP' } : member }
 }
@@ -163,8 +170,8 @@ function mayGo(member: Member, desired: readonly Member[], facts: GroupFacts): b
 }
 
 /**
- * True if `member` is one of two primaries, and the only desired primary is a new replica on the other one's node. A node has one replica
- * of a group, so `member` must stay and lead while the old replica is removed and the new one catches up.
+ * Returns whether `member` must stay because every other primary is on the node of the only desired primary, under an old id. A node has at
+ * most one replica per group, so `member` has to lead while the old replica is removed and the new one catches up.
  */
 function mustLeadMeanwhile(member: Member, desired: readonly Member[], membership: Membership): boolean {
   const [next, ...more] = desired.filter(({ role }) => role === 'PRIMARY')
@@ -173,7 +180,10 @@ function mustLeadMeanwhile(member: Member, desired: readonly Member[], membershi
   return others.length > 0 && others.every(({ id, node }) => node === next.node && id !== next.id)
 }
 
-/** True if a majority of the other primaries answers. Without it, the group could confirm nothing after this member is gone. */
+/**
+ * Returns whether the group would still have a quorum without this member, that is, whether a majority of the other primaries is
+ * responding.
+ */
 function staysUsable({ membership, peers, sinceMs }: GroupFacts, { id, role }: Member): boolean {
   if (role !== 'PRIMARY' && roleOf(membership, { id }) !== 'PRIMARY') return true
   const others = membership.members.filter(member => member.role === 'PRIMARY' && member.id !== id)
@@ -189,17 +199,20 @@ function isCounting({ role }: Member): boolean {
   return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
 }
 
-/** Above 0: the desired role counts for more than the current one; below 0: for less. */
+/** Returns a positive number if reaching the desired role is a promotion, a negative number if it is a demotion, and otherwise 0. */
 function rise(membership: Membership, member: Member): number {
   const role = roleOf(membership, member)
   return role === undefined || !storesEvents(role) ? 0 : WEIGHTS[member.role] - WEIGHTS[role]
 }
 
-/** A member without the events is not a replica yet, so its role is not in force. A dead one does not hold up the group. */
+/**
+ * Returns whether a member is still receiving the events, so that its role is not yet in effect. A dead member does not delay the change.
+ */
 function isCatchingUp({ id }: Member, { peers }: GroupFacts): boolean {
   return peers.some(peer => peer.id === id && peer.isActive && peer.state !== 'replicate')
 }
 
+/** Returns whether a member is the leader, or is actively replicating and at most 1,000 entries behind. */
 export function hasCaughtUp(
   { id }: Pick<Member, 'id'>,
   { membership, last, peers }: Omit<GroupFacts, 'sinceMs'>
@@ -217,10 +230,10 @@ function roleOf({ members }: Membership, { id }: Pick<Member, 'id'>): Member['ro
 function progressOf({ id, node, role }: Member, { membership, peers, last }: GroupFacts): string {
   const primaries = membership.members.filter(member => member.role === 'PRIMARY')
   if (role === 'PRIMARY' && primaries.every(member => member.node === node && member.id !== id))
-    return `another PRIMARY: ${node} was removed and added again, and another node must lead while it starts anew`
+    return `another PRIMARY: ${node} was removed and added again, so another node must lead while its replica is rebuilt`
   const peer = peers.find(other => other.id === id)
-  if (peer === undefined) return `${node}, which is to become ${role}`
-  if (!peer.isActive) return `${node}, which does not answer`
-  if (peer.state === 'snapshot') return `${node}, which fetches the events`
+  if (peer === undefined) return `${node} to become ${role}`
+  if (!peer.isActive) return `${node}, which is not responding`
+  if (peer.state === 'snapshot') return `${node}, which is receiving the events`
   return `${node}, which has ${peer.match} of ${last} entries`
 }

@@ -4,8 +4,8 @@ import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { NodeDescription, NodeRecord } from '../metadata/records.js'
 
 /**
- * How the record of this node in `_admin` has to change, if at all. Throws if a node with peers has a new name or internal address,
- * because the other nodes could not find it. A node without peers may change both: a container often has a new host name at each start.
+ * Returns how this node's record must change, if at all. Throws AXONIQ-2500 if a node with peers has a new name or internal address,
+ * because its peers could not reach it. A single node may change both, since containers often get a new host name on every start.
  */
 export function identityChange(
   metadata: ClusterMetadata,
@@ -22,7 +22,7 @@ export function identityChange(
   if (isMoved && metadata.nodes.length > 1) {
     throw new ServerError(
       'AXONIQ-2500',
-      `This node is in the cluster as ${place(recorded)}, and was started as ${place(node)}, where the other nodes do not look for it. Set axoniq.axonserver.name, internal-hostname, internal-domain and internal-port as they were, or state exactly the new name and address in recovery.json ("Move nodes" in docs/operations.md): both lose nothing. If a majority of the other nodes runs, you can instead unregister ${recorded.name} there, and then let this node join with new, empty directories; keep the old ones until it has caught up. As the last resort, start the node with the most events with myelin.cluster.continue-alone=${metadata.cluster}: see "A majority lost for good" in docs/operations.md`
+      `This node is registered in the cluster as ${place(recorded)}, but was started as ${place(node)}, so the other nodes cannot reach it. Either restore the previous values of axoniq.axonserver.name, internal-hostname, internal-domain and internal-port, or list the exact new name and address in recovery.json (see "Move nodes" in docs/operations.md); neither loses data. If a quorum of the other nodes is running, you can instead unregister ${recorded.name} there and join this node with new, empty directories; keep the old ones until it has caught up. If the quorum is permanently lost, start the node with the most events with myelin.cluster.continue-alone=${metadata.cluster} (see "A majority lost for good" in docs/operations.md)`
     )
   }
   return describes(recorded, node) ? undefined : 'describe'

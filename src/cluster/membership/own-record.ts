@@ -9,12 +9,12 @@ export interface OwnRecordOptions {
   readonly changes: MetadataWriter
   readonly describe: () => NodeDescription
   readonly randomId: () => string
-  /** The node runs at the new address that `recovery.json` gives it, which is not recorded yet. */
+  /** Returns whether this node runs at a new address from `recovery.json` that has not been recorded yet. */
   readonly isMoving: () => boolean
   readonly log: Logger
 }
 
-/** The record of this node in the configuration. A new port or host name is written to it, because other nodes need to know. */
+/** Keeps this node's record in the cluster metadata up to date, so that other nodes learn of a new port or host name. */
 export class OwnRecord {
   #isChanging = false
 
@@ -25,15 +25,16 @@ export class OwnRecord {
     return ownId === undefined ? undefined : metadata.nodes.find(({ member }) => member === ownId)
   }
 
-  /** Throws if this node was started with a name or address under which the other nodes could not find it. */
+  /** Throws if this node was started with a name or address at which its peers cannot reach it. */
   check(): void {
     if (this.options.isMoving()) return
     identityChange(this.options.admin.metadata, this.current, this.options.describe())
   }
 
+  /** Submits a change in the background if the record is missing or out of date. */
   update(): void {
     const { admin, changes, describe, randomId, log } = this.options
-    // The record would get the new journal, and keep the id whose votes were in the old one.
+    // An update would record the new journal under the old member id, whose votes were lost with the old journal.
     if (admin.isJournalLost) return
     if (this.options.isMoving()) return
     const node = describe()
@@ -49,7 +50,7 @@ export class OwnRecord {
           : { kind: 'describeNode', name: current!.name, node }
       )
       .catch((error: unknown) =>
-        log.debug({ reason: reasonOf(error) }, 'the record of this node in _admin is not updated yet')
+        log.debug({ reason: reasonOf(error) }, "failed to update this node's record in _admin")
       )
       .finally(() => {
         this.#isChanging = false

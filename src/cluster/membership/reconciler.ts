@@ -10,22 +10,22 @@ import { nextStepKeeping, type Step } from './next-step.js'
 export interface MembershipReconcilerOptions {
   readonly metadata: () => ClusterMetadata
   readonly consensus: Pick<Consensus, 'status' | 'proposeMembership'>
-  /** Those of the actual members that must stay as they are for now, because they may have the last copy of old events. */
+  /** Returns the actual members that must stay unchanged for now, because they may hold the last copy of old events. */
   readonly needed: (context: ContextRecord, actual: readonly Member[]) => readonly Member[]
-  /** A number that grows while other members fetch those events. */
+  /** Returns a counter that increases while other members fetch those events. */
   readonly oldEventsHeld: (context: ContextRecord) => number
-  /** Tells `_admin` that these revisions are in force, by context id. */
+  /** Reports to `_admin` that these `[context id, revision]` pairs have taken effect. */
   readonly report: (revisions: readonly (readonly [number, number])[]) => Promise<void>
   readonly clock: Clock
   readonly log: Logger
 }
 
-/** A revision that is not in force yet, as this node has seen it while it leads the group in one term. */
+/** A membership revision that has not taken effect yet, as tracked by this node during one term as leader. */
 interface PendingChange {
   readonly context: string
   readonly revision: number
   readonly term: number
-  /** Monotonic. */
+  /** When this leader first saw the revision, on the monotonic clock. */
   readonly sinceMs: number
   waitsFor?: string | undefined
   proposalFailure?: string | undefined
@@ -33,22 +33,22 @@ interface PendingChange {
   stall?: Stall | undefined
 }
 
-const LAST_CHANGE: Step = { kind: 'wait', for: 'the last change of the members' }
+const LAST_CHANGE: Step = { kind: 'wait', for: 'the previous membership change' }
 const NEWEST_CONFIGURATION: Step = {
   kind: 'wait',
-  for: 'the newest configuration, which its leader does not know yet'
+  for: 'the leader to receive the latest cluster configuration'
 }
 const POLL_MS = 250
-/** Groups whose members change at the same time: a node that joins many must not stop them all. */
+/** The maximum number of concurrent membership changes, so that a node joining many groups does not stall them all. */
 const CHANGES_MAX = 256
 
 /**
- * Changes the members of every group that this node leads, until they are the desired ones. It stores no tasks: after a crash, the next
- * leader compares the two again and goes on.
+ * Reconciles the actual members of every group that this node leads with the desired members. It is level-triggered and persists no tasks:
+ * after a crash, the next leader compares the two again and continues.
  */
 export class MembershipReconciler {
   readonly #changing = new Set<number>()
-  /** By context id. */
+  /** The pending changes, by context id. */
   #pending = new Map<number, PendingChange>()
   readonly #timer: Timer
   #isReporting = false
@@ -62,12 +62,14 @@ export class MembershipReconciler {
     )
   }
 
-  /** Text for operators; undefined if this node does not lead the group, or the group waits for nothing. */
+  /**
+   * Describes what a context's membership change is waiting for. Returns undefined if it is not waiting, or if this node is not the leader.
+   */
   waitsFor(contextId: number): string | undefined {
     return this.#pending.get(contextId)?.waitsFor
   }
 
-  /** The changes that keep failing or make no progress, in the groups that this node leads. */
+  /** The membership changes that keep failing or are stalled, in the groups that this node leads. */
   get failures(): FailingChange[] {
     return [...this.#pending.values()].flatMap(({ context, stall }) =>
       stall === undefined ? [] : [{ context, work: 'members', ...stall }]
@@ -78,6 +80,7 @@ export class MembershipReconciler {
     this.#timer.cancel()
   }
 
+  /** Takes one step in every group that this node leads and that has a pending change. */
   poll(): void {
     const metadata = this.options.metadata()
     const settled: [number, number][] = []
@@ -101,7 +104,7 @@ export class MembershipReconciler {
     return { context: name, revision, term, sinceMs: this.options.clock.monotonicMs() }
   }
 
-  /** Takes the next step. True when the members are the desired ones. */
+  /** Takes the next step. Returns true if the actual members match the desired ones. */
   #advance(context: ContextRecord, status: GroupStatus, change: PendingChange): boolean {
     const { step, needed = [] } = this.#nextStep(context, status, change)
     if (step !== LAST_CHANGE) {
@@ -110,7 +113,7 @@ export class MembershipReconciler {
     }
     if (step.kind === 'change' && this.#changing.size < CHANGES_MAX)
       void this.#propose(context, step.changes, change)
-    const otherwise = step.kind === 'settled' ? '_admin to record it' : 'the changes of other contexts'
+    const otherwise = step.kind === 'settled' ? '_admin to record it' : 'membership changes in other contexts'
     this.#watch(change, {
       ...status,
       needed,
@@ -128,7 +131,7 @@ export class MembershipReconciler {
   ): { step: Step; needed?: readonly Member[] } {
     const metadata = this.options.metadata()
     if (this.#changing.has(context.group)) return { step: LAST_CHANGE }
-    // This node has an old configuration. It would remove members that were added later, and a removed id can't come back.
+    // This node's metadata is stale. Acting on it would remove members that were added later, and a removed id can never rejoin.
     if (status.membership.members.some(({ id }) => !metadata.hasGivenId(id)))
       return { step: NEWEST_CONFIGURATION }
     const needed = this.options.needed(context, status.membership.members)
@@ -140,7 +143,7 @@ export class MembershipReconciler {
     change.progress = progressAfter(change.progress, facts, nowMs)
     const stall = stallOf(facts, nowMs - change.progress.atMs)
     if (stall !== undefined && change.stall === undefined)
-      this.options.log.warn({ context: change.context, reason: stall.reason }, 'a change of members is stuck')
+      this.options.log.warn({ context: change.context, reason: stall.reason }, 'membership change is stuck')
     change.stall = stall
   }
 
@@ -154,11 +157,11 @@ export class MembershipReconciler {
     try {
       await consensus.proposeMembership(group, changes)
       change.proposalFailure = undefined
-      log.info({ context: name, changes: changes.map(describe) }, 'members changed')
+      log.info({ context: name, changes: changes.map(describe) }, 'membership changed')
     } catch (error) {
-      // This also happens when another node becomes leader first. That node goes on.
+      // This also happens when leadership changes first. The new leader then continues the change.
       change.proposalFailure = reasonOf(error)
-      log.debug({ context: name, reason: change.proposalFailure }, 'members are not changed yet')
+      log.debug({ context: name, reason: change.proposalFailure }, 'failed to change membership; retrying')
     } finally {
       this.#changing.delete(group)
     }
@@ -172,7 +175,7 @@ export class MembershipReconciler {
     } catch (error) {
       this.options.log.debug(
         { reason: reasonOf(error) },
-        '_admin does not know yet that members have changed'
+        'failed to report completed membership changes to _admin'
       )
     } finally {
       this.#isReporting = false
@@ -183,5 +186,5 @@ export class MembershipReconciler {
 function describe(change: MemberChange): string {
   if (change.kind === 'add') return `${change.member.node} added as ${change.member.role}`
   if (change.kind === 'remove') return `member ${change.id} removed`
-  return change.kind === 'role' ? `member ${change.id} is ${change.role}` : `member ${change.id} renamed`
+  return change.kind === 'role' ? `member ${change.id} is now ${change.role}` : `member ${change.id} renamed`
 }

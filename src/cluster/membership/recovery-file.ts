@@ -2,7 +2,7 @@ import { bareHost, formatAddress, isSameHost, reasonOf } from '../../kernel/inde
 import { isSameAddress } from '../metadata/node-changes.js'
 import type { NodeAddress, NodeDescription, NodeRecord } from '../metadata/records.js'
 
-/** An entry of `recovery.json`. What it leaves out stays as it is. */
+/** An entry of `recovery.json`. Omitted fields keep their current values. */
 interface Entry {
   readonly name: string
   readonly oldName?: string
@@ -17,11 +17,12 @@ const NAME_KEYS = ['name', 'oldName', 'hostName', 'internalHostName']
 const PORT_KEYS = ['grpcInternalPort', 'httpPort', 'grpcPort']
 const PORT_MAX = 65_535
 
+/** Returns whether two nodes have the same name, internal host and internal port. */
 export function isSameNodeAddress(one: NodeAddress, other: NodeAddress): boolean {
   return one.name === other.name && isSameAddress(one, other)
 }
 
-/** The new names and addresses of nodes, as an operator has written them. Errors name the file and the mistake. */
+/** The parsed `recovery.json`, in which an operator lists new node names and addresses. The constructor throws if the file is malformed. */
 export class RecoveryFile {
   readonly #entries: readonly Entry[]
 
@@ -33,10 +34,10 @@ export class RecoveryFile {
     try {
       entries = JSON.parse(text.trim())
     } catch (error) {
-      throw this.#mistake(`it is not JSON (${reasonOf(error)})`)
+      throw this.#mistake(`it is not valid JSON (${reasonOf(error)})`)
     }
     if (!Array.isArray(entries))
-      throw this.#mistake('it must be a list, with one entry for each node that moves')
+      throw this.#mistake('it must be an array with one entry for each node that moves')
     for (const [i, entry] of entries.entries()) {
       const problem = problemOf(entry)
       if (problem !== undefined) throw this.#mistake(`entry ${i + 1} ${problem}`)
@@ -44,17 +45,21 @@ export class RecoveryFile {
     this.#entries = entries
   }
 
-  /** The new addresses by member id, also of nodes that have moved already. Throws if the file does not fit these nodes. */
+  /**
+   * Returns the new addresses by member id, including those of nodes that have already moved. Throws if the file does not match these
+   * nodes.
+   */
   addressesOf(nodes: readonly NodeRecord[]): ReadonlyMap<number, NodeAddress> {
     const addresses = new Map<number, NodeAddress>()
     for (const { name, oldName = name, internalHostName, grpcInternalPort } of this.#entries) {
       const [node, second] = nodes.filter(other => other.name === oldName || other.name === name)
       if (node === undefined)
         throw this.#mistake(
-          `the cluster has no node ${oldName}, only ${nodes.map(other => other.name).join(', ')}`
+          `node ${oldName} does not exist in this cluster, whose nodes are ${nodes.map(other => other.name).join(', ')}`
         )
-      if (second !== undefined) throw this.#mistake(`${oldName} cannot get the name of the node ${name}`)
-      if (addresses.has(node.member)) throw this.#mistake(`${node.name} has two entries`)
+      if (second !== undefined)
+        throw this.#mistake(`${oldName} cannot be renamed to ${name}, because another node has that name`)
+      if (addresses.has(node.member)) throw this.#mistake(`${node.name} is listed twice`)
       addresses.set(node.member, {
         name,
         internalHost: bareHost(internalHostName ?? node.internalHost),
@@ -70,13 +75,13 @@ export class RecoveryFile {
         throw this.#mistake(`two nodes would be named ${address.name}`)
       if (others.some(other => isSameAddress(other, address)))
         throw this.#mistake(
-          `two nodes would be at ${formatAddress(address.internalHost, address.internalPort)}`
+          `two nodes would have the address ${formatAddress(address.internalHost, address.internalPort)}`
         )
     }
     return addresses
   }
 
-  /** Clients are told what the properties of a node say. Throws if its entry says something else. */
+  /** Throws if this node's entry contradicts the client address in its properties, since the properties are what clients are given. */
   checkClientAddress(node: NodeDescription): void {
     const entry = this.#entries.find(({ name }) => name === node.name)
     const started = { hostName: node.host, grpcPort: node.grpcPort, httpPort: node.httpPort }
@@ -84,12 +89,12 @@ export class RecoveryFile {
       const written = entry?.[key as keyof Entry] ?? value
       const isSame = typeof value === 'string' ? isSameHost(String(written), value) : written === value
       if (!isSame)
-        throw this.#mistake(`${key} of ${node.name} is ${written}, but its properties say ${value}`)
+        throw this.#mistake(`${key} of ${node.name} is ${written}, but the node is configured with ${value}`)
     }
   }
 
   #mistake(what: string): Error {
-    return new Error(`${this.path} is not applied: ${what}. Correct the file, or remove it`)
+    return new Error(`Cannot apply ${this.path}: ${what}. Correct or remove the file`)
   }
 }
 
@@ -99,10 +104,10 @@ function problemOf(entry: unknown): string | undefined {
     const isName = typeof value === 'string' && value.trim() !== ''
     const isPort = typeof value === 'number' && Number.isInteger(value) && value > 0 && value <= PORT_MAX
     if (NAME_KEYS.includes(key)) {
-      if (!isName) return `needs a text for ${key}`
+      if (!isName) return `must have a non-empty string for ${key}`
     } else if (!PORT_KEYS.includes(key))
-      return `has the key ${key}, which is none of ${[...NAME_KEYS, ...PORT_KEYS].join(', ')}`
-    else if (!isPort) return `needs a number from 1 to ${PORT_MAX} for ${key}`
+      return `has the unknown key ${key}; expected one of ${[...NAME_KEYS, ...PORT_KEYS].join(', ')}`
+    else if (!isPort) return `must have a number from 1 to ${PORT_MAX} for ${key}`
   }
   return undefined
 }

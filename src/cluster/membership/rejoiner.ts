@@ -13,26 +13,26 @@ export interface RejoinerOptions {
   readonly consensus: Pick<Consensus, 'recoveredLog'>
   readonly describe: () => NodeDescription
   readonly connected: () => readonly string[]
-  /** Called if the cluster has removed this node while it was away. */
+  /** Called if the cluster removed this node while it was down. */
   readonly leave: () => Promise<void>
   readonly clock: Clock
   readonly log: Logger
 }
 
 const RETRY_MS = 250
-/** A cluster that works answers within this time. Only afterwards is quorum-loss recovery named in the log. */
+/** A healthy cluster responds within this time, so the log suggests quorum-loss recovery only after it has passed. */
 const PATIENCE_MS = 5000
 const REPEAT_LOG_MS = 60_000
 
 /**
- * Gets a new member id for a node that has lost its journal, and with it the votes that it gave under its old ids. Until a majority of
- * `_admin` has given the id, no group runs here, and neither state nor events are changed: they may be the last copy.
+ * Obtains a new member id for a node that has lost its journal, and with it the votes that it cast under its old ids. Until a quorum of
+ * `_admin` has assigned the id, no group runs on this node and its state and events are left untouched, because they may be the last copy.
  */
 export class Rejoiner {
-  #obstacle = 'no other node has answered yet'
+  #obstacle = 'no other node has responded yet'
   #roundRobin = 0
   #logAtMs = 0
-  /** Undefined until `start`. */
+  /** The position of the last `_admin` checkpoint. Undefined until `start` is called. */
   #position: GroupPosition | undefined
   readonly #retry: DelayedTask
 
@@ -40,14 +40,14 @@ export class Rejoiner {
     this.#retry = new DelayedTask(options.clock, () => void this.#attempt(this.#position!))
   }
 
-  /** Why this node takes no part in its cluster, and what to do. Undefined: it does not wait for a new id. */
+  /** Explains why this node is not participating in its cluster, and what to do. Undefined unless it is waiting for a new id. */
   get reason(): string | undefined {
     const { isJournalLost, metadata } = this.options.admin
     if (!isJournalLost) return undefined
-    return `its journal was lost, so it needs a new member id from a majority of the nodes (${this.#obstacle}). Start the other nodes, and keep all data. If no majority has its journal any more, send "myelin continue-alone" to the node with the most events, or start it with myelin.cluster.continue-alone=${metadata.cluster}: see "When nodes are lost" in docs/operations.md`
+    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#obstacle}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see "When nodes are lost" in docs/operations.md)`
   }
 
-  /** True until the new id is in force in all groups. A rolling restart that goes on before that costs the majority. */
+  /** Whether the new id has yet to take effect in some group. Continuing a rolling restart before then would cost the quorum. */
   get isUnderWay(): boolean {
     const { isJournalLost, metadata, ownId } = this.options.admin
     if (this.#position === undefined || ownId === undefined) return false
@@ -58,11 +58,11 @@ export class Rejoiner {
     })
   }
 
-  /** Asks the other nodes in turn, until one answers. `position`: that of the last checkpoint of `_admin`. */
+  /** Requests a new id from the other nodes, round-robin, until one responds. `position` is that of the last `_admin` checkpoint. */
   start(position: GroupPosition): void {
     const { clock, log } = this.options
     log.warn(
-      'the journal was lost, and with it the votes of this node: it keeps its events, and asks the other nodes for a new member id'
+      "the journal was lost, including this node's votes; keeping the events and requesting a new member id from the other nodes"
     )
     this.#position = position
     this.#logAtMs = clock.monotonicMs() + PATIENCE_MS
@@ -85,7 +85,7 @@ export class Rejoiner {
     if (this.#retry.isStopped || !admin.isJournalLost) return
     if (clock.monotonicMs() >= this.#logAtMs) {
       this.#logAtMs = clock.monotonicMs() + REPEAT_LOG_MS
-      log.error(`this node takes no part in its cluster: ${this.reason}`)
+      log.error(`this node cannot participate in its cluster: ${this.reason}`)
     }
     this.#retry.schedule(RETRY_MS)
   }
@@ -102,8 +102,8 @@ export class Rejoiner {
     if (member === null) return leave()
     const renewed = asSuccessor(position, member)
     if (isOwnMember(renewed))
-      throw new Error('the journal is an older copy of the right one. Move its whole directory away')
+      throw new Error('the journal is an outdated copy. Move the whole journal directory away')
     await admin.renew(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
-    log.info({ through: node, member, before }, 'this node has a new member id, and fetches what it lacks')
+    log.info({ through: node, member, before }, 'received a new member id; catching up')
   }
 }

@@ -18,28 +18,28 @@ export interface RelocationOptions {
   readonly changes: MetadataWriter
   readonly rpc: RpcClient
   readonly connected: () => readonly string[]
-  /** Called when `addressOf` has changed. */
+  /** Called when the results of `addressOf` have changed. */
   readonly changed: () => void
 }
 
-/** Longer than an attempt to connect and the pause after it. */
+/** How many polls to try one address before switching to the other. This must outlast a connection attempt and its backoff. */
 const POLLS_PER_ADDRESS = 5
 
 /**
- * Carries out `recovery.json`. The file only says where to look for nodes: no replicated state is rewritten, so nodes with different files
- * cannot come to differ. A node that runs at its new address has that recorded in `_admin`, as any other change.
+ * Applies `recovery.json`. The file only says where to dial each node and never rewrites replicated state, so nodes with different files
+ * cannot diverge. Once a node runs at its new address, it records the move in `_admin` like any other change.
  */
 export class Relocation {
-  /** New addresses by member id; empty when all are recorded. */
+  /** The new addresses, by member id. Empty once all of them have been recorded. */
   #addresses: ReadonlyMap<number, NodeAddress> = new Map()
-  /** Members that are looked for at their old address, because they may not have moved yet. */
+  /** The members that are currently dialled at their old address, because they may not have moved yet. */
   readonly #atOldAddress = new Set<number>()
   #polls = 0
   #isAsking = false
 
   constructor(private readonly options: RelocationOptions) {}
 
-  /** This node runs at its new address, and `_admin` still has the old one. */
+  /** Whether this node runs at its new address while `_admin` still has the old one. */
   get isMoving(): boolean {
     const { ownId, isJournalLost } = this.options.admin
     return (
@@ -48,7 +48,10 @@ export class Relocation {
     )
   }
 
-  /** Throws if the file does not fit the cluster. A node without peers needs no file: it takes name and address from its properties. */
+  /**
+   * Loads the file, and throws if it does not match the cluster. A single node ignores the file, and takes its name and address from its
+   * properties.
+   */
   open(): void {
     const { recoveryFile: file, admin, describe, link, log } = this.options
     if (file === undefined || admin.metadata.nodes.length <= 1) return
@@ -61,15 +64,19 @@ export class Relocation {
     if (nodes.length > 0)
       log.info(
         { file: file.path, nodes },
-        'these nodes move as soon as they run with their new properties, and a majority answers'
+        'these nodes will move once they run with their new properties and a quorum is available'
       )
   }
 
+  /** Returns the address at which to dial a node now. */
   addressOf(node: NodeRecord): NodeAddress {
     return this.#atOldAddress.has(node.member) ? node : (this.#addresses.get(node.member) ?? node)
   }
 
-  /** The node of each member id. A group records a new name later than `_admin`, and may need the renamed member for that. */
+  /**
+   * Maps each member id to its current node name. A group records a rename later than `_admin` does, and may need the renamed member to
+   * commit it.
+   */
   nodesOfMembers(): ReadonlyMap<number, string> {
     const { nodes, groups } = this.options.admin.metadata
     const names = new Map(nodes.map(node => [node.name, this.addressOf(node).name]))
@@ -80,7 +87,7 @@ export class Relocation {
     return new Map(members.map(({ id, node }) => [id, names.get(node) ?? node]))
   }
 
-  /** Call this once a second. */
+  /** Advances the relocation. Call this once a second. */
   poll(): void {
     if (this.#addresses.size === 0) return
     const { admin, connected, changed } = this.options
@@ -108,7 +115,10 @@ export class Relocation {
       if (isSameNodeAddress(address, caller) && this.#atOldAddress.delete(member)) this.options.changed()
   }
 
-  /** Asks all nodes, because a leader that has only the old address cannot make itself known here. A second change has no effect. */
+  /**
+   * Sends the idempotent `moveNode` change to every connected node, because a leader that knows only the old address cannot reach this
+   * node.
+   */
   async #ask(): Promise<void> {
     const { admin, changes, rpc, connected, log } = this.options
     const member = admin.ownId!
@@ -119,19 +129,19 @@ export class Relocation {
       changes.take(change),
       ...connected().map(node => rpc.call(node, ClusterRpc.change, change))
     ]).catch(({ errors }: AggregateError) =>
-      log.debug({ reasons: errors.map(reasonOf) }, 'the new place of this node is not recorded yet')
+      log.debug({ reasons: errors.map(reasonOf) }, "failed to record this node's new address; retrying")
     )
     this.#isAsking = false
   }
 
-  /** A start after a crash needs the file until a checkpoint has the new addresses. */
+  /** Takes a checkpoint before announcing completion, because a restart needs the file until a checkpoint has the new addresses. */
   async #finish(): Promise<void> {
     const { admin, eventStore, recoveryFile, log } = this.options
     this.#addresses = new Map()
     await admin.carriedOut()
     await eventStore.checkpointer.reach(ADMIN_GROUP, admin.appliedIndex).then(
-      () => log.info({ file: recoveryFile!.path }, 'all nodes have moved: remove the file'),
-      (error: unknown) => log.error({ error }, 'the new places of the nodes could not be stored')
+      () => log.info({ file: recoveryFile!.path }, 'all nodes have moved; the file can be removed'),
+      (error: unknown) => log.error({ error }, 'failed to checkpoint the new node addresses')
     )
   }
 }

@@ -4,7 +4,7 @@ import type { AdminGroup } from '../metadata/admin-group.js'
 import type { Relocation } from './relocation.js'
 
 export interface TopologyOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
   readonly relocation: Relocation
@@ -12,13 +12,13 @@ export interface TopologyOptions {
   readonly consensus: Pick<Consensus, 'locateMembers'>
 }
 
-/** Tells the network which cluster this node belongs to, and which nodes to stay connected to. */
+/** Configures the peer network with this node's cluster id and the nodes to stay connected to. */
 export class Topology {
   #abandoned: string | undefined
 
   constructor(private readonly options: TopologyOptions) {}
 
-  /** Follows the metadata. */
+  /** Updates the peer network from the current metadata. */
   update(): void {
     const { node, admin, relocation, consensus } = this.options
     consensus.locateMembers(relocation.nodesOfMembers())
@@ -42,7 +42,7 @@ export class Topology {
     this.options.link.setMembers(nodes)
   }
 
-  /** Disconnects from a cluster that this node is going to continue alone, and never connects under that id again. */
+  /** Disconnects from a cluster before quorum-loss recovery, and never connects under its id again. */
   abandon(cluster: string, temporaryId: string): void {
     this.#abandoned = cluster
     this.set(temporaryId, new Map())

@@ -2,20 +2,22 @@ import type { GroupPosition } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
 import type { MembershipState } from './admin-group.js'
 
-/** This node's member id at a checkpoint. A group with a corrupt log does not run, so only its last checkpoint has the id. */
+/**
+ * Returns this node's member id at a checkpoint. This is the only source of the id for a group that cannot run because its log is corrupt.
+ */
 export function ownIdAt(position: GroupPosition | undefined): number | undefined {
   return position?.membership?.self
 }
 
-/** Name of the cluster that a node belonged to at its last checkpoint. */
+/** Returns the id of the cluster that a node belonged to, or was joining, at a checkpoint of `_admin`. */
 export function clusterAt(checkpoint: GroupCheckpoint | undefined): string | undefined {
   const { cluster, here } = (checkpoint?.payload ?? {}) as { cluster?: string; here?: MembershipState }
   return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
 }
 
 /**
- * True if the checkpoint of a context was written with an earlier journal. Ids grow, and a node gets its id in `_admin` when it registers a
- * journal, so all ids that it uses with this journal are at least as high.
+ * Returns whether a context's checkpoint was written before this node lost its journal. Member ids only increase, and a node is assigned
+ * its `_admin` id when it registers a journal, so every id that it uses with the current journal is at least that high.
  */
 export function isOfLostJournal(position: GroupPosition, idInAdmin: number | undefined): boolean {
   const id = ownIdAt(position)

@@ -23,22 +23,22 @@ import { waitingMember } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
 import { type ChangeSchema, fieldsNewerThan, newestFeatureVersion } from './schema.js'
 
-/** What a node stores in place of the configuration while it joins a cluster, and after it was removed from one. */
+/** The persisted state of a node that is joining a cluster, is leaving one, or has left one. Regular members have none. */
 export type MembershipState =
   | {
       readonly kind: 'joining'
       readonly cluster: string
-      /** Its id in the group of `_admin`. */
+      /** The node's member id in `_admin`. */
       readonly member: number
       readonly nodes: Readonly<Record<string, PeerAddress>>
     }
-  /** The node was removed from the cluster, and is giving up its replicas. */
+  /** The node has been removed from the cluster and is removing its replicas. `asNew`: it returns to the uninitialised state afterwards. */
   | { readonly kind: 'leaving'; readonly cluster: string | undefined; readonly asNew?: boolean }
   | { readonly kind: 'left'; readonly cluster: string | undefined }
 
 type Payload = Partial<MetadataState> & {
   readonly here?: MembershipState
-  /** Only release 0.3.0 wrote this: contexts whose removal was still to be carried out. */
+  /** Contexts whose removal was still pending. Written only by release 0.3.0. */
   readonly removed?: readonly ContextRecord[]
 }
 
@@ -47,22 +47,22 @@ export interface AdminGroupOptions {
   readonly sequencer: Sequencer
   readonly consensus: Pick<Consensus, 'membershipOf'>
   readonly log: Logger
-  /** The changes that this node knows. */
+  /** The metadata changes that this node supports. */
   readonly schema: ChangeSchema
-  /** Carries a change out on this node. If this node has proposed the change, the proposer waits for the end. */
+  /** Reconciles this node with the changed metadata. If this node proposed the change, the proposer waits for the returned promise. */
   readonly changed: () => Promise<void>
-  /** Called at once with the contexts that a change has deleted, also while the log is replayed at the start. */
+  /** Called synchronously with the contexts that a change has deleted, including during log replay at startup. */
   readonly deleted: (contexts: readonly (ContextRecord & { readonly cluster: string | undefined })[]) => void
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
 
-/** The log of `_admin` on this node, and the configuration that results from it. Every node of a cluster follows it. */
+/** This node's replica of the `_admin` log, and the cluster metadata derived from it. Every node of a cluster replicates this log. */
 export class AdminGroup {
   #metadata = new ClusterMetadata()
   #membershipState: MembershipState | undefined
   #damage: string | undefined
-  /** Position of the last checkpoint, if the log is corrupt or lost. */
+  /** The position of the last checkpoint. Set only while the log is corrupt or lost. */
   #corruptAt: GroupPosition | undefined
   #isJournalLost = false
   #checkpointedIndex = 0
@@ -84,62 +84,64 @@ export class AdminGroup {
     return this.#membershipState
   }
 
-  /** How the log is corrupt; undefined: it is not. With a corrupt log, nothing can be changed, and some contexts may be missing. */
+  /** Describes the corruption in the log, if any. While the log is corrupt, the metadata is read-only and may lack some contexts. */
   get damage(): string | undefined {
     return this.#damage
   }
 
-  /** The group does not run until `renew`, and the configuration is that of the last checkpoint. */
+  /** Whether the journal is lost. If so, the metadata is that of the last checkpoint, and the group is stopped until `resumeWithNewId`. */
   get isJournalLost(): boolean {
     return this.#isJournalLost
   }
 
-  /** False while the node starts, and does not know yet whether it belongs to a cluster. */
+  /** Whether the metadata is loaded. Until then, the node does not know whether it belongs to a cluster. */
   get isOpen(): boolean {
     return this.#isOpen
   }
 
-  /** This node's id in the group; undefined while it belongs to no cluster. */
+  /** This node's member id in `_admin`, or undefined if it does not belong to a cluster. */
   get ownId(): number | undefined {
     if (this.#membershipState?.kind === 'joining') return this.#membershipState.member
-    // Every client call asks for this, and `applied` would copy the history of the log.
+    // This runs for every client call, so avoid `applied`, which copies the log's history.
     const membership = this.#isRunning
       ? this.options.consensus.membershipOf(ADMIN_GROUP)
       : this.#corruptAt?.membership
     return (membership as { self: number } | undefined)?.self
   }
 
-  /** Log index up to which the configuration is known here. */
+  /** The index of the last log entry applied on this node. */
   get appliedIndex(): number {
     return this.#isRunning ? this.options.sequencer.applied(ADMIN_GROUP).index : 0
   }
 
-  /** The feature version that all nodes know, and have agreed on. */
+  /** The feature version that all nodes support and have agreed to use. */
   get featureVersion(): number {
     return this.#featureVersion
   }
 
-  /** The newest feature version that this node knows. */
+  /** The highest feature version that this node supports. */
   get featureVersionMax(): number {
     return newestFeatureVersion(this.options.schema)
   }
 
-  /** The kinds and fields of a change that some node may not know. That node would skip them, and its configuration would differ. */
+  /**
+   * Returns the kinds and fields in `change` that some node may not support. Such a node would skip them, and its metadata would diverge.
+   */
   unsupportedFieldsIn(change: MetadataChange): readonly string[] {
     return fieldsNewerThan(this.#featureVersion, change, this.options.schema)
   }
 
-  /** Applications or users have changed. */
+  /** Registers a listener for changes to applications or users. */
   onAccessChange(listener: () => void): void {
     this.#accessListeners.push(listener)
   }
 
-  /** Resolves when the changes that are applied by now are carried out on this node. */
+  /** Resolves when this node has been reconciled with all changes applied so far. */
   carriedOut(): Promise<void> {
     return this.#carrying
   }
 
-  /** Applies the log entries after the last checkpoint. */
+  /** Restores the metadata from the last checkpoint, and replays the log entries after it. */
   async open(
     restored: GroupCheckpoint | undefined,
     opened: OpenedGroup | undefined,
@@ -162,7 +164,7 @@ export class AdminGroup {
     if (!this.#metadata.initialised && this.#membershipState === undefined) this.#forgetEmpty()
   }
 
-  /** Call this when the group has stopped, to `open` it again. */
+  /** Resets the state so that `open` can be called again. The Raft group must already be stopped. */
   closed(): void {
     this.#isRunning = false
     this.#isJournalLost = false
@@ -170,22 +172,28 @@ export class AdminGroup {
     this.#isOpen = false
   }
 
-  /** Begins a cluster with this node as its only member. */
+  /** Starts the log of a new cluster with this node as its only member. */
   async found(): Promise<void> {
     if (this.#isRunning) return
-    // Otherwise the next start would take the new log for a remainder of the cluster that this node has left.
+    // Clear the stored state, or the next startup would mistake the new log for a leftover of the cluster that this node has left.
     if (this.#membershipState !== undefined) await this.#write(START, {})
     await this.#start(START)
   }
 
-  /** A node of the cluster has admitted this one. That is stored first, so that this node never takes itself for a founder. */
+  /**
+   * Starts the group after a cluster has admitted this node. The admission is persisted first, so that a restart never bootstraps a
+   * cluster.
+   */
   async join(membershipState: Extract<MembershipState, { kind: 'joining' }>): Promise<void> {
     const position = { ...START, membership: waitingMember(membershipState.member) }
     await this.#write(position, { here: membershipState })
     await this.#start(position)
   }
 
-  /** Goes on under a new id after the loss of the journal. The id is stored first: with a log, the next start would use the old one. */
+  /**
+   * Restarts the group under a new member id after the journal was lost. The id is persisted before the log is created, because a restart
+   * that found a log would otherwise use the old id.
+   */
   async renew(position: GroupPosition, beginLog: () => Promise<void>): Promise<void> {
     await this.#write(position, this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as Payload)
     await beginLog()
@@ -195,8 +203,8 @@ export class AdminGroup {
   }
 
   /**
-   * Leaves the cluster. `removeEverything` must be repeatable, because it runs again after a crash. Afterwards the node waits for an
-   * operator, unless it is to be `asNew`.
+   * Leaves the cluster. `removeEverything` must be idempotent, because it runs again after a crash. Afterwards the node waits for an
+   * operator to register it, unless `asNew` returns it to the uninitialised state.
    */
   async leave(removeEverything: () => Promise<void>, { asNew = false } = {}): Promise<void> {
     const { sequencer } = this.options
@@ -215,7 +223,7 @@ export class AdminGroup {
     await this.#write(START, isAsNew ? {} : { here: { kind: 'left', cluster } })
   }
 
-  /** Resolves with the log index of the change. Rejects with the error of the change. */
+  /** Proposes a change, and resolves with its log index once it is applied. Rejects with a `ServerError` if the change is invalid. */
   async propose(change: MetadataChange): Promise<number> {
     if (this.#damage !== undefined) throw new ServerError('AXONIQ-9000', this.#damage)
     const answer = await this.options.sequencer.propose(
@@ -231,7 +239,7 @@ export class AdminGroup {
     await this.options.sequencer.start(ADMIN_GROUP, this.#machine(), position)
   }
 
-  /** Removes the empty log of a node that was started, and never initialised. With that log it could not join a cluster. */
+  /** Removes the empty log of a node that was started but never initialised. That log would prevent it from joining a cluster. */
   #forgetEmpty(): void {
     if (!this.#isRunning) return
     this.#isRunning = false
@@ -239,11 +247,11 @@ export class AdminGroup {
   }
 
   #refuse(damage: string, restored: GroupCheckpoint | undefined): void {
-    // Without a checkpoint the node could serve nothing, and every context would seem not to exist.
+    // Without a checkpoint there is no metadata at all, and the node would report that none of its contexts exist.
     if (restored === undefined) throw new ServerError('AXONIQ-9000', damage)
     this.#damage = damage
     this.#corruptAt = restored.position
-    this.options.log.error({ reason: damage }, 'the log of _admin is damaged: contexts cannot be changed')
+    this.options.log.error({ reason: damage }, 'the _admin log is corrupt; contexts cannot be changed')
   }
 
   #machine(): StateMachine {
@@ -251,10 +259,10 @@ export class AdminGroup {
       transfer: new PayloadTransfer({
         group: ADMIN_GROUP,
         checkpointer: this.options.eventStore.checkpointer,
-        refuse: () => (this.#isOpen ? undefined : 'this node is being started'),
+        refuse: () => (this.#isOpen ? undefined : 'this node is still starting'),
         installed: (payload, position) => this.#replace(payload as Payload, position)
       }),
-      // A revoked token must stay revoked, and a deleted context deleted, also on a node that restarts without a leader.
+      // A revoked token must stay revoked and a deleted context must stay deleted, even if the node restarts without a leader.
       needsDurableCommit: true,
       featureVersionMax: this.featureVersionMax,
       useFeatureVersion: version => {
@@ -267,7 +275,7 @@ export class AdminGroup {
     }
   }
 
-  /** The proposer gets its answer when the change is carried out on its node. All other nodes carry it out, too. */
+  /** Applies a committed change. Every node then reconciles itself, and the proposer's response waits until its own node has done so. */
   #apply({ index, data }: CommittedEntry): Promise<number> | ServerError | number {
     const { cluster, contexts, access } = this.#metadata
     const refused = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
@@ -279,7 +287,7 @@ export class AdminGroup {
     return this.#isOpen ? this.#carryOut().then(() => index) : index
   }
 
-  /** Replaces the configuration by that of a peer. */
+  /** Replaces the metadata with a snapshot received from a peer. */
   #replace({ removed: _, ...payload }: Payload, { index }: GroupPosition): void {
     const before = this.#metadata
     this.#metadata = new ClusterMetadata(payload)
@@ -304,7 +312,7 @@ export class AdminGroup {
     this.#carrying = this.options
       .changed()
       .catch((error: unknown) =>
-        this.options.log.error({ error }, 'a change of the cluster was not carried out on this node')
+        this.options.log.error({ error }, 'failed to reconcile this node with a cluster configuration change')
       )
     return this.#carrying
   }
@@ -312,7 +320,7 @@ export class AdminGroup {
   #cut(): CheckpointCut | undefined {
     const position = this.options.sequencer.applied(ADMIN_GROUP)
     const isSame = position.index <= this.#checkpointedIndex
-    // A start removes the log of a node that was never initialised, and a checkpoint would outlive it.
+    // Startup removes the log of a node that was never initialised, and a checkpoint would be left behind.
     const isEmpty = !this.#metadata.initialised && this.#membershipState === undefined
     if (!this.#isRunning || isSame || isEmpty) return undefined
     return {

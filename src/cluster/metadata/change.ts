@@ -1,30 +1,30 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
 import type { ContextRecord, NodeAndRole, NodeDescription, RecoveryOrder } from './records.js'
 
-/** What a new cluster is to have. Tokens and passwords are hashed already. */
+/** The initial groups, contexts, applications and users of a new cluster. Tokens and passwords are already hashed. */
 export interface ClusterTemplate {
   readonly groups: readonly { readonly name: string; readonly roles: readonly NodeAndRole[] }[]
   readonly contexts: readonly Pick<ContextRecord, 'name' | 'replicationGroup' | 'metaData' | 'dcb'>[]
   readonly access: AccessState
 }
 
-/** The preserved event store with which a context begins. */
+/** The preserved event store from which a new context is initialised. */
 export interface FirstStore {
-  /** Each of them has it. */
+  /** The nodes that hold the store. */
   readonly nodes: readonly string[]
-  /** Of the context that it belonged to. */
+  /** The id of the context that the store belonged to. */
   readonly contextId: number
 }
 
-/** A change of the configuration, as the log of `_admin` holds it: JSON, readable by every later version. */
+/** A change to the cluster metadata. It is stored as JSON in the `_admin` log, and every later release must be able to read it. */
 export type MetadataChange =
   | {
       readonly kind: 'initialise'
       readonly cluster?: string
       readonly node?: NodeDescription
-      /** Created in the same step, so that a crash leaves no cluster without them. */
+      /** Contexts to create in the same entry, so that a crash cannot leave the cluster without them. */
       readonly contexts?: readonly string[]
-      /** Those of `contexts` that are DCB contexts. */
+      /** The subset of `contexts` to create as DCB contexts. */
       readonly dcbContexts?: readonly string[]
     }
   | {
@@ -33,7 +33,7 @@ export type MetadataChange =
       readonly node: NodeDescription
       readonly template: ClusterTemplate
     }
-  /** Adds the record of a standalone node whose cluster began in a version without records. */
+  /** Adds the record of a standalone node that was initialised by a release without node records. */
   | { readonly kind: 'adoptNode'; readonly cluster: string; readonly node: NodeDescription }
   | {
       readonly kind: 'registerNode'
@@ -41,9 +41,9 @@ export type MetadataChange =
       readonly contexts: 'all' | readonly string[]
       readonly atMs: number
     }
-  /** `name`: the name before the change. */
+  /** Updates a node's record. `name` is its name before the change. */
   | { readonly kind: 'describeNode'; readonly name: string; readonly node: NodeDescription }
-  /** The node with this id in `_admin` runs under another name or internal address. */
+  /** Records a new name or internal address for the node with this member id in `_admin`. */
   | {
       readonly kind: 'moveNode'
       readonly member: number
@@ -79,10 +79,10 @@ export type MetadataChange =
       readonly replicationGroup: string
       readonly metaData: Readonly<Record<string, string>>
       readonly dcb?: boolean
-      /** Members of a new group. Absent or empty: the primaries of `_admin`. */
+      /** The members of the replication group, if it has to be created. Defaults to the primaries of `_admin` when absent or empty. */
       readonly roles?: readonly NodeAndRole[]
       readonly atMs?: number
-      /** Id of the preserved context that had this name. */
+      /** The id of the preserved context that previously had this name. */
       readonly follows?: number
       readonly firstStore?: FirstStore
     }
@@ -102,17 +102,17 @@ export type MetadataChange =
       readonly isBalanced: boolean
     }
   | { readonly kind: 'access'; readonly change: AccessChange }
-  /** The majority is lost for good. This member goes on alone, as another cluster. */
+  /** Quorum-loss recovery of the whole cluster: this member becomes the only node, under a new cluster id. */
   | {
       readonly kind: 'continueAlone'
       readonly cluster: string
       readonly member: number
       readonly node?: string
-      /** The survivor's member ids in contexts that it was to give up and still stores, by their `group`. */
+      /** The survivor's member ids, by Raft group, in contexts that it was being removed from but still has a replica of. */
       readonly copies?: Readonly<Record<number, number>>
       readonly recovery?: RecoveryOrder
     }
-  /** The contexts in `recovery`, all of this replication group, have lost their majority for good. This member goes on alone. */
+  /** Quorum-loss recovery of the contexts in `recovery`, which all belong to `group`: this member becomes their only replica. */
   | {
       readonly kind: 'continueContexts'
       readonly group: string
@@ -120,7 +120,7 @@ export type MetadataChange =
       readonly member: number
       readonly recovery: RecoveryOrder
     }
-  /** A leader reports that these revisions of the members are in force. Context id 0 is `_admin`. */
+  /** A leader reports that these membership revisions have taken effect. Context id 0 is `_admin`. */
   | {
       readonly kind: 'settled'
       readonly revisions: readonly (readonly [contextId: number, revision: number])[]

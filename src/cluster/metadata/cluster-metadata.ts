@@ -36,11 +36,11 @@ import { applyTemplate, takePlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
 
-/** The desired configuration of the cluster. Deterministic: only committed entries of `_admin` change it. */
+/** The desired state of the cluster, as a deterministic state machine over the committed entries of the `_admin` log. */
 export class ClusterMetadata {
   #state: MetadataState
 
-  /** `restored`: the `snapshot` in the last checkpoint, which an earlier version may have written. */
+  /** Creates the metadata from a checkpointed `snapshot()`, which an earlier release may have written, or empty if there is none. */
   constructor(restored?: unknown) {
     this.#state = restored === undefined ? EMPTY_STATE : upgraded(restored as Partial<MetadataState>)
   }
@@ -53,7 +53,7 @@ export class ClusterMetadata {
     return this.#state.cluster
   }
 
-  /** Includes nodes that are being removed. */
+  /** All nodes, including those that are being removed. */
   get nodes(): readonly NodeRecord[] {
     return this.#state.nodes
   }
@@ -62,12 +62,12 @@ export class ClusterMetadata {
     return this.#state.groups
   }
 
-  /** Contexts that store events, by name. `_admin` is not among them. */
+  /** All contexts except `_admin`, sorted by name. */
   get contexts(): readonly ContextRecord[] {
     return this.#state.contexts
   }
 
-  /** Applications and users. The same object until one of them changes. */
+  /** The applications and users. The object keeps its identity until one of them changes. */
   get access(): AccessState {
     return this.#state.access ?? EMPTY_ACCESS_STATE
   }
@@ -76,7 +76,7 @@ export class ClusterMetadata {
     return this.#state.recoveries ?? []
   }
 
-  /** `_admin` in the shape of a context. */
+  /** `_admin`, represented as a context record. */
   get admin(): ContextRecord {
     return {
       name: ADMIN_CONTEXT,
@@ -98,8 +98,8 @@ export class ClusterMetadata {
   }
 
   /**
-   * Returns what an operator has ordered for the replica that has this member id in a context. Undefined if nothing, which includes a
-   * context that the metadata does not know yet.
+   * Returns whether an operator has requested that the replica with this member id be erased or preserved. Returns undefined if there is no
+   * such request, or if the metadata does not know the context yet.
    */
   orderFor(contextId: number, member: number | undefined): 'erase' | 'preserve' | undefined {
     const { nextId, preservedIds = [], preservedMembers = [] } = this.#state
@@ -114,8 +114,9 @@ export class ClusterMetadata {
   }
 
   /**
-   * Tells whether a context has ever had this name, and this directory if one is given. A node whose metadata is older than its event files,
-   * after the loss of its journal, gives their context id out again. So the id on a label or a note is not enough to find its tombstone.
+   * Returns whether a context with this name, and this directory if given, has ever existed. The context id in a directory label or
+   * quarantine note is not enough to identify a tombstone: a node that has lost its journal may have metadata older than its event files,
+   * and then assigns the same id again.
    */
   hasHad(name: string, directory?: string): boolean {
     const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
@@ -127,7 +128,7 @@ export class ClusterMetadata {
     return findByName(this.#state.groups, replicationGroup) ?? NO_GROUP
   }
 
-  /** The desired members of the Raft group of a context. For `_admin` these are all nodes, because every node follows its log. */
+  /** Returns the desired members of a context's Raft group. For `_admin` this includes every node, because all nodes replicate its log. */
   membersOf(context: ContextRecord): readonly Member[] {
     const { members } = this.groupOf(context)
     if (context.group !== ADMIN_GROUP) return members
@@ -143,14 +144,16 @@ export class ClusterMetadata {
     ]
   }
 
-  /** False: this member id comes from a change that is not applied here yet. */
+  /** Returns whether this member id has been assigned. If not, it comes from a change that this node has not applied yet. */
   hasGivenId(member: number): boolean {
     return member < this.#state.nextMember
   }
 
-  /** The node was registered with this id, and removed from the cluster since. `_admin` may never have had it as a member. */
+  /**
+   * Returns whether the node was registered under this id and has since been removed, even if it never became a Raft member of `_admin`.
+   */
   hasRemoved(name: string, id: number): boolean {
-    // The id of the founder counts as given from the start, also on a node that has no configuration yet.
+    // The bootstrap member's id counts as assigned from the outset, even on a node that has no metadata yet.
     if (this.nodes.length === 0) return false
     return this.hasGivenId(id) && !this.nodes.some(node => node.member === id || node.name === name)
   }
@@ -159,12 +162,13 @@ export class ClusterMetadata {
     return this.#state
   }
 
-  /** The error that the change would get now. `apply` checks it again. */
+  /** Validates a change against the current state without applying it. Returns the error that `apply` would return, if any. */
   check(change: MetadataChange): ServerError | undefined {
     const next = tryChange(this.#state, change)
     return next instanceof ServerError ? next : undefined
   }
 
+  /** Applies a change. If it is invalid, returns the error and leaves the state unchanged. */
   apply(change: MetadataChange): ServerError | undefined {
     const next = tryChange(this.#state, change)
     if (next instanceof ServerError) return next
@@ -182,7 +186,7 @@ function tryChange(state: MetadataState, change: MetadataChange): MetadataState 
   }
 }
 
-/** Throws a ServerError where the change is refused. */
+/** Returns the state after `change`. Throws a `ServerError` if the change is invalid. */
 function changed(state: MetadataState, change: MetadataChange): MetadataState {
   switch (change.kind) {
     case 'initialise':
@@ -234,10 +238,10 @@ function changed(state: MetadataState, change: MetadataChange): MetadataState {
     case 'settled':
       return settle(state, new Map(change.revisions))
     default:
-      // An unknown change, perhaps of a later version. Without this error, it would replace the configuration by nothing.
+      // The change may come from a later release. Falling through would replace the metadata with undefined.
       throw new ServerError(
         'AXONIQ-2502',
-        `This version knows no change ${(change as { kind: unknown }).kind} of the configuration: install the same version on all nodes`
+        `This version does not support the configuration change ${(change as { kind: unknown }).kind}. Install the same version on all nodes`
       )
   }
 }
@@ -268,7 +272,7 @@ function settle(state: MetadataState, revisions: ReadonlyMap<number, number>): M
   return forgetLeavers({ ...state, contexts, adminSettled })
 }
 
-/** Converts the state of an early version, which had one node without a record. That node was the only member of every group. */
+/** Upgrades the state of an early single-node release, which had no node or group records. That node was the only member of every group. */
 function upgraded(restored: Partial<MetadataState>): MetadataState {
   const state = { ...EMPTY_STATE, ...restored }
   if (restored.groups !== undefined) return state

@@ -9,26 +9,27 @@ import type { ContextRecord, MetadataState } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
 
-/** Applications choose these entries, and every node keeps them in memory. */
+/** Limits on automatically balanced processors. Clients control these entries, and every node holds them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
+/** Creates a context, and its replication group if needed. Throws AXONIQ-1304 if the context already exists. */
 export function createContext(state: MetadataState, change: Change<'createContext'>): MetadataState {
   const { name, replicationGroup, follows, firstStore, atMs = 0 } = change
   if (!state.initialised)
     throw new ServerError(
       'AXONIQ-1400',
-      'This node has no contexts yet: initialise it first (myelin init-cluster, or POST /v1/context/init)'
+      'This node has not been initialised. Run "myelin init-cluster", or send POST /v1/context/init'
     )
   checkName(name)
   checkName(replicationGroup)
   if (state.contexts.some(context => context.name === name))
-    throw new ServerError('AXONIQ-1304', `Context ${name} exists already`)
+    throw new ServerError('AXONIQ-1304', `Context ${name} already exists`)
   const added = addContext(withGroupFor(withoutPreserved(state, name, follows), change), change)
   return firstStore ? withFirstStore(added, name, { ...firstStore, atMs }) : added
 }
 
-/** Properties that the change does not name stay as they are. */
+/** Sets the given properties of a context, and leaves the others unchanged. */
 export function updateContext(
   state: MetadataState,
   { name, metaData }: Change<'updateContext'>
@@ -38,7 +39,7 @@ export function updateContext(
   return { ...state, contexts: state.contexts.map(context => (context === found ? updated : context)) }
 }
 
-/** Makes the context a DCB context, for good. */
+/** Converts a context to a DCB context. This is irreversible. */
 export function convertContext(state: MetadataState, { name }: Change<'convertContext'>): MetadataState {
   const found = findContext(state, name)
   return {
@@ -47,18 +48,19 @@ export function convertContext(state: MetadataState, { name }: Change<'convertCo
   }
 }
 
+/** Turns automatic load balancing on or off for an event processor. */
 export function balanceProcessor(state: MetadataState, change: Change<'balanceProcessor'>): MetadataState {
   const { name, tokenStoreIdentifier, isBalanced } = change
   const found = findContext(state, change.context)
   if (name.length + tokenStoreIdentifier.length > PROCESSOR_CHARACTERS_MAX)
     throw new ServerError(
       'AXONIQ-2311',
-      `The name and token store of a balanced processor may have ${PROCESSOR_CHARACTERS_MAX} characters together`
+      `The name and token store identifier of a balanced event processor must not exceed ${PROCESSOR_CHARACTERS_MAX} characters in total`
     )
   const others = (found.balanced ?? []).filter(
     one => one.name !== name || one.tokenStoreIdentifier !== tokenStoreIdentifier
   )
-  // The oldest entry makes room: a token store in memory has a new identifier at every start, and nobody removes the old ones.
+  // Evict the oldest entry: an in-memory token store gets a new identifier on every start, and stale entries are never removed otherwise.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
   return {
     ...state,
@@ -66,6 +68,7 @@ export function balanceProcessor(state: MetadataState, change: Change<'balancePr
   }
 }
 
+/** Deletes a context and the roles granted in it. An implicitly created replication group is deleted with its last context. */
 export function deleteContext(
   state: MetadataState,
   { name, preserve }: Change<'deleteContext'>
@@ -80,7 +83,7 @@ export function deleteContext(
   return { ...withTombstones(state, [removed], preserve), ...access, contexts, groups }
 }
 
-/** Replaces the context by a new, empty one with the same name. */
+/** Replaces a context with a new, empty one of the same name. */
 export function purgeContext(state: MetadataState, { name }: Change<'purgeContext'>): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
@@ -91,10 +94,10 @@ function findContext(state: MetadataState, name: string): ContextRecord {
   refuseInternal(name)
   const found = state.contexts.find(context => context.name === name)
   if (found !== undefined) return found
-  throw new ServerError('AXONIQ-1302', `There is no context ${name}`)
+  throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
 }
 
-/** Uses the roles only for a new group. Scripts also send them for a group that exists, where they are ignored. */
+/** Creates the context's replication group if it does not exist. Otherwise `roles` is ignored, because scripts send it either way. */
 function withGroupFor(
   state: MetadataState,
   { replicationGroup: name, roles = [], atMs = 0 }: Change<'createContext'>

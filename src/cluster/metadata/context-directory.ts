@@ -1,23 +1,23 @@
-/** Names that Windows reserves for devices, also with an extension. */
+/** Names that Windows reserves for devices, with or without an extension. */
 const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/i
 
 /**
- * Number of the next context with this name; the first is 1. Names that differ only in upper and lower case count as one, because some
- * file systems give them the same directory, and data may be moved to such a file system.
+ * Returns the generation of the next context with this name, starting at 1. Names are compared case-insensitively, because the data may be
+ * on, or later be moved to, a case-insensitive file system.
  */
 export function nextGeneration(generations: Readonly<Record<string, number>>, name: string): number {
   let highest = 0
   for (const [known, generation] of Object.entries(generations)) {
     if (known.toLowerCase() !== name.toLowerCase()) continue
-    // Version 0.1.0 did not count names that are properties of every JavaScript object, like "constructor".
+    // Release 0.1.0 stored an invalid count for names inherited from `Object.prototype`, such as "constructor".
     highest = Math.max(highest, Number.isSafeInteger(generation) ? generation : 1)
   }
   return highest + 1
 }
 
 /**
- * The directory of a context below the event storage, the same on all nodes. If a node already uses that name for other files, its event
- * store chooses another one (`context-directories.ts`).
+ * Returns the name of a context's directory in the event storage, which is the same on all nodes. If other files on a node already use that
+ * name, the node's event store picks a different one.
  */
 export function directoryName(name: string, generation: number): string {
   const base = DEVICE.test(name) ? `context.${name}` : name

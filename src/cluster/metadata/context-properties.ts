@@ -3,8 +3,11 @@ import { ServerError } from '../../wire/index.js'
 
 type Properties = Readonly<Record<string, string>>
 
+/** The context property that sets how long events are retained before they are offloaded or deleted. */
 export const RETENTION_TIME = 'event.retention-time'
+/** The context property that allows retention to delete expired events permanently when the context has no SECONDARY. */
 export const DELETES_LAST_COPY = 'event.retention-deletes-last-copy'
+/** The context property that selects whether reads and append conditions `fail` on deleted events or `ignore` them. */
 export const DELETED_EVENTS = 'event.deleted-events'
 
 const DURATION = { parse: parseRetentionMs, expected: 'a duration such as 30d, 12h, 90m (minutes) or P30D' }
@@ -18,20 +21,21 @@ const FORMATS = new Map<string, { parse(text: string): unknown; readonly expecte
   ['snapshot.segment-size', SIZE]
 ])
 
+/** The effective retention settings of a context. */
 export interface RetentionPolicy {
-  /** Infinite: the events stay on every member. */
+  /** The retention time. Infinity means that every member keeps all events. */
   readonly keptMs: number
-  /** Older events are deleted on all members. False: primaries drop them, and secondaries keep them. */
+  /** Whether expired events are deleted on all members. If false, primaries offload them to the secondaries. */
   readonly deletes: boolean
-  /** Why the context deletes nothing although it is told to, and what to do. */
+  /** Explains why the requested deletion is disabled, and how to fix the properties. */
   readonly fault?: string
-  /** Reads and conditions treat deleted events as if they had never existed. */
+  /** Whether reads and append conditions treat deleted events as if they had never existed. */
   readonly ignoresDeleted: boolean
 }
 
 /**
- * Throws AXONIQ-2311 for a known property whose value cannot be read, and for a retention time without a unit that would delete last
- * copies. An empty value means that the property is not set. `stored`: what the context has before the change.
+ * Validates a change to a context's properties. Throws AXONIQ-2311 if a known property has an invalid value, or if deletion is enabled with
+ * a retention time that has no unit. An empty value unsets a property. `stored` holds the properties before the change.
  */
 export function checkProperties(properties: Properties, stored: Properties = {}): void {
   for (const [key, value] of Object.entries(properties)) {
@@ -48,7 +52,7 @@ export function checkProperties(properties: Properties, stored: Properties = {})
   if (fault !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${fault}`)
 }
 
-/** The keys that are kept without any effect. */
+/** Returns the keys of the properties that are stored but have no effect. */
 export function unreadProperties(properties: Properties): string[] {
   return Object.keys(properties).filter(
     key => ![RETENTION_TIME, DELETES_LAST_COPY, DELETED_EVENTS].includes(key)
@@ -56,8 +60,8 @@ export function unreadProperties(properties: Properties): string[] {
 }
 
 /**
- * A deletion never uses the default time. A time that is unreadable or has no unit deletes nothing: an earlier release may have accepted
- * it, or two changes may have overtaken each other.
+ * Derives a context's retention policy from its properties. `defaultMs` applies only to offloading, never to deletion. A retention time
+ * that is invalid or has no unit disables deletion; an earlier release, or two concurrent changes, may have let such a value through.
  */
 export function retentionPolicy(
   properties: Properties,
@@ -73,12 +77,12 @@ export function retentionPolicy(
   return { keptMs: Number.POSITIVE_INFINITY, deletes: false, ignoresDeleted, ...(fault && { fault }) }
 }
 
-/** True if the context has a retention time, and is told to delete last copies. */
+/** Returns whether the properties set a retention time and enable deletion of the last copy. */
 export function asksForDeletion(properties: Properties): boolean {
   return Boolean(properties[RETENTION_TIME]) && parseBoolean(properties[DELETES_LAST_COPY] ?? '') === true
 }
 
-/** It does not depend on the roles, because the last SECONDARY may be removed at any time. */
+/** Checks the deletion settings regardless of member roles, because the last SECONDARY can be removed at any time. */
 function deletionFault(properties: Properties): string | undefined {
   if (!asksForDeletion(properties)) return undefined
   const time = properties[RETENTION_TIME]!
@@ -87,7 +91,10 @@ function deletionFault(properties: Properties): string | undefined {
   return `with ${DELETES_LAST_COPY}=true, ${RETENTION_TIME} must be a duration with a unit, not "${time}". Set it to a value such as 90d, 12h or P90D`
 }
 
-/** A list has a time for each storage tier, and counts as their sum. `6M` is refused, because it looks like months and would be minutes. */
+/**
+ * Parses a retention time. A list has one duration per storage tier, and yields their sum. `6M` is rejected: it looks like months but means
+ * minutes.
+ */
 function parseRetentionMs(text: string): number | undefined {
   const times = parseList(text).map(item => (/^\+?\d+M$/.test(item) ? -1 : (parseDuration(item, 'ms') ?? -1)))
   return times.length > 0 && times.every(ms => ms >= 0) ? times.reduce((sum, ms) => sum + ms) : undefined

@@ -4,7 +4,7 @@ interface Named {
 
 const indexes = new WeakMap<readonly Named[], ReadonlyMap<string, Named>>()
 
-/** Searches a list that never changes. The first search builds an index, so that later ones do not depend on the length. */
+/** Looks up a record by name in an immutable list. The first call builds an index, so later calls take constant time. */
 export function findByName<T extends Named>(records: readonly T[], name: string): T | undefined {
   let index = indexes.get(records)
   if (index === undefined) {

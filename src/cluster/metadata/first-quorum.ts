@@ -2,18 +2,18 @@ import type { Member } from '../../consensus/index.js'
 import type { ClusterMetadata } from './cluster-metadata.js'
 import type { ContextRecord } from './records.js'
 
-/** What the connected nodes report of the replicas of a context. */
+/** What the connected nodes report about a context's replicas, as far as its first election is concerned. */
 export interface FoundingFacts {
-  /** Some replica has an entry from an elected leader. */
+  /** Whether any replica has an entry from an elected leader. */
   readonly hasHadLeader: boolean
-  /** The nodes that run a replica. */
+  /** The nodes on which a replica is running. */
   readonly running: readonly string[]
 }
 
 /**
- * Finds a context that a change from `before` to `after` would leave without a quorum for its first election, and the founders that it
- * would lack. A founder that is no longer desired keeps a replica that it has, and votes until its group has removed it. But it never
- * creates one, because it cannot know that it has not had and lost one under that id (Raft §5.2: one vote per term).
+ * Returns a context that the change from `before` to `after` would leave without a quorum for its first election, together with the initial
+ * members that it still needs. An initial member that is no longer desired keeps an existing replica and votes until the group removes it.
+ * However, it never creates a replica, because it might already have had and lost one under the same id (Raft §5.2: one vote per term).
  */
 export function findStrandedContext(
   before: ClusterMetadata,

@@ -18,6 +18,7 @@ import type { ContextRecord, GroupRecord, MetadataState } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
 
+/** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
 export function createGroup(
   state: MetadataState,
   { name, roles, atMs }: Omit<Change<'createGroup'>, 'kind'>,
@@ -25,7 +26,7 @@ export function createGroup(
 ): MetadataState {
   checkName(name)
   if (state.groups.some(group => group.name === name))
-    throw new ServerError('AXONIQ-1305', `Replication group ${name} exists already`)
+    throw new ServerError('AXONIQ-1305', `Replication group ${name} already exists`)
   checkRoles(state, name, roles)
   const { nextMember } = state
   const members = membersOf(roles, nextMember)
@@ -33,6 +34,7 @@ export function createGroup(
   return withGroups({ ...state, nextMember: nextMember + roles.length }, [...state.groups, group])
 }
 
+/** Deletes a replication group, its contexts, and the roles granted in them. */
 export function deleteGroup(state: MetadataState, { name, preserve }: Change<'deleteGroup'>): MetadataState {
   refuseInternal(name)
   const group = findGroup(state, name)
@@ -49,6 +51,7 @@ export function deleteGroup(state: MetadataState, { name, preserve }: Change<'de
   }
 }
 
+/** Adds a node to a replication group, or changes its role. Throws AXONIQ-2310 if that would demote the last primary. */
 export function setMember(
   state: MetadataState,
   { group: name, node, role: desired, atMs }: Change<'setMember'>
@@ -60,7 +63,7 @@ export function setMember(
   if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')
     throw new ServerError(
       'AXONIQ-2311',
-      `${ADMIN_CONTEXT} has no messages: every node follows it already. Remove ${node} from it, or make it PRIMARY`
+      `${ADMIN_CONTEXT} cannot have MESSAGING_ONLY members, because it routes no messages and every node already replicates it. Remove ${node} from it, or make it a PRIMARY`
     )
   const id =
     name === ADMIN_CONTEXT ? state.nodes.find(other => other.name === node)!.member : state.nextMember
@@ -73,6 +76,7 @@ export function setMember(
   }
 }
 
+/** Removes a node from a replication group. Throws AXONIQ-2307 if it is not a member, and AXONIQ-2310 if it is the last primary. */
 export function removeMember(
   state: MetadataState,
   { group: name, node, atMs, preserve }: Change<'removeMember'>
@@ -81,19 +85,19 @@ export function removeMember(
   checkNode(state, node)
   const changed = withoutMember(group, node, atMs)
   if (changed === group)
-    throw new ServerError('AXONIQ-2307', `${node} is no member of replication group ${name}`)
+    throw new ServerError('AXONIQ-2307', `${node} is not a member of replication group ${name}`)
   checkPrimaryLeft(group, node)
   const { id } = group.members.find(member => member.node === node)!
   const preserving = preserve && { preserving: [...(group.preserving ?? []), id] }
   return { ...state, groups: replace(state.groups, group, { ...changed, ...preserving }) }
 }
 
-/** Throws AXONIQ-2304. */
+/** Throws AXONIQ-2304 if the name is reserved for the server, that is, if it starts with an underscore. */
 export function refuseInternal(name: string): void {
   if (name.startsWith('_'))
     throw new ServerError(
       'AXONIQ-2304',
-      `${name} belongs to the server and cannot be changed or removed in this way`
+      `${name} is reserved for internal use and cannot be changed or deleted with this command`
     )
 }
 

@@ -2,20 +2,23 @@ import { join } from 'node:path'
 import type { FileSystem } from '../../storage/index.js'
 
 type Marker =
-  /** This node has begun to continue the cluster alone. */
+  /** This node has started quorum-loss recovery of the cluster. */
   | 'continuing'
-  /** Another node has continued it without this one. */
+  /** Another node has recovered the cluster without this node, which is now fenced. */
   | 'superseded'
-  /** This node is about to found a cluster without a command. The cluster has no id yet, so this marker has none either. */
+  /** This node is about to bootstrap a cluster automatically. The cluster has no id yet, so the marker is stored with an empty one. */
   | 'founding'
-  /** This node has founded it without a command. */
+  /** This node bootstrapped the cluster automatically. */
   | 'founded'
-  /** Is named after a fingerprint of the metadata right after that founding, instead of the cluster. */
+  /** The bootstrap is provisional. Instead of a cluster id, this marker carries a fingerprint of the metadata right after the bootstrap. */
   | 'provisional'
-  /** This node has founded it although another cluster has this node as a member. */
+  /** Split brain: this node bootstrapped the cluster although it is a member of another one. */
   | 'split'
 
-/** Empty files that tell the next start what has happened to a cluster. They have no effect on a cluster of another name. */
+/**
+ * Empty files named `<marker>.<cluster id>` that record a cluster's state across restarts. A marker applies only to the cluster that it
+ * names.
+ */
 export class Markers {
   constructor(
     private readonly fs: FileSystem,
@@ -30,6 +33,7 @@ export class Markers {
     return this.fs.exists(this.pathOf(marker, cluster))
   }
 
+  /** Creates a marker durably. Does nothing if it already exists. */
   async set(marker: Marker, cluster: string): Promise<void> {
     if (await this.has(marker, cluster)) return
     const file = await this.fs.open(this.pathOf(marker, cluster), 'create')

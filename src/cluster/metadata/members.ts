@@ -7,16 +7,16 @@ import { type GroupRecord, type MetadataState, storesEvents } from './records.js
 const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
 const PRIORITY = 0
 
-/** Throws AXONIQ-2510. */
+/** Validates a role name and returns it. Throws AXONIQ-2510 if it is unknown. */
 export function checkRole(role: string): GroupRole {
   if (ROLES.includes(role)) return role as GroupRole
-  throw new ServerError('AXONIQ-2510', `There is no role ${role}: choose one of ${ROLES.join(', ')}`)
+  throw new ServerError('AXONIQ-2510', `Unknown role ${role}. Valid roles are ${ROLES.join(', ')}`)
 }
 
-/** Throws unless these can be the first members of a group. */
+/** Validates the initial members of a group: distinct, existing nodes with valid roles, including at least one primary. */
 export function checkRoles(state: MetadataState, group: string, roles: readonly NodeAndRole[]): void {
   if (roles.length === 0)
-    throw new ServerError('AXONIQ-2309', `${group} needs nodes: name at least one as PRIMARY`)
+    throw new ServerError('AXONIQ-2309', `${group} has no members. Specify at least one node as PRIMARY`)
   const seen = new Set<string>()
   for (const { node, role } of roles) {
     checkRole(role)
@@ -24,31 +24,36 @@ export function checkRoles(state: MetadataState, group: string, roles: readonly 
     if (seen.has(node))
       throw new ServerError(
         'AXONIQ-2311',
-        `${node} is named twice for ${group}: a node has one role in a group`
+        `${node} is listed twice for ${group}. A node can have only one role in a group`
       )
     seen.add(node)
   }
   if (!roles.some(({ role }) => role === 'PRIMARY'))
-    throw new ServerError('AXONIQ-2309', `${group} needs a PRIMARY: only primaries can lead and confirm`)
+    throw new ServerError(
+      'AXONIQ-2309',
+      `${group} needs at least one PRIMARY, because only primaries can vote and become leader`
+    )
 }
 
-/** Throws AXONIQ-1301 unless the node is in the cluster, and not being removed. */
+/** Throws AXONIQ-1301 if the node is not in the cluster or is being removed. */
 export function checkNode(state: MetadataState, name: string): void {
   const found = state.nodes.find(node => node.name === name)
   if (found !== undefined && found.leaving === undefined) return
   const names = state.nodes.filter(({ leaving }) => leaving === undefined).map(node => node.name)
   throw new ServerError(
     'AXONIQ-1301',
-    `There is no node ${name} in this cluster. Its nodes are ${names.join(', ')}`
+    `Node ${name} does not exist in this cluster. Its nodes are ${names.join(', ')}`
   )
 }
 
+/** Returns a replication group by name. Throws AXONIQ-2108 if it does not exist. */
 export function findGroup(state: MetadataState, name: string): GroupRecord {
   const found = state.groups.find(group => group.name === name)
   if (found !== undefined) return found
-  throw new ServerError('AXONIQ-2108', `There is no replication group ${name}`)
+  throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
 }
 
+/** Creates a member for each role, with consecutive ids starting at `firstId`. */
 export function membersOf(roles: readonly NodeAndRole[], firstId: number): Member[] {
   return roles.map(({ node, role }, i) => ({
     id: firstId + i,
@@ -58,7 +63,7 @@ export function membersOf(roles: readonly NodeAndRole[], firstId: number): Membe
   }))
 }
 
-/** Adds a node to a group, or changes its role. `id` is for a new member, and for one that gets its first log or gives up its log. */
+/** Adds a node to a group, or changes its role. `id` is used if the member is new, or if it changes to or from MESSAGING_ONLY. */
 export function withMember(
   group: GroupRecord,
   { node, role, id, atMs }: { node: string; role: GroupRole; id: number; atMs: number }
@@ -76,17 +81,18 @@ export function withoutMember(group: GroupRecord, node: string, atMs: number): G
   return members.length === group.members.length ? group : revised(group, members, atMs)
 }
 
-/** Throws AXONIQ-2310: a group without a primary could never confirm anything again. */
+/** Throws AXONIQ-2310 if `without` is the group's only primary. A group without a primary could never commit again. */
 export function checkPrimaryLeft(group: GroupRecord, without: string): void {
   const primaries = group.members.filter(({ role }) => role === 'PRIMARY')
   if (primaries.length !== 1 || primaries[0]!.node !== without) return
   const what = group.name === ADMIN_CONTEXT ? group.name : `replication group ${group.name}`
   throw new ServerError(
     'AXONIQ-2310',
-    `${without} is the last PRIMARY of ${what}: make another node PRIMARY first. Deleting the group would delete all its events`
+    `${without} is the last PRIMARY of ${what}. Make another node a PRIMARY first; deleting the group instead would delete all its events`
   )
 }
 
+/** Returns the group with the given members and the next revision number. */
 export function revised(group: GroupRecord, members: readonly Member[], atMs: number): GroupRecord {
   return { ...group, members, revision: group.revision + 1, changedAtMs: atMs }
 }

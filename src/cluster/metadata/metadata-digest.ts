@@ -1,12 +1,12 @@
 import { crc32 } from 'node:zlib'
 import type { MetadataState } from './records.js'
 
-/** Records are immutable, and an entry replaces few of them. */
+/** Caches the digest of each record. Records are immutable, and a log entry replaces only a few of them. */
 const digests = new WeakMap<object, number>()
 
 /**
- * A checksum of the cluster metadata, for replicas to compare. It names its fields, so that members of different releases agree as long as
- * they apply entries by the same feature version. Adding a field to it needs a new feature version.
+ * Computes a checksum of the cluster metadata, which replicas compare to detect divergence. The fields are listed explicitly, so that
+ * different releases agree as long as they run the same feature version. Adding a field here requires a new feature version.
  */
 export function metadataDigest({
   nextId,

@@ -19,16 +19,18 @@ const PORT_MAX = 65_535
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
 
+/** Marks the cluster as initialised, and records its id and first node if the change includes them. */
 export function initialise(state: MetadataState, { cluster, node }: Change<'initialise'>): MetadataState {
   const initialised = { ...state, initialised: true }
   return cluster === undefined || node === undefined ? initialised : adopt(initialised, cluster, node)
 }
 
+/** Records the cluster id and the only node, unless the metadata already has node records. */
 export function adoptNode(state: MetadataState, { cluster, node }: Change<'adoptNode'>): MetadataState {
   return state.nodes.length > 0 ? state : adopt(state, cluster, node)
 }
 
-/** Gives the only node a record. It stays the member `FOUNDER` of every group, and now has a name there. */
+/** Creates the record of the only node, and makes it the sole member of every group under `BOOTSTRAP_MEMBER_ID`. */
 function adopt(state: MetadataState, cluster: string, node: NodeDescription): MetadataState {
   const members = [{ id: FOUNDER, node: node.name, role: 'PRIMARY' as const, priority: 0 }]
   const admin: GroupRecord = { name: ADMIN_CONTEXT, members, revision: 0, changedAtMs: 0, isImplicit: true }
@@ -41,8 +43,8 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
 }
 
 /**
- * One entry adds a node to all groups that it joins. Repeating it changes nothing. The same node with another disk gets new ids in its
- * old roles, because it has lost the votes and entries that it confirmed under the old ids.
+ * Adds a node to the cluster and to all requested groups in a single, idempotent change. A known node with a different disk keeps its roles
+ * but gets new member ids, because it has lost the votes and entries that it acknowledged under the old ones.
  */
 export function registerNode(state: MetadataState, change: Change<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
@@ -58,13 +60,16 @@ export function registerNode(state: MetadataState, change: Change<'registerNode'
   const member = { node: node.name, role: 'PRIMARY' as const, id, atMs }
   const groups = state.groups.map(group => {
     if (joined.has(group.name)) return withMember(group, member)
-    // Every node follows the log of _admin, so its members change with every new node.
+    // Every node replicates the `_admin` log, so each new node changes the membership of `_admin`.
     return group.name === ADMIN_CONTEXT ? revised(group, group.members, atMs) : group
   })
   const nodes = state.nodes.filter(other => other !== known)
   return { ...state, nextMember: id + 1, groups, nodes: sorted([...nodes, { ...node, member: id }]) }
 }
 
+/**
+ * Updates a node's record. Only the sole node of a cluster may change its name or internal address this way; otherwise throws AXONIQ-2500.
+ */
 export function describeNode(state: MetadataState, { name, node }: Change<'describeNode'>): MetadataState {
   checkDescription(node)
   const known = state.nodes.find(other => other.name === name)
@@ -82,13 +87,16 @@ export function describeNode(state: MetadataState, { name, node }: Change<'descr
   return { ...state, groups, nodes: sorted(replace(state.nodes, known, described)) }
 }
 
-/** The new address may still be recorded for another node, because nodes that exchange their addresses report one after the other. */
+/**
+ * Changes a node's name and internal address. Another node may still be recorded at that address, because nodes that swap addresses report
+ * one at a time.
+ */
 export function moveNode(
   state: MetadataState,
   { member, name, internalHost, internalPort }: Change<'moveNode'>
 ): MetadataState {
   const known = state.nodes.find(node => node.member === member)
-  if (known === undefined) throw new ServerError('AXONIQ-1301', `${name} is not in this cluster any more`)
+  if (known === undefined) throw new ServerError('AXONIQ-1301', `${name} is no longer in this cluster`)
   const moved = { ...known, name, internalHost, internalPort }
   checkDescription(moved)
   const namesake = state.nodes.find(node => node !== known && node.name === name)
@@ -102,7 +110,7 @@ export function moveNode(
   return { ...state, groups, nodes: sorted(replace(state.nodes, known, moved)) }
 }
 
-/** Removes a node from all groups at once. `forgetLeavers` deletes its record when that is in force. */
+/** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
 export function unregisterNode(
   state: MetadataState,
   { name, atMs }: Change<'unregisterNode'>
@@ -124,18 +132,21 @@ export function unregisterNode(
   return forgetLeavers({ ...state, groups, nodes: replace(state.nodes, known, { ...known, leaving }) })
 }
 
-/** Removes all other nodes, and the contexts whose events the survivor lacks. A removed node that comes back is in another cluster. */
+/**
+ * Applies quorum-loss recovery of the whole cluster: removes all other nodes, and the contexts of which the survivor has no replica. The
+ * cluster id changes, so a removed node that comes back belongs to a different cluster.
+ */
 export function continueAlone(
   state: MetadataState,
   { cluster, member, node: ownName, copies = {}, recovery }: Change<'continueAlone'>
 ): MetadataState {
-  // A survivor that has just got a new id may not have the entry yet that gave it.
+  // A survivor that was just assigned a new id may not have the entry that assigned it.
   const survivor =
     state.nodes.find(node => node.member === member) ?? state.nodes.find(node => node.name === ownName)
   if (survivor === undefined)
     throw new ServerError(
       'AXONIQ-1301',
-      `The cluster has no node ${ownName}: start this node under its former name`
+      `Node ${ownName} does not exist in this cluster. Start this node under its previous name`
     )
   const { name } = survivor
   const { leaving: _, ...staying } = survivor
@@ -177,7 +188,7 @@ export function continueAlone(
   }
 }
 
-/** Deletes the records of removed nodes that are in no group any more. */
+/** Deletes the records of unregistered nodes whose removal has taken effect in every group. */
 export function forgetLeavers(state: MetadataState): MetadataState {
   const settled = new Map(contextsOf(state).map(([contextId, , revision]) => [contextId, revision]))
   const isInForce = ([contextId, revision]: [string, number]) =>
@@ -192,7 +203,7 @@ export function forgetLeavers(state: MetadataState): MetadataState {
   return { ...state, nodes, groups }
 }
 
-/** Ids, groups and settled revisions, `_admin` included. */
+/** Returns the id, replication group and settled revision of every context, including `_admin`. */
 function contextsOf(state: MetadataState): (readonly [contextId: number, group: string, settled: number])[] {
   return [
     [ADMIN_GROUP, ADMIN_CONTEXT, state.adminSettled],
@@ -222,7 +233,7 @@ function withNewDisk(
   }
 }
 
-/** Names of the groups of these contexts. Throws AXONIQ-1302 for a context that is not there. */
+/** Returns the names of the replication groups of these contexts. Throws AXONIQ-1302 if a context does not exist. */
 function groupsOf(state: MetadataState, contexts: 'all' | readonly string[]): ReadonlySet<string> {
   if (contexts === 'all') return new Set(state.groups.map(({ name }) => name))
   return new Set(
@@ -230,18 +241,18 @@ function groupsOf(state: MetadataState, contexts: 'all' | readonly string[]): Re
       if (name === ADMIN_CONTEXT) return name
       const context = state.contexts.find(other => other.name === name)
       if (context !== undefined) return context.replicationGroup
-      throw new ServerError('AXONIQ-1302', `There is no context ${name} that the node could join`)
+      throw new ServerError('AXONIQ-1302', `The node cannot join context ${name}, which does not exist`)
     })
   )
 }
 
-/** Checks a description that came as JSON. All nodes will connect to its address from now on, so a wrong one must not be stored. */
+/** Validates a node description received as JSON. All nodes will connect to its address, so an invalid one must never be stored. */
 function checkDescription({ name, host, internalHost, internalPort }: NodeDescription): void {
   const areNames = [name, host, internalHost].every(text => typeof text === 'string' && text !== '')
   if (areNames && Number.isInteger(internalPort) && internalPort >= 0 && internalPort <= PORT_MAX) return
   throw new ServerError(
     'AXONIQ-2502',
-    `${name} at ${internalHost}:${internalPort} is no node that others could reach: it needs names, and a port up to ${PORT_MAX}`
+    `${name} at ${internalHost}:${internalPort} is not a valid node address. The node name and host names must not be empty, and the port must be between 0 and ${PORT_MAX}`
   )
 }
 
@@ -254,6 +265,7 @@ function checkAddress(state: MetadataState, node: NodeDescription): void {
 
 type InternalAddress = Pick<NodeDescription, 'internalHost' | 'internalPort'>
 
+/** Returns whether two nodes have the same internal host and port. */
 export function isSameAddress(one: InternalAddress, other: InternalAddress): boolean {
   return isSameHost(one.internalHost, other.internalHost) && one.internalPort === other.internalPort
 }
@@ -266,7 +278,7 @@ function isSame(known: NodeRecord, node: NodeDescription): boolean {
 function nameIsTaken(known: NodeDescription, node: NodeDescription): ServerError {
   return new ServerError(
     'AXONIQ-2500',
-    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} cannot be in this cluster: it has ${known.name} at ${formatAddress(known.internalHost, known.internalPort)}. Every node needs a name (axoniq.axonserver.name) and an internal address of its own`
+    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} conflicts with ${known.name} at ${formatAddress(known.internalHost, known.internalPort)}, which is already in this cluster. Every node needs a unique name (axoniq.axonserver.name) and a unique internal address`
   )
 }
 

@@ -1,14 +1,14 @@
-/** A node of the cluster, as operators and clients see it. */
+/** A cluster node, as reported to operators and clients. */
 export interface NodeInfo {
   readonly name: string
-  /** Address for clients. */
+  /** The host name that clients connect to. */
   readonly hostName: string
   readonly grpcPort: number
   readonly httpPort: number
-  /** Address for other nodes. */
+  /** The host name that other nodes connect to. */
   readonly internalHostName: string
   readonly grpcInternalPort: number
-  /** True for this node, and for the nodes that it is connected to. False for a node that has lost its data and has not joined again. */
+  /** Whether this is the local node or is connected to it. A node that has lost its data counts as disconnected until it rejoins. */
   readonly connected: boolean
   readonly tags: Readonly<Record<string, string>>
 }

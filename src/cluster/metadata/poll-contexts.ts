@@ -3,8 +3,8 @@ import type { Clock, Timer } from '../../kernel/index.js'
 const CONTEXTS_PER_INTERVAL = 250
 
 /**
- * Repeats a task that looks at every context. With more than 250 contexts it leaves out intervals, so that its share of the processor
- * does not grow with their number.
+ * Periodically runs a task that visits every context. The period is `intervalMs` for up to 250 contexts and grows in proportion beyond
+ * that, so that the task's CPU usage stays constant.
  */
 export function pollContexts(
   clock: Clock,

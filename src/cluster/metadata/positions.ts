@@ -3,14 +3,14 @@ import { type ContextRecord, FOUNDER, storesEvents } from './records.js'
 
 const NOBODY = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
-/** A member that waits until a leader adds it, and knows no other members until then. */
+/** Returns the membership of a new member that is waiting for a leader to add it, and knows no other members yet. */
 export function waitingMember(id: number): Membership {
   return { self: id, conf: NOBODY, members: [] }
 }
 
 /**
- * The members with which a member begins its log. All founders begin with the same ones, whenever each of them starts. Later members
- * wait for the leader. Undefined: this was the only node when the log began.
+ * Returns the membership with which a member starts its log. All initial members start with the same one, regardless of when they start;
+ * later members wait for the leader to add them. Returns undefined if the context was created on a single node without a node record.
  */
 export function firstMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
   if (founders === undefined) return id === FOUNDER ? undefined : waitingMember(id)
@@ -28,12 +28,12 @@ export function firstMembership({ founders }: ContextRecord, { id }: Member): Me
   }
 }
 
-/** The same state, for a new member of the same node. It is not among the members, so it waits until a leader adds it. */
+/** Returns the same position for a new member id on the same node. That id is not in the group yet, so it waits for a leader to add it. */
 export function asSuccessor(position: GroupPosition, id: number): GroupPosition {
   return { ...position, membership: { ...position.membership!, self: id } }
 }
 
-/** The same state, with one member, which needs no other to lead. */
+/** Returns the same position with the given member as the only voter, so that it can elect itself. */
 export function asOnlyMember(
   position: GroupPosition,
   { id, node }: Pick<Member, 'id' | 'node'>
@@ -49,7 +49,7 @@ export function asOnlyMember(
   return { ...position, membership }
 }
 
-/** False: at this position, the member of this node was not added yet. */
+/** Returns whether this node's member had been added to the group at this position. */
 export function isOwnMember({ membership }: GroupPosition): boolean {
   return membership?.members.some(({ id }) => id === membership.self) ?? false
 }

@@ -4,8 +4,8 @@ import { findGroup, replace, revised } from './members.js'
 import { type ContextRecord, type MetadataState, type PreservedContext, storesEvents } from './records.js'
 
 /**
- * Records what is to become of the replicas of contexts that are about to be deleted. Ids are never reused, so the absence of a context is
- * its tombstone, and only the exceptions from erasure need a record. They are permanent, because a node may return at any later time.
+ * Records what should happen to the replicas of contexts that are about to be deleted. Ids are never reused, so a context's absence is its
+ * tombstone, and only replicas to be preserved need a record. These records are permanent, because a node may come back at any time.
  */
 export function withTombstones(
   state: MetadataState,
@@ -37,18 +37,21 @@ function withPreserved(state: MetadataState, contexts: readonly ContextRecord[])
   }
 }
 
-/** The name gets a context again. `follows`: the preserved context that the sender of the change has considered. */
+/**
+ * Removes the preserved context with this name, so that the name can be reused. `follows` is the id of the preserved context that the
+ * proposer saw; throws AXONIQ-2107 if that is out of date.
+ */
 export function withoutPreserved(state: MetadataState, name: string, follows?: number): MetadataState {
   const found = state.preserved?.find(context => context.name === name)
   if (found?.contextId !== follows)
     throw new ServerError(
       'AXONIQ-2107',
-      `Context ${name} was deleted a moment ago. Nothing was changed: repeat this`
+      `Context ${name} was deleted concurrently. Nothing was changed; try again`
     )
   return found ? { ...state, preserved: state.preserved!.filter(other => other !== found) } : state
 }
 
-/** Lets a new context begin on the one node that has its store. The other members are added as to any running context. */
+/** Makes a node that holds the preserved store the only initial member of a new context. The others are then added like any new member. */
 export function withFirstStore(
   state: MetadataState,
   name: string,

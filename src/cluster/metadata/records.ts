@@ -1,156 +1,161 @@
 import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
 
-/** Member id of the first node, in every group that existed when it got its record. */
+/** The member id of the node that bootstrapped the cluster, in `_admin` and in every group that existed before the node had a record. */
 export const FOUNDER = 1
 
+/** A node name, and the node's role in a replication group. */
 export interface NodeAndRole {
   readonly node: string
   readonly role: string
 }
 
-/** What a node reports about itself when it joins, and after a change. */
+/** The addresses, tags and disk identity that a node reports when it joins, and whenever they change. */
 export interface NodeDescription {
   readonly name: string
-  /** Address for clients. */
+  /** The host name that clients connect to. */
   readonly host: string
   readonly grpcPort: number
   readonly httpPort: number
-  /** Address for other nodes. */
+  /** The host name that other nodes connect to. */
   readonly internalHost: string
   readonly internalPort: number
   readonly tags: Readonly<Record<string, string>>
-  /** Identity of its journal: tells a node that has lost its disk from one that has only been restarted. */
+  /** The identity of the node's journal, which distinguishes a node that has lost its disk from one that has merely restarted. */
   readonly disk: number
 }
 
-/** Where other nodes look for a node. */
+/** The name and internal address by which other nodes reach a node. */
 export type NodeAddress = Pick<NodeDescription, 'name' | 'internalHost' | 'internalPort'>
 
+/** A node as recorded in the cluster metadata. */
 export interface NodeRecord extends NodeDescription {
-  /** Its id in the group of `_admin`, which every node follows. */
+  /** The node's member id in `_admin`. */
   readonly member: number
   /**
-   * Set while the node is being removed. By context id, the revision of the members without it: when all of these are in force, the
-   * record is deleted. Until then other nodes have to reach the node, because removing a member needs the old members.
+   * Set while the node is being removed. Maps each context id to the first membership revision without the node; the record is deleted once
+   * all of them have taken effect. Until then the node must remain reachable, because a membership change needs a quorum of the old
+   * members.
    */
   readonly leaving?: Readonly<Record<number, number>>
 }
 
-/** The desired members. The members that are in force are in the log of each context's own Raft group. */
+/** A replication group and its desired members. The actual members are stored in the Raft log of each context. */
 export interface GroupRecord {
   readonly name: string
   readonly members: readonly Member[]
-  /** Grows with every change of the members. */
+  /** Incremented on every membership change. */
   readonly revision: number
-  /** Milliseconds since the epoch. */
+  /** The time of the last membership change, in milliseconds since the epoch. */
   readonly changedAtMs: number
-  /** Created with its first context, and deleted with its last. */
+  /** Whether the group was created along with its first context. If so, it is deleted with its last one. */
   readonly isImplicit: boolean
-  /** Ids of removed members that keep their event stores. */
+  /** The ids of removed members whose event stores are to be preserved. */
   readonly preserving?: readonly number[]
 }
 
+/** A context as recorded in the cluster metadata. */
 export interface ContextRecord {
   readonly name: string
-  /** Never given twice in a cluster, also not to a context of the same name. */
+  /** Unique within the cluster and never reused, even for a context with the same name. */
   readonly contextId: number
-  /** Number of its Raft group: every context has one of its own. */
+  /** The number of the context's Raft group. Each context has its own. */
   readonly group: number
-  /** Name of its directory below the event storage. */
+  /** The name of the context's directory in the event storage. */
   readonly directory: string
   readonly replicationGroup: string
   readonly metaData: Readonly<Record<string, string>>
-  /** True: its events have tags instead of aggregates (dynamic consistency boundary). */
+  /** Whether this is a dynamic consistency boundary (DCB) context, whose events have tags instead of aggregates. */
   readonly dcb?: boolean
-  /** The members with which its log begins. Absent: only `FOUNDER`, on the only node of that time. */
+  /** The initial members of the Raft group. If absent, the only initial member was `BOOTSTRAP_MEMBER_ID`. */
   readonly founders?: readonly Member[]
-  /** Its one founder begins with the preserved store of the context that had this id. */
+  /** The id of the deleted context whose preserved store the sole initial member starts from. */
   readonly firstStore?: number
-  /** Revision of the group's members that is known to be in force in this context. */
+  /** The latest membership revision of the replication group that is known to have taken effect in this context. */
   readonly settled: number
-  /** Set if the context has lost its majority once. */
+  /** Set if the context has been recovered from quorum loss. */
   readonly continued?: Continuation
-  /** The event processors whose segments are kept balanced. */
+  /** The event processors whose segments are balanced automatically. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
 
-/** A deleted context whose event stores were kept. */
+/** A deleted context whose event stores were preserved. */
 export interface PreservedContext {
   readonly name: string
   readonly contextId: number
-  /** Its stores may not say so, if their nodes have missed a conversion, or knew it only by its label. */
+  /** Whether it was a DCB context. Its stores may disagree, if their nodes missed a conversion or knew the context only from its label. */
   readonly dcb: boolean
-  /** Nodes that were its primaries. Empty: not known, because the members were changing. */
+  /** The nodes that were its primaries. Empty if unknown because a membership change was in progress. */
   readonly primaries: readonly string[]
 }
 
-/** One replica of a context has continued alone. */
+/** The record that a context was recovered from quorum loss, leaving a single replica. */
 export interface Continuation {
-  /** The id of this replica. */
+  /** The member id of the surviving replica. */
   readonly member: number
-  /** Members from this id on were added afterwards. */
+  /** The first member id assigned after the recovery. */
   readonly firstNewId: number
-  /** The other desired members of that time. The log of the replica may not know all of them. */
+  /** The other desired members at the time of the recovery. The survivor's log may not list all of them. */
   readonly dropped: readonly number[]
 }
 
-/** An operator's decision to give up a majority. */
+/** An operator's decision to recover from quorum loss. */
 export interface RecoveryOrder {
-  /** Milliseconds since the epoch. */
+  /** The time of the decision, in milliseconds since the epoch. */
   readonly atMs: number
   readonly by: string
-  /** Up to these tokens nothing is missing. */
+  /** The recovered contexts. Each is complete up to and including `lastToken`. */
   readonly contexts: readonly { readonly name: string; readonly lastToken: number }[]
 }
 
-/** The record that `node` has continued alone, `without` these nodes. */
+/** A completed quorum-loss recovery, in which `node` survived and the nodes in `without` were removed. */
 export interface Recovery extends RecoveryOrder {
   readonly node: string
   readonly without: readonly string[]
-  /** The former name of the cluster. Absent: only the contexts were concerned. */
+  /** The cluster's previous id. Absent if only individual contexts were recovered. */
   readonly lostCluster?: string
 }
 
-/** A role from the cluster template, which waits until its node joins. */
+/** A role from the cluster template that is assigned when its node joins. */
 export interface PlannedRole {
   readonly group: string
   readonly node: string
-  /** Absent: the node is to leave the group. */
+  /** The role to assign. If absent, the node is removed from the group. */
   readonly role?: string
-  /** The node is the founder, and stays PRIMARY until a planned one joins. */
+  /** Set for the bootstrap node, which stands in as PRIMARY until a planned primary joins. */
   readonly isStandIn?: true
 }
 
-/** The desired configuration of a cluster, as JSON. */
+/** The desired state of a cluster, in the JSON form that checkpoints store. */
 export interface MetadataState {
   readonly initialised: boolean
-  /** Random name that the cluster got when it was founded. Absent before that, and on a standalone node of an earlier version. */
+  /** The random id assigned at bootstrap. Absent before that, and on a standalone node initialised by an early release. */
   readonly cluster?: string
   readonly nextId: number
   readonly nextMember: number
   readonly nodes: readonly NodeRecord[]
   readonly groups: readonly GroupRecord[]
-  /** Those that store events, by name; `_admin` is not among them. */
+  /** All contexts except `_admin`, sorted by name. */
   readonly contexts: readonly ContextRecord[]
-  /** Revision of the members of `_admin` that is in force. */
+  /** The latest membership revision of `_admin` that has taken effect. */
   readonly adminSettled: number
-  /** Absent: there are no applications and users yet. */
+  /** The applications and users. Absent until the first one is created. */
   readonly access?: AccessState
-  /** Absent: the cluster was formed without a template. */
+  /** Template roles that have not been assigned yet. Absent if the cluster was formed without a template. */
   readonly planned?: readonly PlannedRole[]
-  /** Until their names get new contexts. */
+  /** Deleted contexts with preserved stores. An entry is removed when its name is reused. */
   readonly preserved?: readonly PreservedContext[]
-  /** Ids of all contexts that were ever preserved, because a node may learn of a deletion at any later time. */
+  /** The ids of all contexts that were ever preserved. Never pruned, because a node may learn of a deletion arbitrarily late. */
   readonly preservedIds?: readonly number[]
-  /** Members that were removed with the order to preserve their replicas, of contexts that were deleted afterwards. That order stands. */
+  /** Removed members whose replicas were to be preserved, in contexts that have since been deleted. Those replicas are still preserved. */
   readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
-  /** The oldest first. */
+  /** The most recent quorum-loss recoveries, oldest first. */
   readonly recoveries?: readonly Recovery[]
-  /** How many contexts of a name there have been: their directories must differ. */
+  /** The number of contexts that have had each name, so that each one gets its own directory. */
   readonly generations: Readonly<Record<string, number>>
 }
 
+/** The metadata of a node that has not been initialised. */
 export const EMPTY_STATE: MetadataState = {
   initialised: false,
   nextId: 1,
@@ -162,7 +167,7 @@ export const EMPTY_STATE: MetadataState = {
   generations: {}
 }
 
-/** True if a member with this role has a replica. */
+/** Returns whether a member with this role holds a replica. */
 export function storesEvents(role: GroupRole): boolean {
   return role !== 'MESSAGING_ONLY'
 }

@@ -4,10 +4,13 @@ import { DELETES_LAST_COPY } from './context-properties.js'
 import { checkNode, findGroup, replace, revised } from './members.js'
 import type { ContextRecord, Continuation, GroupRecord, MetadataState, Recovery } from './records.js'
 
-/** Of each of the two kinds, so that recoveries of contexts never displace the names of lost clusters. */
+/** Applies separately to cluster and context recoveries, so that context recoveries never evict the id of a lost cluster. */
 const RECOVERIES_MAX = 20
 
-/** Makes one replica the only member of contexts. If their replication group has other contexts, they leave it for a new one. */
+/**
+ * Applies quorum-loss recovery of contexts: one replica becomes their only member. If their replication group also has other contexts, the
+ * recovered ones move to a new group.
+ */
 export function continueContexts(
   state: MetadataState,
   { group: name, node, member, recovery }: Extract<MetadataChange, { kind: 'continueContexts' }>
@@ -16,10 +19,13 @@ export function continueContexts(
   const group = findGroup(state, name)
   const names = new Set(recovery.contexts.map(context => context.name))
   const all = state.contexts.filter(({ replicationGroup }) => replicationGroup === name)
-  // Of two nodes that try this at the same time, the second finds its replica superseded.
+  // If two nodes attempt recovery at the same time, the second finds that its replica has been superseded.
   const chosen = all.filter(context => names.has(context.name) && !isSuperseded(context.continued, member))
   if (chosen.length === 0 || chosen.length < names.size)
-    throw new ServerError('AXONIQ-2107', `The contexts of ${name} have just changed: look at them again`)
+    throw new ServerError(
+      'AXONIQ-2107',
+      `The contexts of ${name} were changed concurrently. Check their status and try again`
+    )
   const revision = revised(group, [{ id: member, node, role: 'PRIMARY', priority: 0 }], recovery.atMs)
   const isWhole = chosen.length === all.length
   const alone = isWhole
@@ -38,20 +44,23 @@ export function continueContexts(
   }
 }
 
-/** The replica of this member is from before another replica continued alone, so its events may differ from the valid ones. */
+/**
+ * Returns whether quorum-loss recovery has superseded the replica with this member id. Its events may have diverged from the survivor's.
+ */
 export function isSuperseded(continued: Continuation | undefined, id: number | undefined): boolean {
   return continued !== undefined && id !== undefined && id !== continued.member && id < continued.firstNewId
 }
 
 /**
- * A context of which one replica is left, which is valid under any member id. Retention stops deleting: without a SECONDARY, or on an old
- * replica, it would at once delete the events that were just saved.
+ * Returns the record of a context that is down to one replica, which is valid under any member id. Deletion by age is turned off: without a
+ * SECONDARY, or on an old replica, it could immediately delete the events that were just recovered.
  */
 export function asRescued({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
   return { ...context, metaData }
 }
 
+/** Adds a recovery to the history, and evicts the oldest of its kind if there are too many. */
 export function withRecovery(state: MetadataState, recovery: Recovery): MetadataState {
   const all = [...(state.recoveries ?? []), recovery]
   const sameKind = all.filter(

@@ -16,18 +16,19 @@ import {
 } from './records.js'
 import { asRescued } from './recovery-changes.js'
 
+/** The single-node cluster that a backup is restored into. */
 export interface Refounding {
-  /** A new name, so that nodes of the old cluster never take the restored node for one of theirs. */
+  /** A new cluster id, so that nodes of the original cluster never mistake the restored node for a peer. */
   readonly cluster: string
   readonly node: NodeDescription
-  /** The contexts that stay: their new names by their old ones. */
+  /** The contexts to restore, as a map from old name to new name. */
   readonly names: ReadonlyMap<string, string>
 }
 
-/** The configuration in a checkpoint of `_admin`, as a backup holds it. */
+/** The cluster metadata in a backed-up checkpoint of `_admin`. */
 export class SavedCluster {
   readonly state: MetadataState
-  /** Id in `_admin` of the node that wrote the checkpoint. */
+  /** The `_admin` member id of the node that wrote the checkpoint. */
   readonly member: number | undefined
 
   constructor({ position, payload }: GroupCheckpoint) {
@@ -40,7 +41,7 @@ export class SavedCluster {
     this.member = ownIdAt(position)
   }
 
-  /** The contexts whose events belong on the node that wrote the checkpoint. */
+  /** The contexts that the node which wrote the checkpoint should have a replica of. */
   get storedContexts(): ContextRecord[] {
     const own = this.state.nodes.find(({ member }) => member === this.member)
     const isOwn = ({ node, role }: Member) => node === own?.name && storesEvents(role)
@@ -50,7 +51,7 @@ export class SavedCluster {
     return this.state.contexts.filter(({ replicationGroup }) => groups.has(replicationGroup))
   }
 
-  /** The same configuration, as if `node` had founded the cluster and were its only node. Throws AXONIQ-2308 for a bad name. */
+  /** Returns the metadata as if `node` had bootstrapped the cluster and were its only node. Throws AXONIQ-2308 if a new name is invalid. */
   refounded({ cluster, node, names }: Refounding): MetadataState {
     let { state } = this
     for (const { name } of this.state.contexts)
@@ -74,7 +75,7 @@ export class SavedCluster {
   }
 }
 
-/** The position of a group in a refounded cluster. Index and term stay, because the event files contain them. */
+/** Returns a group's position in a restored single-node cluster. Index and term are retained, because the event files refer to them. */
 export function refoundedPosition(position: GroupPosition, node: string): GroupPosition {
   const { removed: _, ...membership } = asOnlyMember(position, { id: FOUNDER, node }).membership!
   return { ...position, membership }

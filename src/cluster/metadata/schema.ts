@@ -1,8 +1,8 @@
 import type { MetadataChange } from './change.js'
 
 /**
- * For each part of a value, the feature version that brought it. Objects list all their fields, and unions all their kinds, so a new
- * field or kind does not compile until it has its version. Lists are described by their items.
+ * Mirrors the shape of `T`, with the feature version that introduced each field. Objects must list every field and unions every kind, so a
+ * new field or kind does not compile until it has a version. An array is described by its element type.
  */
 type Since<T> = [T] extends [readonly (infer Item)[]]
   ? Since<Item>
@@ -18,6 +18,7 @@ type FieldsSince<T> = keyof T extends number
     ? number
     : { readonly [F in keyof T]-?: Since<NonNullable<T[F]>> }
 
+/** A feature version, or a map from field or kind names to nested schemas. */
 export type ChangeSchema = number | { readonly [word: string]: ChangeSchema }
 
 const NODE = {
@@ -31,7 +32,7 @@ const NODE = {
   disk: 1
 }
 const ROLE = { node: 1, role: 1 }
-/** Version 1 refuses this role when it applies a change, so the nodes would disagree. */
+/** Feature version 1 rejects the SECONDARY role when it applies a change, so mixed nodes would diverge. */
 const SECONDARY_SINCE = 2
 const GRANT = { context: 1, roles: 1 }
 const TOKEN = { tokenHash: 1, tokenPrefix: 1 }
@@ -40,8 +41,9 @@ const RECOVERY = { atMs: 2, by: 2, contexts: { name: 2, lastToken: 2 } }
 const USER = { name: 1, password: 1, grants: GRANT }
 
 /**
- * What the log of `_admin` may contain, by feature version. Release 0.2.0 knows version 1. Give new words the version after that of
- * the last release, and leave a new field out of a change where it has its default: then only its use has to wait for the other nodes.
+ * The feature version that introduced each kind and field of the `_admin` log. Release 0.2.0 supports version 1. Give a new kind or field
+ * the version after the last release's. Omit a new field when it has its default value, so that only changes that use it wait for all nodes
+ * to upgrade.
  */
 export const CHANGE_SCHEMA: Since<MetadataChange> = {
   initialise: { kind: 1, cluster: 1, node: NODE, contexts: 1, dcbContexts: 2 },
@@ -98,12 +100,15 @@ export const CHANGE_SCHEMA: Since<MetadataChange> = {
   settled: { kind: 1, revisions: 1 }
 }
 
-/** The newest feature version in a schema. */
+/** Returns the highest feature version in a schema. */
 export function newestFeatureVersion(schema: ChangeSchema): number {
   return typeof schema === 'number' ? schema : Math.max(...Object.values(schema).map(newestFeatureVersion))
 }
 
-/** The kinds and fields in a change that came after version `rules`. Words that the schema lacks do not count: no rule reads them. */
+/**
+ * Returns the kinds and fields in a change that were introduced after `featureVersion`. Fields that are not in the schema are ignored,
+ * because `apply` never reads them.
+ */
 export function fieldsNewerThan(
   featureVersion: number,
   value: unknown,

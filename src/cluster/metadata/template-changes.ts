@@ -7,7 +7,9 @@ import type { MetadataState, PlannedRole } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
 
-/** Founds a cluster with all of a template in one entry. The founder is the PRIMARY of every group until the planned nodes join. */
+/**
+ * Bootstraps a cluster from a template in a single entry. The bootstrap node is the PRIMARY of every group until the planned nodes join.
+ */
 export function applyTemplate(
   empty: MetadataState,
   { cluster, node, template }: Change<'applyTemplate'>
@@ -25,7 +27,7 @@ export function applyTemplate(
   return { ...state, access: template.access, planned }
 }
 
-/** Gives a node that has just joined its roles from the template, once. The first planned PRIMARY of a group relieves the founder. */
+/** Assigns the template's roles to a node when it first joins. The first planned PRIMARY of a group takes over from the bootstrap node. */
 export function takePlannedRoles(
   joined: MetadataState,
   { node, atMs }: Change<'registerNode'>
@@ -39,7 +41,7 @@ export function takePlannedRoles(
   const due = [...own, ...relieved]
   let state = joined
   for (const { group, node, role, isStandIn } of due) {
-    // An operator may have deleted the group, or taken the founder out of it.
+    // An operator may have deleted the group, or removed the bootstrap node from it.
     const members = state.groups.find(({ name }) => name === group)?.members
     if (members === undefined || (isStandIn && !members.some(member => member.node === node))) continue
     state =

@@ -13,8 +13,8 @@ export interface ContinueReplicaOptions {
 }
 
 /**
- * Makes this node's replica the only member of its group, if `_admin` has chosen it. It compares and stores no task, so a start finishes
- * what a crash has interrupted. True: the replica was opened anew.
+ * Makes this node's replica the only member of its group, if `_admin` has chosen it as the survivor. No task is persisted: the next startup
+ * finishes an interrupted recovery by comparing states again. Resolves with true if the replica was reopened.
  */
 export async function continueReplica(
   record: ContextRecord,
@@ -23,7 +23,7 @@ export async function continueReplica(
 ): Promise<boolean> {
   const { eventStore, consensus, orphans, log } = options
   const { name, group, continued } = record
-  // No leader tells a member without a log that it was dropped.
+  // A member without a log is never notified by a leader that it was removed.
   if (isSuperseded(continued, consensus.observed.get(group)?.self)) consensus.observed.forget(group)
   if (continued === undefined) return false
   const status = consensus.status(group)
@@ -34,7 +34,7 @@ export async function continueReplica(
   else return false
   log.warn(
     { context: name, lastToken: eventStore.knownHead(name) - 1 },
-    'a context goes on with the copy of this node: what only other nodes had is lost'
+    "recovered a context from this node's replica; events that only other nodes had are lost"
   )
   await eventStore.checkpointer.reach(group, consensus.status(group)?.applied ?? 0)
   return true
@@ -55,9 +55,11 @@ async function dropOthers(
 ): Promise<void> {
   const { name, group } = record
   const { applied, commit } = consensus.status(group)!
-  // Its log may have later members than those that are applied.
+  // The log may contain a newer membership than the applied one.
   if (applied < commit)
-    throw new Error(`${name} cannot continue alone before its log is applied: see whether the disk is full`)
+    throw new Error(
+      `${name} cannot be recovered until its log has been applied. Check whether the disk is full`
+    )
   await eventStore.closeContext(record, () => consensus.stop(group))
   try {
     await consensus.forceSingleMember(

@@ -12,7 +12,7 @@ import { type ClusterIdentityAnswer, type ClusterIdentityCall, ClusterRpc } from
 export interface FenceOptions {
   readonly eventStore: EventStore
   readonly markers: Markers
-  /** Ends the process. */
+  /** Terminates the process with a fatal error. */
   readonly end: (reason: string, error: unknown) => void
   readonly log: Logger
   readonly admin: AdminGroup
@@ -23,19 +23,20 @@ export interface FenceOptions {
 const POLLS_PER_QUERY = 3
 
 /**
- * Keeps nodes that were given up from working with their old state. Two of them may be a majority among themselves, so it is not enough
- * that the survivor ignores them: each node asks the others before it opens its contexts, and keeps asking those it has no connection to.
+ * Fences off nodes that quorum-loss recovery has removed, so that they never serve their old state. Two such nodes may form a quorum
+ * between themselves, so it is not enough for the survivor to ignore them. Each node therefore queries its peers before opening its
+ * contexts, and keeps polling those that it is not connected to.
  */
 export class Fence {
-  /** By group: what other nodes know, and this one may not have applied yet. */
+  /** Context recoveries reported by peers, by group. This node may not have applied them yet. */
   readonly #heard = new Map<number, Continuation>()
   #polls = 0
-  /** Members that answered, when they were last asked, that they are in another cluster. */
+  /** The members that reported being in a different cluster when they were last polled. */
   rivals: readonly string[] = []
 
   constructor(private readonly options: FenceOptions) {}
 
-  /** Throws if the cluster has continued without this node. Waits at most 2 s for nodes that hang. */
+  /** Throws AXONIQ-2307 if the cluster was recovered without this node. Waits at most 2 s for unresponsive peers. */
   async open(): Promise<void> {
     const { admin, eventStore, markers } = this.options
     const { cluster, nodes } = admin.metadata
@@ -44,23 +45,23 @@ export class Fence {
       if (await markers.has('superseded', cluster)) throw this.#refusal(cluster, 'Another node')
       await this.#ask(nodes)
     } catch (error) {
-      // `myelin.cluster.continue-alone`, the only way left to this data, looks for the name of the cluster in the checkpoint.
+      // The data can now be reached only with `myelin.cluster.continue-alone`, which reads the cluster id from the checkpoint.
       await eventStore.checkpointer.run()
       throw error
     }
   }
 
-  /** Call this once a second. */
+  /** Polls the disconnected nodes, and terminates the process if this node has been fenced. Call this once a second. */
   poll(): void {
     if (++this.#polls % POLLS_PER_QUERY !== 0) return
     const { admin, connected, end } = this.options
     const missing = admin.metadata.nodes.filter(({ name }) => !connected().includes(name))
     this.#ask(missing).catch((error: unknown) =>
-      end('this node ends, because its cluster was given up', error)
+      end('shutting down, because the cluster was recovered without this node', error)
     )
   }
 
-  /** The replica of this member must never run again. */
+  /** Returns whether the replica with this member id is fenced, and must never run again. */
   excludes(
     { group, continued }: { readonly group: number; readonly continued?: Continuation | undefined },
     id: number | undefined
@@ -93,12 +94,18 @@ export class Fence {
     await markers
       .set('superseded', cluster)
       .catch((error: unknown) =>
-        log.error({ error }, 'the next start will not know that the cluster was given up')
+        log.error(
+          { error },
+          'failed to record that this node is fenced; the next start will have to learn it from a peer'
+        )
       )
     throw this.#refusal(cluster, survivor)
   }
 
-  /** This node leaves its cluster, and the groups of the next one have other members. */
+  /**
+   * Discards what peers have reported. Call this when the node leaves its cluster, because group numbers mean something else in the next
+   * one.
+   */
   forget(): void {
     this.#heard.clear()
     this.rivals = []
@@ -107,12 +114,12 @@ export class Fence {
   #refusal(cluster: string, survivor: string): ServerError {
     return new ServerError(
       'AXONIQ-2307',
-      `${survivor} has continued this cluster alone, so this node must not work with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it. Keep the old directories, which may have events that the survivor lacks: see "A majority lost for good" in docs/operations.md`
+      `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see "A majority lost for good" in docs/operations.md)`
     )
   }
 }
 
-/** What this node knows of recoveries in the cluster of the asking node. */
+/** Returns what this node knows about quorum-loss recoveries in the requesting node's cluster. */
 export function identityOf(
   { cluster }: ClusterIdentityCall,
   metadata: ClusterMetadata

@@ -2,34 +2,35 @@ import { formatList } from '../../kernel/index.js'
 import type { ReplicaSummary } from '../rpc/protocol.js'
 import { isAhead } from './replica-summaries.js'
 
-/** What would happen if a node continued alone. */
+/** The expected outcome of quorum-loss recovery with this node as the survivor. */
 export interface RecoveryPreview {
   readonly node: string
   readonly cluster: string
-  /** The nodes that would be dropped. */
+  /** The nodes that would be removed. */
   readonly without: readonly string[]
-  /** The replicas that would continue. */
+  /** The replicas that would survive. */
   readonly copies: readonly ReplicaSummary[]
-  /** What may be missing afterwards, as sentences for operators. */
+  /** Warnings for the operator about data that may be lost. */
   readonly warnings: readonly string[]
 }
 
+/** The state of this node's replicas, and of those on the nodes that a recovery would remove. */
 export interface Comparison {
-  /** Contexts that would continue, or be lost. */
+  /** The contexts that would be recovered or lost. */
   readonly contexts: readonly string[]
-  /** Those of them that still have a majority. */
+  /** The subset of `contexts` that still has a quorum. */
   readonly working: readonly string[]
   readonly copies: readonly ReplicaSummary[]
-  /** By node, also this one: the contexts whose replicas an I/O error or corruption keeps closed. They are not among the replicas. */
+  /** Returns the contexts whose replicas on a node are closed by an I/O error or corruption. These have no replica summary. */
   readonly stoppedOn: (node: string) => readonly string[]
-  /** The contexts of which this node has corrupt events. */
+  /** The contexts in which this node has corrupt events. */
   readonly corrupt: readonly string[]
   readonly node: string
-  /** The replicas of the nodes that would be dropped. Undefined: the node has not answered. */
+  /** The replicas on each node that would be removed, or undefined if the node did not respond. */
   readonly others: ReadonlyMap<string, readonly ReplicaSummary[] | undefined>
 }
 
-/** Compares the replicas of this node with what the others have. */
+/** Compares this node's replicas with those of the other nodes, and returns warnings for the operator. */
 export function warningsOf(comparison: Comparison): string[] {
   const { contexts, working, copies, others, stoppedOn, corrupt } = comparison
   const stopped = stoppedOn(comparison.node)
@@ -43,47 +44,53 @@ export function warningsOf(comparison: Comparison): string[] {
       : contexts.includes(replica.context)
   const silent = [...others.keys()].filter(node => others.get(node) === undefined)
   return [
-    'Events after these tokens may have been confirmed by the other nodes. They will be missing, and their tokens are given again.',
+    'The other nodes may have acknowledged events after these tokens. Those events will be lost, and their tokens will be reused.',
     ...about(
       silent,
       nodes =>
-        `No answer from ${nodes}. If only the network is broken, stop here: both sides would store events.`
+        `No response from ${nodes}. If this is only a network partition, stop now: both sides would accept events.`
     ),
     ...[...others].flatMap(([node, theirs = []]) =>
       about(
         namesOf(theirs.filter(isBetter)),
-        names => `${node} has more of ${names}: it may be the better survivor.`
+        names => `${node} has more data for ${names}, and may be a better survivor.`
       )
     ),
     ...[...others.keys()].flatMap(node =>
       about(
         stoppedOn(node),
-        names => `${node} has a stopped replica of ${names}, which may have more. Better repair it first.`
+        names =>
+          `${node} has a stopped replica of ${names}, which may have more data. Consider repairing it first.`
       )
     ),
     ...about(
       stopped,
       names =>
-        `This node has a stopped replica of ${names}. It continues only when its files are repaired, and the other nodes cannot help with that afterwards.`
+        `This node has a stopped replica of ${names}. It stays stopped until its files are repaired, and after the recovery the other nodes can no longer help with that.`
     ),
     ...about(
       corrupt,
       names =>
-        `This node has corrupt events in ${names}. Let it repair them first, or let a node with intact events continue.`
+        `This node has corrupt events in ${names}. Let it repair them first, or choose a survivor whose events are intact.`
     ),
     ...about(
       contexts.filter(name => !own.has(name) && !stopped.includes(name)),
-      names => `This node has no usable copy of ${names}: ALL these events will be missing.`
+      names => `This node has no usable replica of ${names}: ALL of those events will be lost.`
     ),
     ...about(
       namesOf(copies.filter(replica => replica.hasDroppedEvents)),
       names =>
-        `The OLD events of ${names} are on a SECONDARY, and will be unreadable until it is a member again, with its files. Better let the SECONDARY continue.`
+        `The OLD events of ${names} were offloaded to a SECONDARY, and will be unreadable until it rejoins with its files. Consider choosing the SECONDARY as the survivor.`
     ),
-    ...about(working, names => `Not lost, and given up on all other nodes too: ${names}.`),
+    ...about(
+      working,
+      names =>
+        `These contexts still have a quorum, but will also lose their replicas on all other nodes: ${names}.`
+    ),
     ...about(
       namesOf(copies.filter(replica => replica.isJournalLost)),
-      names => `The journal of ${names} is lost. Later events that are in the files are taken over too.`
+      names =>
+        `The journal of ${names} is lost. Any later events in the event files will be recovered as well.`
     )
   ]
 }

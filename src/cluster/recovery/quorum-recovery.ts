@@ -16,43 +16,45 @@ export interface QuorumRecoveryOptions {
   readonly consensus: Pick<Consensus, 'leaderOf' | 'membershipOf'>
   readonly eventStore: EventStore
   readonly clock: Clock
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
   readonly reports: NodeReports
   readonly rpc: RpcClient
   readonly copies: () => readonly ReplicaSummary[]
-  /** Makes this node a cluster of its own. */
+  /** Reopens this node as a single-node cluster. */
   readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
 }
 
-/** One context, or the contexts of a replication group that have lost their majority. Neither: the whole cluster. */
+/**
+ * What to recover: one context, the contexts of a replication group that have lost their quorum, or, if neither is set, the whole cluster.
+ */
 export interface RecoveryScope {
   readonly context?: string | undefined
   readonly replicationGroup?: string | undefined
 }
 
 export interface RecoveryRequest extends RecoveryScope, Pick<RecoveryPreview, 'node' | 'cluster'> {
-  /** Who asks, for the record. */
+  /** Who requested the recovery, for the audit record. */
   readonly by: string
 }
 
 const LEADING_MS_MAX = 60_000
 const POLL_MS = 100
 
-/** Lets an operator go on with the replicas of this node when a majority is lost for good (docs/adr/0019-lost-majority.md). */
+/** Lets an operator recover from permanent quorum loss, using this node's replicas (ADR 19). */
 export class QuorumRecovery {
   #isBusy = false
 
   constructor(private readonly options: QuorumRecoveryOptions) {}
 
-  /** The oldest first. */
+  /** The past recoveries, oldest first. */
   get records(): readonly Recovery[] {
     return this.options.admin.metadata.recoveries
   }
 
-  /** Changes nothing. Rejects as `recover` would. */
+  /** Returns what `recover` would do, without changing anything. Rejects with AXONIQ-2311 if recovery is not possible or not needed. */
   async preview(scope: RecoveryScope): Promise<RecoveryPreview> {
     const {
       node,
@@ -83,17 +85,22 @@ export class QuorumRecovery {
     )
     if (!isCluster(scope) && staying.length > 0)
       warnings.push(
-        `What continues gets a new replication group. Nothing changes for ${formatList(staying.map(({ name }) => name))} in ${group}.`
+        `The recovered contexts will move to a new replication group. Nothing changes for ${formatList(staying.map(({ name }) => name))} in ${group}.`
       )
     return { node, cluster: metadata.cluster!, without, copies, warnings }
   }
 
-  /** Resolves with the replicas as they go on. `node` and `cluster` must be those of the preview, which a proxy may have sent elsewhere. */
+  /**
+   * Performs the recovery, and resolves with the surviving replicas. `node` and `cluster` must match the preview, because a proxy may have
+   * routed the two requests to different nodes.
+   */
   async recover(request: RecoveryRequest): Promise<readonly ReplicaSummary[]> {
     const { node, admin, changes, clock, reopenAlone } = this.options
     const { records, copies } = this.#plan(request)
     if (request.node !== node || request.cluster !== admin.metadata.cluster)
-      throw refusal(`this is ${node} of cluster ${admin.metadata.cluster}, and the request names another one`)
+      throw refusal(
+        `this is node ${node} of cluster ${admin.metadata.cluster}, but the request names a different node or cluster`
+      )
     const contexts = copies.map(({ context: name, lastToken }) => ({ name, lastToken }))
     const recovery = { atMs: clock.now(), by: request.by, contexts }
     this.#isBusy = true
@@ -123,7 +130,7 @@ export class QuorumRecovery {
       if (clock.monotonicMs() >= untilMs)
         throw new ServerError(
           'AXONIQ-10003',
-          `The decision is recorded, but ${node} does not lead yet. It keeps trying: see its log`
+          `The recovery is recorded, but ${node} has not become leader yet. It keeps retrying; see its log`
         )
       await reports.changed(POLL_MS)
     }
@@ -135,17 +142,21 @@ export class QuorumRecovery {
       eventStore
     } = this.options
     if (this.#isBusy || !isOpen)
-      throw refusal('this node is starting, or continues alone already. Wait for that')
+      throw refusal(
+        'this node is still starting, or a recovery is already in progress. Wait for it to finish'
+      )
     if (metadata.cluster === undefined)
-      throw refusal('this node is in no cluster. Ask one that still has its data')
+      throw refusal('this node is not in a cluster. Send the request to a node that still has its data')
     const obstacle = damage ?? eventStore.writesRefused
     if (obstacle !== undefined) throw refusal(obstacle)
     const isAdminWorking = this.#working([metadata.admin]).length > 0
     if (isCluster(scope) && isAdminWorking)
-      throw refusal(`${ADMIN_CONTEXT} has its majority. If a context has lost its own, name it with -c`)
+      throw refusal(
+        `${ADMIN_CONTEXT} still has a quorum. If a context has lost its quorum, specify it with -c`
+      )
     if (!isCluster(scope) && !isAdminWorking)
       throw refusal(
-        `${ADMIN_CONTEXT} has no majority. Start its nodes, or leave out -c and -g to continue the whole cluster`
+        `${ADMIN_CONTEXT} has no quorum. Start its nodes, or omit -c and -g to recover the whole cluster`
       )
     const records = isCluster(scope) ? metadata.contexts : this.#lostContexts(scope)
     return { records, copies: this.#summariesOf(records) }
@@ -157,28 +168,30 @@ export class QuorumRecovery {
       admin: { metadata }
     } = this.options
     if (context !== undefined && replicationGroup !== undefined)
-      throw refusal('name a context or a replication group, not both')
+      throw refusal('specify either a context or a replication group, not both')
     if (replicationGroup !== undefined) findGroup(metadata.snapshot(), replicationGroup)
     else if (context !== ADMIN_CONTEXT && metadata.find(context!) === undefined)
-      throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
+      throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
     const named = metadata.contexts.filter(
       other => other.name === context || other.replicationGroup === replicationGroup
     )
     const working = new Set(this.#working(named))
     const lost = named.filter(record => !working.has(record))
     if (lost.length === 0)
-      throw refusal(`${context ?? replicationGroup} has its majority. Remove lost nodes with unregister-node`)
+      throw refusal(
+        `${context ?? replicationGroup} still has a quorum. Remove lost nodes with unregister-node`
+      )
     const stored = new Set(this.#summariesOf(lost).map(replica => replica.context))
     const usable = lost.filter(record => stored.has(record.name) && this.#ownIdIn(record) !== undefined)
     if (usable.length === 0)
       throw refusal(
-        `${node} has no usable copy of ${context ?? replicationGroup}. Ask a node that has one, with -S`
+        `${node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
       )
-    // A node has one id in a replication group.
+    // A node has a single member id per replication group.
     return usable.filter(record => this.#ownIdIn(record) === this.#ownIdIn(usable[0]!))
   }
 
-  /** The contexts that have a leader, or enough primaries that answer to elect one. */
+  /** Returns the contexts that have a leader, or enough running primaries to elect one. */
   #working(records: readonly ContextRecord[]): ContextRecord[] {
     const { admin, reports } = this.options
     const all = [reports.ownReport(), ...admin.metadata.nodes.map(({ name }) => reports.reportOf(name))]
@@ -206,7 +219,9 @@ export class QuorumRecovery {
     return this.options.copies().filter(({ context }) => names.has(context))
   }
 
-  /** A replica whose journal was lost does not run, and continues under the new id of this node. */
+  /**
+   * Returns this node's member id in a context. A replica whose journal was lost is not running, and is recovered under the node's new id.
+   */
   #ownIdIn(record: ContextRecord): number | undefined {
     const { node, admin, consensus } = this.options
     return (

@@ -10,14 +10,17 @@ interface Sources {
   readonly orphans: OrphanedReplicas
 }
 
-/** The replicas on this node that could continue alone. Corrupt ones, and those that have received nothing yet, are left out. */
+/**
+ * Summarises the local replicas that could survive quorum-loss recovery. Omits corrupt replicas, and those that have not received anything
+ * yet.
+ */
 export function localReplicaSummaries(records: readonly ContextRecord[], sources: Sources): ReplicaSummary[] {
   return records.flatMap(record =>
     sources.orphans.has(record) ? orphanedReplica(record, sources) : (runningReplica(record, sources) ?? [])
   )
 }
 
-/** As in an election (Raft 5.4.1): the log with the later end has everything that is confirmed in the other one. */
+/** Returns whether the first replica's log is more up to date (Raft §5.4.1). If so, it has every committed entry of the second. */
 export function isAhead({ lastEntry: one }: ReplicaSummary, { lastEntry: other }: ReplicaSummary): boolean {
   return one.term === other.term ? one.index > other.index : one.term > other.term
 }

@@ -9,7 +9,7 @@ import { asOnlyMember, isOwnMember } from '../metadata/positions.js'
 import { FOUNDER, type MetadataState, type RecoveryOrder, storesEvents } from '../metadata/records.js'
 
 export interface SurvivorOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly groups: readonly number[]
   readonly checkpointer: EventStore['checkpointer']
@@ -17,15 +17,14 @@ export interface SurvivorOptions {
   readonly log: Logger
 }
 
-/** A start does not know the tokens of its contexts yet. */
+/** A recovery decision whose `contexts` may be missing, because their tokens are not known yet at startup. */
 export type SurvivorOrder = Omit<RecoveryOrder, 'contexts'> & Partial<RecoveryOrder>
 
 const START = { index: 0, term: 0 }
 
 /**
- * After the majority of a cluster is lost for good, its groups go on with this node alone, and with the data that it has. `lostCluster`
- * must be the name of that cluster. `renameCluster` then gives it a new name, so that the property has no effect a second time. False:
- * nothing was done.
+ * Makes this node the only member of all its groups after a permanent quorum loss. Does nothing and returns false unless `lostCluster` is
+ * the id of this node's cluster. The caller then runs `assignNewClusterId`, so that the property cannot take effect twice.
  */
 export async function continueAlone(lostCluster: string, options: SurvivorOptions): Promise<boolean> {
   const { groups, checkpointer, consensus, log } = options
@@ -34,16 +33,16 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
   if (cluster !== lostCluster) {
     if (cluster?.startsWith(lostCluster))
       throw new Error(
-        `myelin.cluster.continue-alone has only the beginning of the cluster's name. Set it to the whole name: ${cluster}`
+        `myelin.cluster.continue-alone is set to a prefix of the cluster id. Set it to the full id: ${cluster}`
       )
     log.info(
       { cluster, lostCluster },
-      'myelin.cluster.continue-alone names another cluster than that of this node, and has no effect'
+      "ignoring myelin.cluster.continue-alone, because it does not match this node's cluster"
     )
     return false
   }
   const isJournalLost = consensus.recoveredLog.isLost(ADMIN_GROUP, admin!.position)
-  // Without a journal `_admin` comes last, so that a start after a crash finds the loss again.
+  // If the journal is lost, process `_admin` last, so that a restart after a crash still detects the loss.
   const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
   for (const group of ordered) {
     const position = checkpointer.newest(group)?.position ?? START
@@ -52,17 +51,18 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
     const surviving =
       !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
-      // A context that is corrupt, or has no events here yet, must not keep the others from going on.
+      // A context that is corrupt, or has no events on this node yet, must not block the recovery of the others.
       if (group === ADMIN_GROUP || !(error instanceof StorageCorruptionError)) throw error
       log.error(
         { group, reason: reasonOf(error) },
-        'this node has no usable copy of a context. Keep the directories of the other nodes, which may have its only events (docs/recovery.md). Purging the context begins it anew, without events'
+        'this node has no usable replica of a context. Keep the directories of the other nodes, which may hold the only copy of its events (docs/recovery.md). Purging the context recreates it without events'
       )
     })
   }
   return true
 }
 
+/** Completes a cluster recovery: records the new cluster id in `_admin`, and removes all other nodes. */
 export async function renameCluster(
   admin: AdminGroup,
   {
@@ -88,23 +88,23 @@ export async function renameCluster(
     })
   log.warn(
     { cluster, by: order.by },
-    'this node goes on by itself: what only other nodes had is lost, and none of them can come back with its data'
+    'recovered the cluster with this node as its only member; data that only other nodes had is lost, and they cannot rejoin with their data'
   )
   const contexts = before.filter(name => admin.metadata.find(name) === undefined)
   if (contexts.length > 0)
     log.warn(
       { contexts },
-      'only other nodes have the events of these contexts: keep their directories (docs/operations.md)'
+      'only other nodes have the events of these contexts; keep their directories (docs/operations.md)'
     )
 }
 
-/** The logs of a running node, as a start would find them. */
+/** Lists the Raft logs of a running node in the form in which startup would find them. */
 export function foundLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'recoveredLog'> }
 ): OpenedGroup[] {
   const { refused, checkpointer, integrity } = eventStore
-  // A replica with a corrupt log is not opened again, so no repair would learn of its corrupt event files.
+  // A replica whose log is marked corrupt is never reopened, so its corrupt event files would never be repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const corruptions = new Map(
     contexts
@@ -119,7 +119,7 @@ export function foundLogs(
   }))
 }
 
-/** At a start the contexts are not open yet, so only their checkpoints tell what is certainly here. */
+/** Returns the last checkpointed token of each context. At startup the contexts are not open yet, so only the checkpoints are reliable. */
 function checkpointedTokens(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']
@@ -130,7 +130,7 @@ function checkpointedTokens(
   })
 }
 
-/** Contexts that this node was to give up, and still stores. They must stay, because these may be the last copies now. */
+/** Returns the replicas that this node was due to remove but still has. They must be retained, because they may now be the last copies. */
 function undesiredReplicas(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']
@@ -143,7 +143,9 @@ function undesiredReplicas(
   })
 }
 
-/** The checkpoint gets this node as its only member. The start then takes later events from the files, as on a single node. */
+/**
+ * Rewrites a checkpoint with this node as the only member. Startup then recovers later events from the event files, as on a single node.
+ */
 function surviveWithoutLog(group: number, { node, checkpointer }: SurvivorOptions): Promise<void> {
   const { position, payload } = checkpointer.newest(group)!
   const alone = asOnlyMember(position as GroupPosition, { id: ownIdAt(position) ?? FOUNDER, node })

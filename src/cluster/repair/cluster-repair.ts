@@ -21,23 +21,23 @@ import type { RetentionOptions } from '../tiering/retention-options.js'
 import { MemberSource, repairMethods } from './repair-calls.js'
 
 export interface ClusterRepairOptions extends RetentionOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly link: Pick<PeerLink, 'onConnection'>
-  /** The connected nodes that report a replica of a group. */
+  /** Returns the connected nodes that report a replica of a group. */
   readonly runningOn: (group: number) => readonly string[]
   readonly findSummaries: RemoteReads['findSummaries']
-  /** Called when `report` may have changed. */
+  /** Called when the result of `report` may have changed. */
   readonly changed: () => void
 }
 
-/** Keeps node reports small when a disk has thousands of bad sectors. The last range then covers intact events too. */
+/** Keeps node reports small when a disk has thousands of bad sectors. Beyond this limit, the last range also covers intact events. */
 const REPORTED_RANGES_MAX = 64
 
-/** How many of its preserved stores and quarantine entries each other node is asked for. */
+/** How many preserved stores and quarantine entries to try on each peer. */
 const SPARES_PER_NODE = 3
 
-/** Connects the repairs of this node with the replicas on other nodes, and takes the commands of operators (ADR 28). */
+/** Makes the replicas on other nodes available as repair sources, and handles the operator's scrub and repair commands (ADR 28). */
 export class ClusterRepair {
   readonly methods: readonly GrpcMethod[]
   readonly integrity: EventStore['integrity']
@@ -88,10 +88,10 @@ export class ClusterRepair {
     }
   }
 
-  /** What other nodes need to count the intact replicas; undefined when there is nothing to say. */
+  /** Returns this node's corruption report, from which peers count the intact replicas. Returns undefined if there is nothing to report. */
   report(): IntegrityReport | undefined {
     const { isOverdue, problem } = this.integrity.scrubber.progress
-    // Corruption of deleted events costs no replica of any event.
+    // Corruption in deleted events does not put any data at risk.
     const affected = this.integrity.corrupt.filter(({ segments }) =>
       segments.some(({ ranges }) => ranges.length > 0)
     )
@@ -107,11 +107,11 @@ export class ClusterRepair {
       supply: reportedSupply(segments.flatMap(({ supply }) => supply ?? []))
     }))
     const scrubProblem =
-      problem ?? (isOverdue ? 'the present pass has taken more than twice myelin.scrub.interval' : undefined)
+      problem ?? (isOverdue ? 'the current pass has taken more than twice myelin.scrub.interval' : undefined)
     return corrupt.length === 0 && scrubProblem === undefined ? undefined : { corrupt, scrubProblem }
   }
 
-  /** Begins a scrub of this node, or of its replica of one context. */
+  /** Starts a scrub of this node, or of its replica of one context. Throws AXONIQ-1302 if there is no such replica. */
   scrub(context?: string): void {
     if (context !== undefined) this.#replicaOf(context)
     this.integrity.repairer.retryNow()
@@ -119,31 +119,36 @@ export class ClusterRepair {
   }
 
   /**
-   * Repairs this node's replica now, also from a folder of this node: a backup, or any directory with event files of the context. Returns
-   * the repaired tokens.
+   * Repairs this node's replica immediately, and returns the repaired tokens. Optionally also reads from a local directory: a backup, or
+   * any directory with the context's event files.
    */
   async repair(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     return this.integrity.repairNow(record, await this.#folderAt(folder, record))
   }
 
-  /** The folders that were named for this context so far are no source any more. */
+  /** Stops using the directories that were previously supplied as repair sources for this context. */
   async forgetFolders(context: string): Promise<void> {
     await this.integrity.forgetFolders(this.#replicaOf(context).contextId)
   }
 
-  /** Like `repair`, but gives up the events that are intact nowhere, here and then on the other members. Returns their tokens. */
+  /**
+   * Like `repair`, but replaces events that no source has intact with placeholders, first locally and then on the other members. Returns
+   * their tokens.
+   */
   async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
     const lost = await this.integrity.acceptLoss(record, await this.#folderAt(folder, record))
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
-    // Members that have offloaded these events update their stubs. One that misses this does so when a read fails.
+    // Members that have offloaded these events update their stubs. A member that misses this call does so when a read fails.
     await Promise.all([this.integrity.check(record, lost), this.#peers(record).check(lost)])
     return joinRanges(lost)
   }
 
-  /** A backup has each context under the name of its directory. Its plain name may be that of an earlier context, with other events. */
+  /**
+   * Locates a context's files in a backup by directory name. The bare context name could refer to an earlier context with different events.
+   */
   async #folderAt(
     folder: string | undefined,
     { name, directory }: ContextRecord
@@ -153,7 +158,7 @@ export class ClusterRepair {
     if (await this.integrity.hasEventFiles(directories)) return { path: folder, directories }
     throw new ServerError(
       'AXONIQ-2100',
-      `${this.options.node} finds no event files in ${directories.join(' or ')}: name the folder of a backup of ${name}, or a directory with its event files, as this node sees it`
+      `${this.options.node} found no event files in ${directories.join(' or ')}. Specify a backup of ${name}, or a directory with its event files, as a path on that node`
     )
   }
 
@@ -163,7 +168,7 @@ export class ClusterRepair {
     if (record !== undefined && eventStore.has(context)) return record
     throw new ServerError(
       'AXONIQ-1302',
-      `${node} has no replica of context ${context}: see "myelin contexts"`
+      `${node} has no replica of context ${context}. Run "myelin contexts" to see which nodes do`
     )
   }
 
@@ -183,7 +188,7 @@ export class ClusterRepair {
       unavailable: () => records.flatMap(({ node, failure }) => (failure ? `${node}: ${failure}` : [])),
       excludeForked: async () => {
         if (consensus.status(context.group)?.fork !== undefined)
-          for (const member of records) member.failure ??= 'the history of this node has forked from it'
+          for (const member of records) member.failure ??= "this node's history has forked from it"
         await Promise.all(records.map(member => member.excludeIfForked()))
       },
       check: async ranges =>
@@ -204,7 +209,7 @@ export class ClusterRepair {
     }
   }
 
-  /** The other members, also those that are still to leave. A closed replica knows only those that the metadata names. */
+  /** Returns the other members, including those that are being removed. A closed replica knows only the members listed in the metadata. */
   #members(context: ContextName): MemberSource[] {
     const { metadata, consensus, runningOn, node: self } = this.options
     const record = metadata().find(context.name)
@@ -212,16 +217,18 @@ export class ClusterRepair {
       ...(record?.group === context.group ? metadata().membersOf(record) : []),
       ...(consensus.membershipOf(context.group)?.members ?? [])
     ]
-    // A node without peers may have been renamed, so that its own member has another name.
+    // A single node may have been renamed, in which case its own member would look like a peer.
     const others = metadata().nodes.length > 1 ? members.filter(({ role }) => storesEvents(role)) : []
-    // A closed replica does not know the members in force, and one that is to leave may have the last intact copy.
+    // A closed replica does not know the actual members, and a departing member may hold the last intact copy.
     const running = metadata().nodes.length > 1 ? runningOn(context.group) : []
     const nodes = new Set([...others.map(({ node }) => node), ...running].filter(node => node !== self))
     return [...nodes].map(node => new MemberSource(this.options.rpc, node, context))
   }
 }
 
-/** Unlike corrupt ranges, these are cut off and not joined, because a folder must not seem to have more than it does. */
+/**
+ * Merges the supplied ranges. Excess ranges are truncated rather than joined, so that a directory never appears to hold more than it does.
+ */
 function reportedSupply(supplies: readonly Supply[]): Supply | undefined {
   if (supplies.length === 0) return undefined
   return {

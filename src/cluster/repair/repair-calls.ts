@@ -13,7 +13,7 @@ import type { ContextName } from '../tiering/local-replica.js'
 import type { RetentionOptions } from '../tiering/retention-options.js'
 
 interface SourceName extends ContextName {
-  /** A position among the node's spare directories. Absent: its replica. */
+  /** An index into the node's spare directories. If absent, the source is the node's replica. */
   readonly spare?: number | undefined
 }
 
@@ -33,11 +33,11 @@ interface StubsCall extends SourceName {
   readonly range: TokenRange
 }
 
-/** The other node may have to scan a whole segment to find a record. */
+/** The timeout allows for the remote node scanning a whole segment to find a record. */
 const DATA = { lane: 'data', timeoutMs: 30_000 } as const
 const BYTES = { ...DATA, response: RAW_BYTES }
 
-/** Each method returns an empty response if the requested spare directory does not exist. */
+/** The RPCs for reading repair data from a peer. Each returns an empty response if the requested spare directory does not exist. */
 const RepairRpc = {
   records: defineRpc<RecordsCall, Buffer>('/myelin.Repair/ReadRecords', BYTES),
   shifts: defineRpc<ShiftsCall, Buffer>('/myelin.Repair/ReadShifts', BYTES),
@@ -52,9 +52,12 @@ const RepairRpc = {
 }
 const NOTHING = Buffer.alloc(0)
 
-/** The records of another node's replica or spare directory, for one attempt to repair a segment. After its first failure it gives nothing. */
+/**
+ * Reads records from a peer's replica or spare directory, for one attempt to repair a segment. After the first failure, all reads return
+ * nothing.
+ */
 export class MemberSource implements RecordSource {
-  /** Why the member cannot be asked. */
+  /** Why this source is unavailable, if it is. */
   failure: string | undefined
 
   readonly #source: SourceName
@@ -93,33 +96,33 @@ export class MemberSource implements RecordSource {
     return (await this.#read(RepairRpc.stubs, { ...this.#source, range })) ?? []
   }
 
-  /** What the folders that were named on the member had of its corrupt events. Sets `failure` if it does not say. */
+  /** Returns which of the member's corrupt events are intact in the directories supplied to it. Sets `failure` if the call fails. */
   supply(): Promise<Supply | undefined> {
     return this.#read(RepairRpc.supply, this.#source)
   }
 
-  /** Has the member read these events, and report them if they are corrupt. Never rejects. */
+  /** Asks the member to verify these events, and to report any corruption. Never rejects. */
   async check(ranges: readonly TokenRange[]): Promise<void> {
     await this.rpc.call(this.node, RepairRpc.check, { ...this.#source, ranges }).catch(() => {})
   }
 
-  /** Sets `failure` if the member knows that its history has forked. */
+  /** Sets `failure` if the member reports that its history has forked. */
   excludeIfForked(): Promise<void> {
     return this.#read(RepairRpc.requireNoFork, this.#source)
   }
 
-  /** Has the member give up the events that are intact nowhere, and returns their tokens. */
+  /** Asks the member to accept the loss of the events that no source has intact, and returns their tokens. */
   acceptLoss(): Promise<TokenRange[]> {
     return this.rpc.call(this.node, RepairRpc.acceptLoss, this.#source).catch((cause: unknown) => {
       throw new ServerError(
         'AXONIQ-7000',
-        `${this.node} has not given up its corrupt events (${reasonOf(cause)}): send the same command to ${this.node}`,
+        `Failed to accept the loss of the corrupt events on ${this.node} (${reasonOf(cause)}). Run the same command against ${this.node}`,
         { cause }
       )
     })
   }
 
-  /** Returns an empty response if this call or an earlier one has failed. */
+  /** Calls the member. Returns an empty response if this call or an earlier one has failed. */
   async #read<Request, Response>(
     method: RpcMethod<Request, Response>,
     request: NoInfer<Request>
@@ -132,7 +135,7 @@ export class MemberSource implements RecordSource {
   }
 }
 
-/** Answers `MemberSource`. A replica needs no leader for this, and need not even be open. */
+/** Implements the RPCs that `MemberSource` calls. They work without a leader, and even if the replica is closed. */
 export function repairMethods({
   eventStore,
   consensus
@@ -158,7 +161,7 @@ export function repairMethods({
         length <= RECORDS_BYTES_MAX
       )
         return source.records(token, offset, length)
-      throw new ServerError('AXONIQ-7000', `${length} bytes at ${offset} cannot be read at once`)
+      throw new ServerError('AXONIQ-7000', `invalid read of ${length} bytes at offset ${offset}`)
     }),
     method(RepairRpc.shifts, (call, source) => source.shifts(call)),
     method(RepairRpc.stubs, call => integrity.stubsOf(call, call.range)),

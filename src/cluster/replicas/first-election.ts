@@ -9,14 +9,14 @@ export interface FirstElectionOptions {
   readonly isStopped: () => boolean
 }
 
-/** The other founders open the context at about the same time, and drop requests for votes until then. */
+/** The other initial members open the context at about the same time, and drop vote requests until they have. */
 const RETRY_MS = 50
-/** Afterwards the election timeouts take over. */
+/** After this many attempts, the regular election timeout takes over. */
 const ATTEMPTS_MAX = 20
 
 /**
- * Lets one founder of a new context stand for election at once, instead of waiting for a leader that there never was. The founders take
- * turns by context. A founder that comes late disturbs no leader, because an election begins with a pre-vote.
+ * Starts the first election of a new context immediately, instead of waiting for an election timeout. The candidate rotates among the
+ * initial members by group number. A late starter cannot disrupt an existing leader, because elections use pre-vote.
  */
 export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
   const { group, founders = [] } = record

@@ -9,10 +9,10 @@ export interface LeaderHistoryOptions {
   readonly leaderOf: (group: number) => string | undefined
 }
 
-/** How a local store that ends with a given transaction relates to the leader's. `unknown`: retention has removed one of the two. */
+/** How a local store's history relates to the leader's. `unknown` means that retention has removed one of the transactions to compare. */
 export type HistoryRelation = 'contained' | 'longer' | 'different' | 'unknown'
 
-/** Asks the leader of a context for its transaction at a token. Throws while there is no leader, or it does not answer. */
+/** Fetches the leader's transaction at a token. Throws if the context has no leader, and rejects if the leader does not respond. */
 export function askLeader(
   { name, group }: ContextRecord,
   token: number,
@@ -23,7 +23,7 @@ export function askLeader(
   return rpc.call(leader, ClusterRpc.history, { name, group, token })
 }
 
-/** Compares the transaction `last`, which holds the last local event, with the leader's answer for that token (Raft §5.3). */
+/** Compares `last`, the transaction with the last local event, with the leader's transaction at that token (log matching, Raft §5.3). */
 export function relationTo(
   { nextToken, stamp }: HistoryAnswer,
   token: number,

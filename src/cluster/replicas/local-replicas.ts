@@ -21,23 +21,25 @@ import { UnclaimedDirectories } from './unclaimed-directories.js'
 
 export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly metadata: () => ClusterMetadata
-  /** Name of this node in the metadata; undefined while it has no record there, or must not act as the member that it names. */
+  /** Returns this node's name in the metadata, or undefined while it has no record or must not act as the recorded member. */
   readonly ownName: () => string | undefined
   readonly eventStore: EventStore
   readonly clock: Clock
   readonly log: Logger
   readonly orphans: OrphanedReplicas
   readonly returning: Pick<ReturningStores, 'isReady' | 'created' | 'keepOnly'>
-  /** Lets the replica continue alone if quorum-loss recovery has chosen it. Resolves with true if it was opened anew. */
+  /** Completes quorum-loss recovery if this replica is the chosen survivor. Resolves with true if the replica was reopened. */
   readonly continueReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
   readonly stopGroup: (group: number) => Promise<void>
-  /** Like `stopGroup`, while the other members go on. Lets the log begin after the newest checkpoint, as a start does. */
+  /**
+   * Like `stopGroup`, for a group that continues on its other members. Makes the log start after the newest checkpoint, as startup does.
+   */
   readonly resignGroup: (group: number) => Promise<void>
-  /** Called when this node has created its replica of a context. */
+  /** Called after this node has created its replica of a context. */
   readonly created: (record: ContextRecord, member: Member) => void
-  /** This node's member id in a group; undefined if the group does not run, and no checkpoint has the id. */
+  /** Returns this node's member id in a group, or undefined if the group is not running and no checkpoint has the id. */
   readonly ownIdIn: (group: number) => number | undefined
-  /** Resolves with true once the group has removed this member. */
+  /** Resolves with whether the group has removed this member. */
   readonly isRemoved: (group: number, id: number) => Promise<boolean>
   /** Called when `failures` has changed. */
   readonly failuresChanged: () => void
@@ -48,32 +50,34 @@ interface Failure extends FailingChange {
   isDue: boolean
 }
 
-/** Contexts that open together share the fsyncs of journal and state store. */
+/** Contexts that open concurrently share fsyncs of the journal and the state store. */
 const CONCURRENCY = 32
-/** A replica that is replaced needs a removal and a creation. More steps than this mean that one has not had its effect. */
+/**
+ * Guards against an endless loop. Even replacing a replica takes only a few steps, so exceeding this limit means that a step had no effect.
+ */
 const STEPS_MAX = 8
-/** Prefix of the placeholder name for a context whose name is in neither the metadata nor a label. */
+/** The prefix of the placeholder name for a context whose name is in neither the metadata nor a directory label. */
 const UNNAMED = 'with id '
 const INQUIRY_INTERVAL_MS = 500
 const RETRY_MS = 5000
-/** Later changes do not wait for a step that has taken this long, such as the preserving of a large store. */
+/** Later changes do not wait for a step that has been running this long, such as preserving a large store. */
 const SLOW_MS = 2000
 
 /**
- * Reconciles the replicas on this node with the cluster metadata, by the decisions of `planReplica`. It stores no tasks: what is left to do
- * follows from the metadata and the disk, so a start finishes whatever a crash has interrupted. Contexts are reconciled independently, and
- * one that fails is reported and retried without holding up the others.
+ * Reconciles the replicas on this node with the cluster metadata by executing the decisions of `planReplica`. No tasks are persisted: the
+ * remaining work follows from the metadata and the disk, so startup finishes whatever a crash interrupted. Contexts are reconciled
+ * independently, and a failing one is reported and retried without blocking the others.
  */
 export class LocalReplicas {
-  /** By context id, which is also the number of the group. */
+  /** The tracked replicas, by context id, which is also the group number. */
   readonly #replicas = new Map<number, TrackedReplica>()
   readonly #unclaimed: UnclaimedDirectories
   readonly #failures = new Map<number, Failure>()
-  /** By name, because a context has to be closed before a new one gets its name. */
+  /** Keyed by name, because a context must be closed before a new one can reuse its name. */
   readonly #queue = new KeyedQueue(CONCURRENCY, name => this.#reconcileName(name))
   readonly #busySinceMs = new Map<string, number>()
   #markDiscovered = () => {}
-  /** The group `_admin` runs, and may remove this node, before the start has taken stock. */
+  /** Resolves when `discover` has finished. `_admin` is already running before then, and may remove this node. */
   readonly #discovered = new Promise<void>(resolve => {
     this.#markDiscovered = resolve
   })
@@ -96,7 +100,7 @@ export class LocalReplicas {
     }
   }
 
-  /** The replicas that an I/O error has stopped, and the changes that this node has tried to carry out, and could not. */
+  /** The replicas stopped by an I/O error, and the changes that this node has failed to apply. */
   get failures(): FailingChange[] {
     const failed = this.options.eventStore.unavailable.list('failed')
     const changes = [...this.#failures.values()].filter(
@@ -109,19 +113,19 @@ export class LocalReplicas {
     ]
   }
 
-  /** Tells whether this node has a state of the context, running or not. */
+  /** Returns whether this node has a replica of the context, running or not. */
   has(name: string): boolean {
     const record = this.options.metadata().find(name)
     const phase = record && this.#replicas.get(record.contextId)?.phase
     return phase === 'open' || (phase === 'closed' && this.#isOpen)
   }
 
-  /** Tells whether this node has finished with a deleted context. */
+  /** Returns whether this node has finished removing its replica of a deleted context. */
   hasRemoved(contextId: number): boolean {
     return this.#isOpen && !this.#replicas.has(contextId)
   }
 
-  /** Remembers the names and directories of contexts that have just left the metadata. Call this before the next `reconcile`. */
+  /** Records the names and directories of contexts that were just deleted from the metadata. Call this before the next `reconcile`. */
   noteDeleted(contexts: readonly KnownContext[]): void {
     for (const context of contexts) {
       const replica = this.#replicas.get(context.contextId)
@@ -130,7 +134,7 @@ export class LocalReplicas {
     }
   }
 
-  /** Takes stock of the checkpoints, the logs and the directories on this node. Changes nothing of them. */
+  /** Scans the checkpoints, logs and directories on this node for replicas, without modifying them. */
   async discover(logs: readonly OpenedGroup[]): Promise<void> {
     const { eventStore, metadata, ownIdIn, orphans } = this.options
     const { checkpointer } = eventStore
@@ -160,13 +164,13 @@ export class LocalReplicas {
     this.#markDiscovered()
   }
 
-  /** Opens what `discover` has found, and carries out all changes that are due. */
+  /** Opens the replicas that `discover` found, and applies all pending changes. */
   open(): Promise<void> {
     this.#isOpen = true
     return this.reconcile()
   }
 
-  /** Resolves when this node has done what it can to have the desired replicas. Never rejects: see `failures`. */
+  /** Runs one reconciliation pass over all contexts. Never rejects; errors are reported in `failures`. */
   async reconcile(): Promise<void> {
     if (!this.#isOpen || this.#isStopped) return
     const { metadata, returning, clock } = this.options
@@ -190,7 +194,7 @@ export class LocalReplicas {
     await Promise.all(runs.filter(run => !run.isSlow).map(run => run.done))
   }
 
-  /** Gives up all replicas, because this node was removed from its cluster. Rejects if one is left; calling it again goes on. */
+  /** Removes all replicas after this node was removed from its cluster. Rejects if any remains; call it again to retry. */
   async removeAll(): Promise<void> {
     this.#isLeaving = true
     await this.#discovered
@@ -198,11 +202,14 @@ export class LocalReplicas {
     await this.#queue.idle()
     const [failure] = this.failures
     if (failure !== undefined) throw new Error(`${failure.context}: ${failure.reason}`)
-    assert(this.#replicas.size === 0 || this.#isStopped, 'the next cluster uses the same group numbers')
+    assert(
+      this.#replicas.size === 0 || this.#isStopped,
+      'no replica may remain, because the next cluster reuses the group numbers'
+    )
     this.#isLeaving = false
   }
 
-  /** Closes all replicas and keeps their data, until `discover` and `open` are called again. */
+  /** Closes all replicas and retains their data. Call `discover` and `open` to reopen them. */
   async close(): Promise<void> {
     const { eventStore, stopGroup, metadata } = this.options
     this.#isOpen = false
@@ -262,7 +269,7 @@ export class LocalReplicas {
     const { metadata, clock } = this.options
     this.#busySinceMs.set(name, clock.monotonicMs())
     const former: number[] = []
-    // A start runs this for each of thousands of contexts, so the cheap comparison comes first.
+    // Startup runs this for each of thousands of contexts, so do the cheap comparison first.
     const isUnnamed = name.startsWith(UNNAMED)
     this.#replicas.forEach(({ context }, id) => {
       if (context === undefined ? !isUnnamed : context.name !== name) return
@@ -279,7 +286,7 @@ export class LocalReplicas {
     try {
       await this.#continueIfChosen(id)
       for (let steps = 1; this.#isOpen && !this.#isStopped; steps++) {
-        assert(steps <= STEPS_MAX, `the step "${action.kind}" has no effect`)
+        assert(steps <= STEPS_MAX, `reconciliation step "${action.kind}" had no effect`)
         action = this.#plan(id)
         if ((await this.#execute(id, action)) === 'wait') break
       }
@@ -287,7 +294,7 @@ export class LocalReplicas {
         await this.options.eventStore.convertContext(this.#contextOf(id)!)
         this.#replicas.get(id)!.isConverted = true
       }
-      // A replica whose creation has failed may not be desired any more.
+      // A replica that failed to be created may no longer be desired.
       if (!this.#replicas.has(id)) this.options.eventStore.unavailable.clear({ name, group: id })
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
@@ -300,7 +307,10 @@ export class LocalReplicas {
     }
   }
 
-  /** An orphaned replica gets its new member id before it is opened. If that fails, it must not be taken for its predecessor, and removed. */
+  /**
+   * Picks up an orphaned replica's new member id, which is stored before it opens. Otherwise a failed open would leave it looking like its
+   * predecessor, and it would be removed.
+   */
   #noteNewId(id: number): void {
     const replica = this.#replicas.get(id)
     if (replica?.phase !== 'closed') return
@@ -319,7 +329,7 @@ export class LocalReplicas {
     if (await this.options.continueReplica(labelled, desiredMember(record, sources))) this.#opened(id)
   }
 
-  /** Resolves with `wait` if nothing more can be done now. */
+  /** Executes one action. Resolves with `wait` if no further progress is possible for now. */
   async #execute(id: number, action: ReplicaAction): Promise<'wait' | undefined> {
     switch (action.kind) {
       case 'keep':
@@ -337,7 +347,7 @@ export class LocalReplicas {
         return this.#closeFailed(id)
       case 'awaitDirectory':
         throw new Error(
-          'it is to be preserved, but its directory is not in the event storage. Mount the volume with the event files, and restart this node'
+          'the replica must be preserved, but its directory is missing from the event storage. Mount the volume with the event files, and restart this node'
         )
       default:
         await this.#remove(id, action)
@@ -357,7 +367,7 @@ export class LocalReplicas {
     this.#opened(id)
     returning.created(record, member)
     created(record, member)
-    // Test containers wait for the beginning of this line.
+    // Test containers wait for the start of this line, so its wording must not change.
     log.info(`${record.replicationGroup}: context ${record.name} created, my role ${member.role}`)
     return undefined
   }
@@ -368,7 +378,7 @@ export class LocalReplicas {
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)
     if (how === 'open') {
-      // Until there is a checkpoint, the log names the members. A node without peers may have another name by now.
+      // Until the first checkpoint, the member names come from the log. A single node may have been renamed since.
       const membership = member && sources.metadata.nodes.length === 1 && firstMembership(record, member)
       await eventStore.openContext(
         { ...record, ...(membership && { membership }) },
@@ -383,7 +393,7 @@ export class LocalReplicas {
     return undefined
   }
 
-  /** Rejects if the replica is to be reopened, so that this waits for the next retry. */
+  /** Closes a failed replica. Rejects if it should be reopened, so that reopening waits for the next retry. */
   async #closeFailed(id: number): Promise<undefined> {
     const { eventStore, resignGroup } = this.options
     const context = this.#contextOf(id)!
@@ -424,7 +434,7 @@ export class LocalReplicas {
     }
     this.#replicas.delete(id)
     if (mayBeUnmounted) this.#unclaimed.watch(context.directory)
-    // The context may have been deleted meanwhile, and then that order is still to be carried out.
+    // The context may have been deleted in the meantime, in which case its files still have to be erased.
     if (
       action.kind === 'quarantine' &&
       replica.context &&
@@ -432,10 +442,14 @@ export class LocalReplicas {
       replica.context.cluster === metadata().cluster
     )
       this.noteDeleted([replica.context])
-    if (hadState) log.info({ context: context?.name, action: action.kind }, 'replica removed from this node')
+    if (hadState)
+      log.info({ context: context?.name, action: action.kind }, 'removed a replica from this node')
   }
 
-  /** A member that was disconnected when its group removed it is not told. And a leader may wait for the next id of this node. */
+  /**
+   * Polls until the group has removed this member. A member that was disconnected at the time is not notified, and the leader may be
+   * waiting for this node's next id.
+   */
   async #inquire(id: number, replica: TrackedReplica): Promise<void> {
     const { isRemoved, clock } = this.options
     if (replica.isInquiring) return
@@ -455,10 +469,7 @@ export class LocalReplicas {
     const { log, failuresChanged } = this.options
     if (this.#isStopped) return
     if (this.#failures.get(id)?.reason !== failure.reason)
-      log.error(
-        { context: failure.context, error },
-        'a change of a context has failed on this node, and will be retried'
-      )
+      log.error({ context: failure.context, error }, 'failed to reconcile a replica; retrying')
     this.#failures.set(id, failure)
     failuresChanged()
     this.#retry.schedule(RETRY_MS)

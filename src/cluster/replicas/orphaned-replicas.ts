@@ -15,12 +15,13 @@ export interface OrphanedReplicasOptions extends LeaderHistoryOptions {
 }
 
 /**
- * The state and the events of contexts whose journal this node has lost. They contain only committed entries, so a new member can begin
- * with them. They never run under their old member id, whose votes are forgotten.
+ * Manages replicas whose journal this node has lost. Their state and events reflect only committed entries, so a new member can start from
+ * them. They never run under their old member id, because its votes are lost.
  */
 export class OrphanedReplicas {
   constructor(private readonly options: OrphanedReplicasOptions) {}
 
+  /** Returns whether this node's replica of the context is orphaned. */
   has({ group }: ContextRecord): boolean {
     const { admin, eventStore } = this.options
     const position = this.#positionOf(group)
@@ -28,15 +29,17 @@ export class OrphanedReplicas {
     return admin.isJournalLost || isOfLostJournal(position, admin.ownId)
   }
 
-  /** Operators compare these lines if they have to choose a node that continues alone. */
+  /** Logs an orphaned replica's last entry. Operators compare these lines to choose a survivor for quorum-loss recovery. */
   announce({ name, group }: ContextRecord): void {
     this.options.log.info(
       { context: name, lastEntry: this.#positionOf(group)?.index },
-      'the events of a context are kept until this node is a member again'
+      'retaining the events of a context until this node has rejoined'
     )
   }
 
-  /** No other node stores the context, or is to store it. So none relies on the votes of this one, and none could admit it. */
+  /**
+   * Returns whether no other node has, or should have, a replica. If so, no peer relies on this node's votes, and none could readmit it.
+   */
   isOnlyReplica({ group }: ContextRecord, desired: readonly Member[]): boolean {
     const position = this.#positionOf(group)!
     const isOne = (members: readonly Member[]) =>
@@ -44,7 +47,10 @@ export class OrphanedReplicas {
     return isOwnMember(position) && isOne(position.membership!.members) && isOne(desired)
   }
 
-  /** Opens the only replica as a single node does: with all events that are in its files. It will not listen to `dropped` members. */
+  /**
+   * Opens the replica as the group's only member, recovering all events in its files as a single node does. `dropped` members are marked as
+   * removed.
+   */
   async openAlone(record: ContextRecord, member: Member, dropped: readonly number[] = []): Promise<void> {
     const { eventStore } = this.options
     const { payload } = eventStore.checkpointer.newest(record.group)!
@@ -57,14 +63,14 @@ export class OrphanedReplicas {
   }
 
   /**
-   * Opens the replica as a new member. Call it only after the group has removed the old one. Resolves with the reason to quarantine the
-   * replica if it is of no use.
+   * Opens the replica under a new member id. The group must already have removed the old id. Resolves with a quarantine reason if the
+   * replica is unusable.
    */
   async openAsSuccessor(record: ContextRecord, { id, role }: Member): Promise<QuarantineReason | undefined> {
     const { eventStore, consensus } = this.options
     const position = this.#positionOf(record.group)!
     if (position.index === 0) return 'removed'
-    // Primaries would offload to a new replica on a bare mount point, where the volume would then hide those events (ADR 25).
+    // Primaries would offload to a new replica on a bare mount point, and mounting the volume would then hide those events (ADR 25).
     if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.recoveredLog.resumeAt(record.group, position)
@@ -72,7 +78,10 @@ export class OrphanedReplicas {
     return eventStore.refused.has(record.name) ? 'removed' : undefined
   }
 
-  /** Opening cuts the files back to the checkpoint, and the leader sends the later events again. After a fork, it would send others. */
+  /**
+   * Returns whether the events after the checkpoint differ from the leader's. Opening truncates them, which is safe only if the leader
+   * resends the same events.
+   */
   async #hasForked(record: ContextRecord): Promise<boolean> {
     const last = await this.options.eventStore.files.newestAfterCheckpoint(record)
     if (last === undefined) return false

@@ -1,76 +1,81 @@
 import type { QuarantineReason } from '../../eventstore/index.js'
 
-/** What the cluster metadata says about one context, as it concerns this node. */
+/** The desired state of one context on this node, according to the cluster metadata. */
 export interface DesiredReplica {
-  /** `unknown`: the metadata has not reached the change that created the context. */
+  /** The context's status. `unknown` means that this node has not yet applied the change that created it. */
   readonly context: 'live' | 'deleted' | 'unknown'
-  /** `unknown`: the metadata has no record of this node, or its journal is lost. `removed`: the node has been unregistered. */
+  /** This node's status. `unknown` means that it has no record or has lost its journal, and `removed` that it has been unregistered. */
   readonly node: 'member' | 'unknown' | 'removed'
-  /** The member id under which this node is to store the context; undefined if it is not to. */
+  /** The member id under which this node should hold a replica, or undefined if it should not hold one. */
   readonly member: number | undefined
-  /** That id belongs to a replica that quorum-loss recovery has given up. */
+  /** Whether quorum-loss recovery has fenced that member id. */
   readonly isMemberFenced: boolean
-  /** An operator has ordered that the files of the local replica stay in place when it is removed. */
+  /** Whether an operator has requested that the replica's files be preserved when it is removed. */
   readonly isPreserved: boolean
-  /** The group's leader has reported that it has exactly the desired members. */
+  /** Whether the group's leader has reported that the actual members match the desired ones. */
   readonly isSettled: boolean
-  /** Other nodes are to store the context. */
+  /** Whether other nodes should hold a replica. */
   readonly hasOtherReplicas: boolean
 }
 
-/** What this node has of one context. */
+/** The actual state of one context on this node. */
 export interface LocalReplicaFacts {
   /**
-   * `orphaned`: closed, and the journal with its votes is lost, so it must never run under its member id again. `removing`: a removal has
-   * begun. `files`: there is at most a directory, and neither a checkpoint nor a log.
+   * `orphaned`: closed, and the journal with its votes is lost, so it must never run under its member id again.
+   * `removing`: its removal has started.
+   * `files`: at most a directory exists, with no checkpoint or log.
    */
   readonly state: 'open' | 'closed' | 'orphaned' | 'removing' | 'files'
-  /** An I/O error in its directory has stopped it, and it has not been reopened since. */
+  /** Whether an I/O error in its directory has stopped the replica, and it has not been reopened since. */
   readonly hasFailed: boolean
-  /** Undefined: the group does not run, and no checkpoint has the id. */
+  /** The replica's member id, or undefined if the group is not running and no checkpoint has the id. */
   readonly member: number | undefined
-  /** False: the id comes from a change that the metadata has not reached. */
+  /** Whether the metadata has assigned that id. If not, the id comes from a change that this node has not applied yet. */
   readonly isMemberKnown: boolean
-  /** False: only a checkpoint or a log was found, for example because the volume with the event files is not mounted. */
+  /**
+   * Whether the replica's directory is known. If not, only a checkpoint or log was found, for example because the event volume is not
+   * mounted.
+   */
   readonly hasDirectory: boolean
   /**
-   * Another replica has continued the context alone. `reported`: peers say so, and the metadata does not yet. `committed`: the metadata
-   * does, or the context was given up when this node continued its cluster alone.
+   * Set if quorum-loss recovery has fenced the replica. `reported` means that peers say so but the metadata does not yet. `committed` means
+   * that the metadata says so, or that the context was abandoned when this node recovered the cluster.
    */
   readonly fenced: 'reported' | 'committed' | undefined
-  /** No other node stores the context, or is to store it. Matters only for an orphaned replica. */
+  /** Whether no other node has, or should have, a replica. Relevant only for an orphaned replica. */
   readonly isOnlyReplica: boolean
-  /** A member of the group has confirmed that the group has removed this member. */
+  /** Whether a member of the group has confirmed that this member was removed. */
   readonly isRemovedByGroup: boolean
 }
 
+/** The next step in reconciling one local replica. */
 export type ReplicaAction =
   | { readonly kind: 'keep' }
-  /** Found the context, or wait as a new member until its leader sends the events. */
+  /** Create the replica, either as an initial member or as a new member that waits for the leader to send the events. */
   | { readonly kind: 'create' }
   | { readonly kind: 'open' }
-  /** Close a replica that has failed. It keeps its checkpoint and its log, from which it is reopened. */
+  /** Close a failed replica. Its checkpoint and log are retained, so that it can be reopened. */
   | { readonly kind: 'close' }
-  /** Open an orphaned replica under the desired id, as the only member or as a new one. */
+  /** Open an orphaned replica under the desired id, as the only member (`openAlone`) or as a new member (`resume`). */
   | { readonly kind: 'openAlone' | 'resume' }
-  /** Ask the group whether it has removed this member. */
+  /** Poll the group to find out whether it has removed this member. */
   | { readonly kind: 'inquire' }
   | { readonly kind: 'preserve' }
   | { readonly kind: 'quarantine'; readonly reason: QuarantineReason }
-  /** The only action that destroys events. */
+  /** Erase the replica. This is the only action that destroys events. */
   | { readonly kind: 'erase' }
-  /** Delete log and keys. No event file is touched. */
+  /** Delete the log and the state store keys, but leave all event files untouched. */
   | { readonly kind: 'discardState' }
-  /** The order to preserve cannot be carried out without the directory. */
+  /** Wait, because the replica cannot be preserved while its directory is missing. */
   | { readonly kind: 'awaitDirectory' }
-  /** Stop tracking files that nothing is to be done with. */
+  /** Stop tracking files that need no action. */
   | { readonly kind: 'forget' }
 
 const KEEP: ReplicaAction = { kind: 'keep' }
 
 /**
- * Decides the next step for one context on this node (ADR 25). Events are erased only when an operator has deleted the context; a replica
- * that has to go for any other reason is preserved or quarantined. When in doubt, nothing is done.
+ * Returns the next step for one context on this node (ADR 25). Events are erased only if an operator has deleted the context; a replica
+ * that is removed for any other reason is preserved or quarantined. When in doubt, it does nothing.
  */
 export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | undefined): ReplicaAction {
   const canCreate = desired.node === 'member' && desired.member !== undefined && !desired.isMemberFenced
@@ -78,30 +83,30 @@ export function planReplica(desired: DesiredReplica, local: LocalReplicaFacts | 
   if (desired.context === 'deleted' || desired.node === 'removed') return planRemoval(desired, local)
   if (desired.context === 'unknown') return KEEP
   if (local.state === 'open' && local.hasFailed) return { kind: 'close' }
-  // Metadata that still wants a member whose removal has begun is outdated. Finishing now would found the context again under that id.
+  // Metadata that still lists a member whose removal has started is stale. Finishing now would recreate the replica under the same id.
   if (local.state === 'removing')
     return desired.node === 'member' && (desired.member === undefined || desired.member !== local.member)
       ? planRemoval(desired, local)
       : KEEP
-  // A replica that is to leave opens too, because the group may need its vote to remove it.
+  // Open even a departing replica, because the group may need its vote to remove it.
   if (local.state === 'closed' && local.fenced === undefined) return planClosed(desired, local)
   if (desired.node === 'unknown') return KEEP
   if (local.state === 'files') return canCreate ? { kind: 'create' } : planRemoval(desired, local)
   if (local.fenced !== undefined) return local.fenced === 'committed' ? planRemoval(desired, local) : KEEP
   if (!local.isMemberKnown || desired.isMemberFenced) return KEEP
-  // A replica with an unknown id may be the desired one. It stays, because a new one with the same id would lack its votes.
+  // A replica with an unknown id may be the desired one. Keep it, because a new replica with the same id would have lost its votes.
   if (desired.member !== undefined && (local.member ?? desired.member) === desired.member) return KEEP
   return planDeparture(desired, local)
 }
 
-/** A replica that has failed may never open again, so it need not if its group has already removed it. */
+/** Plans for a closed replica. A failed one may never open again, so it is removed without opening if its group has already removed it. */
 function planClosed(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
   if (!local.hasFailed) return { kind: 'open' }
   const ifOpen = planReplica(desired, { ...local, state: 'open', hasFailed: false })
   return ifOpen.kind === 'quarantine' || ifOpen.kind === 'preserve' ? ifOpen : { kind: 'open' }
 }
 
-/** The replica has a member id that is no longer desired. */
+/** Plans for a replica whose member id is no longer desired. */
 function planDeparture(desired: DesiredReplica, local: LocalReplicaFacts): ReplicaAction {
   const hasNewId = local.state === 'orphaned' && desired.member !== undefined
   if (hasNewId && local.isOnlyReplica) return { kind: 'openAlone' }
@@ -109,7 +114,7 @@ function planDeparture(desired: DesiredReplica, local: LocalReplicaFacts): Repli
   if (!desired.isSettled && !local.isRemovedByGroup)
     return local.member === undefined ? KEEP : { kind: 'inquire' }
   if (hasNewId) return { kind: 'resume' }
-  // Until the group has settled, quorum-loss recovery may still need an orphaned replica.
+  // Until the membership change completes, quorum-loss recovery may still need an orphaned replica.
   return local.state === 'orphaned' && !desired.isSettled ? KEEP : planRemoval(desired, local)
 }
 
@@ -122,7 +127,7 @@ function planRemoval(desired: DesiredReplica, local: LocalReplicaFacts): Replica
   if (isErased) return { kind: 'erase' }
   if (local.state === 'files')
     return desired.isPreserved ? { kind: 'forget' } : { kind: 'quarantine', reason: 'unclaimed' }
-  // Its history may differ from the valid one, so no context must ever begin with it unasked.
+  // Its history may have diverged from the survivor's, so it must never be picked up automatically by a new context.
   if (local.fenced !== undefined) return { kind: 'quarantine', reason: 'superseded' }
   if (desired.isPreserved) return { kind: 'preserve' }
   return { kind: 'quarantine', reason: desired.node === 'removed' ? 'unregistered' : 'removed' }

@@ -4,20 +4,22 @@ import { ADMIN_GROUP } from '../metadata/names.js'
 import { FOUNDER } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-/** Finds out whether a group has removed a member. A member that was disconnected at the time is not told, so it has to ask. */
+/**
+ * Checks whether a group has removed a member. A member that was disconnected at the time is never notified, so it has to poll its peers.
+ */
 export class Removals {
   constructor(
     private readonly rpc: RpcClient,
     private readonly consensus: Pick<Consensus, 'status'>
   ) {}
 
-  /** True only if a node has applied the removal. */
+  /** Resolves with true only if this node or one of `nodes` has applied the removal. */
   async has(group: number, member: number, nodes: readonly string[]): Promise<boolean> {
     if (this.consensus.status(group)?.role === 'removed') return true
     const answers = await Promise.all(
       nodes.map(node => this.rpc.call(node, ClusterRpc.removal, { group, member }).catch(() => undefined))
     )
-    // While a node of release 0.2.0 starts or joins, it wrongly tells the founder that it is removed. It never sends `hasConfiguration`.
+    // While starting or joining, release 0.2.0 wrongly reports the bootstrap member as removed. It never sends `hasConfiguration`.
     const isFounder = group === ADMIN_GROUP && member === FOUNDER
     return answers.some(answer => answer?.isRemoved && (!isFounder || answer.hasConfiguration))
   }

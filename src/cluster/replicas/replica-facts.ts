@@ -5,40 +5,41 @@ import { type ContextRecord, type Continuation, FOUNDER, storesEvents } from '..
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import type { DesiredReplica, LocalReplicaFacts } from './plan.js'
 
-/** A context as this node last knew it: from the metadata, or from the label of its directory. */
+/** The last known definition of a context, from the metadata or from its directory label. */
 export interface KnownContext extends ContextDefinition {
   readonly continued?: Continuation | undefined
 }
 
-/** What this node has of a context. */
+/** The reconciler's record of one local replica. */
 export interface TrackedReplica {
-  /** Undefined: only a checkpoint or a log was found, and neither the metadata nor a label names the context. */
+  /** Undefined if only a checkpoint or log was found, and neither the metadata nor a label identifies the context. */
   context: KnownContext | undefined
   phase: 'files' | 'closed' | 'open' | 'removing'
   member: number | undefined
-  /** How its log is corrupt. */
+  /** Describes the corruption in the replica's log, if any. */
   damage?: string | undefined
   isRemovedByGroup?: boolean
   isInquiring?: boolean
-  /** The event store has been told that this is a DCB context. */
+  /** Whether the event store has been notified that this is a DCB context. */
   isConverted?: boolean
 }
 
+/** The sources from which the input of `planReplica` is collected. */
 export interface FactSources {
   readonly metadata: ClusterMetadata
   readonly node: DesiredReplica['node']
-  /** Name of this node in the metadata. */
+  /** This node's name in the metadata. */
   readonly ownName: string | undefined
   readonly orphans: {
     has(record: ContextRecord): boolean
     isOnlyReplica(record: ContextRecord, desired: readonly Member[]): boolean
   }
   readonly eventStore: Pick<EventStore, 'hasFailed'>
-  /** The metadata or a peer says that the replica with this id was given up. */
+  /** Returns whether the replica with this id is fenced, according to the metadata or a peer. */
   readonly isFenced: (context: Pick<KnownContext, 'group' | 'continued'>, id: number | undefined) => boolean
 }
 
-/** This node as a desired member that stores the events of the context. */
+/** Returns this node's desired member in a context, or undefined if the node should not hold a replica. */
 export function desiredMember(
   record: ContextRecord,
   { metadata, ownName }: Pick<FactSources, 'metadata' | 'ownName'>
@@ -46,7 +47,7 @@ export function desiredMember(
   return metadata.membersOf(record).find(({ node, role }) => node === ownName && storesEvents(role))
 }
 
-/** Gathers the input of `planReplica` for one context. */
+/** Collects the input of `planReplica` for one context. */
 export function factsOf(
   contextId: number,
   replica: TrackedReplica | undefined,
@@ -55,10 +56,11 @@ export function factsOf(
   const { metadata, node, ownName, orphans, eventStore, isFenced } = sources
   const record = metadata.findById(contextId)
   const context = record ?? replica?.context
-  // Only the first node of a cluster has replicas without a checkpoint, and so without a stored id.
+  // Only the bootstrap node can have a replica without a checkpoint, and therefore without a stored id.
   const idOnDisk = replica?.member ?? FOUNDER
   const order = metadata.orderFor(contextId, idOnDisk)
-  // Quorum-loss recovery drops the contexts that the survivor cannot continue. That is no order to erase what it has of them.
+  // Quorum-loss recovery deletes the contexts that the survivor cannot recover. That must not be mistaken for a request to erase their
+  // files.
   const wasGivenUp =
     record === undefined &&
     replica?.context?.cluster !== undefined &&

@@ -6,16 +6,18 @@ import type { KnownContext } from './replica-facts.js'
 export interface UnclaimedDirectoriesOptions {
   readonly eventStore: Pick<EventStore, 'files'>
   readonly clock: Clock
-  /** Called when a later read has found a label, or has changed `unreadable`. */
+  /** Called when a background rescan has found a label or changed `unreadable`. */
   readonly changed: () => void
 }
 
-/** A context and the member id of its replica, as the label of a directory names them. */
+/** A context and its replica's member id, as recorded in a directory label. */
 export type LabelledContext = KnownContext & { readonly member?: number | undefined }
 
 const RETRY_MS = 5000
 
-/** The labelled directories in the event storage for which this node has no state. An order may be waiting for their files. */
+/**
+ * Tracks labelled directories in the event storage for which this node has no state. Their files may still have to be erased or preserved.
+ */
 export class UnclaimedDirectories {
   #contexts: LabelledContext[] = []
   #unreadable: ReadonlyMap<string, string> = new Map()
@@ -26,24 +28,27 @@ export class UnclaimedDirectories {
     this.#retry = new DelayedTask(options.clock, () => this.#readAgain())
   }
 
-  /** The directories whose labels an I/O error hides, with the reason. They are read again every few seconds. */
+  /** The directories whose labels could not be read, with the I/O error. They are retried every few seconds. */
   get unreadable(): ReadonlyMap<string, string> {
     return this.#unreadable
   }
 
-  /** Begins anew with all directories but those named. Returns their labels, also those of preserved stores. */
+  /** Rescans all directories except those listed, and returns their labels, including those of preserved stores. */
   scan(except: ReadonlySet<string>) {
     this.#contexts = []
     return this.#read(directory => !except.has(directory))
   }
 
-  /** Looks for the label of a directory until it appears, because its volume may be mounted at any time. */
+  /** Polls for a directory's label until it appears, because its volume may be mounted at any time. */
   watch(directory: string): void {
     this.#awaited.add(directory)
     this.#retryLater()
   }
 
-  /** Hands out the contexts that the metadata has had, once each. `tracked`: those of which this node has a state. */
+  /**
+   * Returns the unclaimed contexts that the metadata recognises, each only once. `tracked` lists the contexts for which this node has
+   * state.
+   */
   claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
     const due = this.#contexts.filter(
       ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasHad(name, directory)
@@ -51,7 +56,7 @@ export class UnclaimedDirectories {
     if (due.length === 0) return []
     this.#contexts = this.#contexts.filter(context => !due.includes(context))
     const known = [...metadata.contexts, ...tracked()]
-    // A label that pairs them differently is from before a loss of metadata, and nothing is done on its word.
+    // A label that pairs an id and a directory differently predates a loss of metadata, and cannot be trusted.
     return due.filter(({ contextId, directory }) =>
       known.every(other => (other.contextId === contextId) === (other.directory === directory))
     )

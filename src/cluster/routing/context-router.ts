@@ -13,21 +13,21 @@ import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from './node-reports.js'
 
 export interface ContextRouterOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
-  /** Name of this node in the metadata: the old one, until a change of the name is recorded. */
+  /** This node's name in the metadata. After a rename, it remains the old name until the change is recorded. */
   readonly ownName: () => string | undefined
   readonly local: { has(context: string): boolean }
   readonly eventStore: { hasFailed(context: ContextRecord): boolean }
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'membershipOf' | 'isStuck'>
   readonly isConnected: (node: string) => boolean
-  /** Backups take messages, too (`force-connection-to-primary-or-messaging-node=false`). */
+  /** Whether backup nodes also route messages (`force-connection-to-primary-or-messaging-node=false`). */
   readonly backupsTakeMessages: boolean
 }
 
-/** Which calls this node serves for each context, and which nodes serve the others. */
+/** Decides which calls this node serves for each context, and which node the remaining calls are forwarded to. */
 export class ContextRouter implements RouteResolver, ContextGate {
   readonly node: string
   #roundRobin = 0
@@ -57,19 +57,23 @@ export class ContextRouter implements RouteResolver, ContextGate {
     if (context === ADMIN_CONTEXT && metadata.initialised) return undefined
     const record = metadata.find(context)
     if (record === undefined) return unknownContextError(context)
-    // A node of an earlier version that was alone has no record of itself yet.
+    // A standalone node upgraded from an early release has no node record yet.
     if (metadata.nodes.length === 0) return undefined
     if (use === 'messages' ? this.takesMessages(record) : this.#takesEvents(record)) return undefined
+    const role = this.#roleOf(record)
+    const reason = role === undefined ? 'it is not a member' : `its role is ${role}`
     const others = this.messagingNodes(record)
     const where =
-      others.length === 0 ? 'No node takes them at the moment' : `Connect to ${others.join(' or ')}`
+      others.length === 0
+        ? 'No node takes them at the moment'
+        : 'No node is currently available for this context'
     return new ServerError(
       'AXONIQ-1400',
-      `Node ${this.node} takes no ${use} of context ${context}, in which it is ${this.#roleOf(record) ?? 'no member'}. ${where}`
+      `Node ${this.node} does not serve ${use} for context ${context}, because ${reason}. ${where}`
     )
   }
 
-  /** Handlers and callers of the context may connect to this node. */
+  /** Returns whether clients may connect to this node to send and handle the context's messages. */
   takesMessages(record: ContextRecord): boolean {
     const role = this.#roleOf(record)
     return (
@@ -79,7 +83,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     )
   }
 
-  /** Names of all nodes that take messages of the context. */
+  /** Returns the names of all nodes that route the context's messages. */
   messagingNodes(record: ContextRecord): string[] {
     const takes = (role: string) =>
       role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsTakeMessages
@@ -90,12 +94,12 @@ export class ContextRouter implements RouteResolver, ContextGate {
       .map(({ node }) => node)
   }
 
-  /** A member that is to leave the group may have to lead it until others can do without it, so it serves events until it has left. */
+  /** A departing member may have to remain leader until the others can take over, so it serves events until its removal completes. */
   #takesEvents(record: ContextRecord): boolean {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }
 
-  /** A replica that does not follow the leader is used only if no other replica does, and this node has none itself. */
+  /** Picks another primary, round-robin. A stuck replica is chosen only if all are stuck and this node has no replica of its own. */
   #otherReplica(record: ContextRecord, isHere: boolean): string | undefined {
     const { reports, isConnected } = this.options
     const primaries = reports.primariesOf(record.group).filter(({ node }) => isConnected(node))
@@ -104,14 +108,17 @@ export class ContextRouter implements RouteResolver, ContextGate {
     return choice[this.#roundRobin++ % Math.max(1, choice.length)]?.node
   }
 
-  /** The desired role, because a node that still fetches the events takes messages already. */
+  /** Returns the desired role rather than the actual one, because a node can route messages while it is still catching up. */
   #roleOf(record: ContextRecord): string | undefined {
     const { members } = this.options.metadata().groupOf(record)
     const ownName = this.options.ownName()
     return members.find(({ node }) => node === ownName)?.role
   }
 
-  /** This node has the only replica, which is corrupt. Calls stay here, because this node can report the corruption. */
+  /**
+   * Returns whether this node holds the only replica and it is corrupt. Calls then stay local, so that the client is told about the
+   * corruption.
+   */
   #isCorruptAndAlone(record: ContextRecord): boolean {
     if (
       !this.options.local.has(record.name) ||
@@ -126,7 +133,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     )
   }
 
-  /** A node that is still to be added to the group has only a part of the events. */
+  /** Returns whether this node has a complete replica. Until it has been added to the group, it has only some of the events. */
   #storesHere({ name, group }: ContextRecord): boolean {
     if (!this.options.local.has(name)) return false
     const membership = this.options.consensus.membershipOf(group)

@@ -7,7 +7,7 @@ import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
 export interface LeadershipTransferOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly consensus: Pick<Consensus, 'transferLeadership'>
   readonly reports: NodeReports
@@ -20,8 +20,9 @@ export interface LeadershipTransferOptions {
 const RETRY_MS = 50
 
 /**
- * Asks the leader of a context to hand over, to the best member unless `to` names one. Scripts do this right after they have created the
- * context, so it waits up to `waitForLeaderMs` for a leader, and for the first answer of a connected member to that leader.
+ * Transfers the leadership of a context to `to`, or to the best candidate, and resolves with the new leader's node name. Scripts call this
+ * right after creating a context, so it waits up to `waitForLeaderMs` for a leader to be elected and for a connected target to respond to
+ * it.
  */
 export async function transferLeadership(
   { name, group }: ContextRecord,
@@ -35,7 +36,10 @@ export async function transferLeadership(
     const leader = reports.leaderOf(group)
     try {
       if (leader === undefined)
-        throw new ServerError('AXONIQ-2100', `Context ${name} has no leader that could hand over`)
+        throw new ServerError(
+          'AXONIQ-2100',
+          `Cannot transfer the leadership of context ${name}, because it has no leader`
+        )
       if (leader === to) return to
       if (leader === node) return await consensus.transferLeadership(group, to)
       return (await rpc.call(leader, ClusterRpc.transferLeadership, { group, to })).leader

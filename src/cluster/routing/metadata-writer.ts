@@ -10,48 +10,51 @@ import { ClusterRpc } from '../rpc/protocol.js'
 import type { NodeReports } from './node-reports.js'
 
 export interface MetadataWriterOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
   readonly reports: NodeReports
   readonly rpc: RpcClient
   readonly connected: () => readonly string[]
   readonly clock: Clock
-  /** How long a change waits for a leader of `_admin`. */
+  /** How long a change waits for `_admin` to have a leader. */
   readonly waitForLeaderMs: number
 }
 
-/** Longest wait until this node has applied a change that was accepted. */
+/** How long to wait for this node to apply a committed change. */
 const APPLIED_MS_MAX = 5000
 const APPLIED_POLL_MS = 5
 const RETRY_MS = 50
-/** Longest wait until nodes that all know the newest feature version have agreed on it. */
+/** How long to wait for the nodes to agree on a feature version that they all support. */
 const AGREED_MS_MAX = 10_000
-/** Longest wait until a removal is safe, for example until a founder has created its replica. */
+/** How long to wait for a removal to become safe, for example for an initial member to create its replica. */
 const REMOVAL_MS_MAX = 3000
-/** The changes with which an operator takes a replica from a node. */
+/** The kinds of change that can remove a replica from a node. */
 const REMOVALS: readonly MetadataChange['kind'][] = ['removeMember', 'setMember', 'unregisterNode']
 
-/** Takes a change of the configuration to the leader of `_admin`, wherever that is. */
+/** Submits metadata changes to the leader of `_admin`, on whichever node it runs. */
 export class MetadataWriter {
-  /** Removals that have passed `#untilSafe`, and may not be applied yet. */
+  /** Removals that have passed `#waitUntilSafe` but may not have been applied yet. */
   readonly #removals = new Set<MetadataChange>()
 
   constructor(private readonly options: MetadataWriterOptions) {}
 
-  /** Resolves when the change is accepted, and applied on this node unless that takes long. Rejects with a ServerError if it is refused. */
+  /**
+   * Submits a change. Resolves once it is committed, after waiting up to 5 s for this node to apply it. Rejects with a `ServerError` if the
+   * change is invalid, with AXONIQ-2100 if there is no leader, and with AXONIQ-10003 if the outcome is unknown.
+   */
   async send(change: MetadataChange): Promise<void> {
     await this.sendUntilApplied(change)
   }
 
-  /** Like `send`. False: the change is accepted, and not applied on this node yet. */
+  /** Like `send`, but resolves with whether this node has applied the change in time. */
   async sendUntilApplied(change: MetadataChange): Promise<boolean> {
     const { clock, waitForLeaderMs, reports, node, rpc } = this.options
-    // The sender checks this, because a leader of an earlier version would not notice a new field.
+    // Check on the sender, because a leader that runs an earlier release would not notice a new field.
     await this.#understoodByAll(change)
     const untilMs = clock.monotonicMs() + waitForLeaderMs
     for (;;) {
-      // A node without peers always asks itself: if it does not lead, its own error says more than "no leader".
+      // A single node always proposes locally: if it is not the leader, its own error is more informative than "no leader".
       const isAlone = this.options.admin.metadata.nodes.length <= 1
       const leader = isAlone ? node : reports.leaderOf(ADMIN_GROUP)
       try {
@@ -60,7 +63,7 @@ export class MetadataWriter {
           return await this.#known((await rpc.call(leader, ClusterRpc.change, change)).index)
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
-        // `registerNode` can be repeated when its outcome is unknown, because a second one changes nothing.
+        // `registerNode` is idempotent, so it can be retried even if the outcome is unknown.
         if (isUnknown(error) && change.kind !== 'registerNode') throw this.#unknown(error)
         if (!isUnknown(error) && !isUndone(error)) throw error
       }
@@ -70,7 +73,7 @@ export class MetadataWriter {
     }
   }
 
-  /** Runs on the leader. Resolves with the log index of the change. A change that would be refused is not written to the log. */
+  /** Validates and proposes a change on the leader, and resolves with its log index. An invalid change never reaches the log. */
   async take(change: MetadataChange): Promise<number> {
     if (REMOVALS.includes(change.kind)) await this.#untilSafe(change)
     try {
@@ -82,7 +85,7 @@ export class MetadataWriter {
     }
   }
 
-  /** Waits until a removal costs no context its quorum, and rejects with AXONIQ-2107 if that takes long. */
+  /** Waits until a removal would not cost any context its quorum. Rejects with AXONIQ-2107 on timeout. */
   async #untilSafe(change: MetadataChange): Promise<void> {
     const { clock, reports } = this.options
     const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
@@ -95,7 +98,10 @@ export class MetadataWriter {
     }
   }
 
-  /** An unregistered node stays only until it has left the groups in which it was desired, although an earlier removal may need its vote. */
+  /**
+   * Checks for an unfinished earlier removal that may need the node's vote. Unregistering waits only for groups in which the node is still
+   * desired.
+   */
   #pendingRemoval(change: MetadataChange): string | undefined {
     if (change.kind !== 'unregisterNode') return undefined
     const { name: node } = change
@@ -109,7 +115,7 @@ export class MetadataWriter {
     )
     return (
       pending &&
-      `${node} may still vote in ${pending.name}. Repeat this when the members of that context have changed; "myelin contexts" says what they wait for`
+      `${node} may still be a voter in ${pending.name}. Try again when that context's membership change has completed; "myelin contexts" shows what it is waiting for`
     )
   }
 
@@ -120,11 +126,14 @@ export class MetadataWriter {
     const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
     return (
       stranded &&
-      `${stranded.context} needs ${formatList(stranded.needed)} to elect its first leader: no connected node knows that it has had one. Repeat this when the context has a leader; "myelin status" says what it waits for`
+      `${stranded.context} needs ${formatList(stranded.needed)} to elect its first leader, and no connected node has seen a leader yet. Try again when the context has a leader; "myelin status" shows what it is waiting for`
     )
   }
 
-  /** Rejects if some node may not know a kind or field of the change. Waits if the nodes only have to agree, as in a new cluster. */
+  /**
+   * Rejects if any node may not support a kind or field of the change. Waits if the nodes have yet to agree on a version, as in a new
+   * cluster.
+   */
   async #understoodByAll(change: MetadataChange): Promise<void> {
     const { admin, clock, reports, node, connected } = this.options
     const untilMs = clock.monotonicMs() + AGREED_MS_MAX
@@ -139,7 +148,7 @@ export class MetadataWriter {
     }
   }
 
-  /** Waits until this node has applied the change, so that a list right after it shows the change. */
+  /** Waits for this node to apply the change, so that a subsequent read sees it. Resolves with false on timeout. */
   async #known(index: number): Promise<boolean> {
     const { admin, clock } = this.options
     const untilMs = clock.monotonicMs() + APPLIED_MS_MAX
@@ -153,50 +162,50 @@ export class MetadataWriter {
   #noLeader(): ServerError {
     return new ServerError(
       'AXONIQ-2100',
-      `The configuration cannot be changed now: ${ADMIN_CONTEXT} has no leader. ${this.#whoIsMissing()}`
+      `The cluster configuration cannot be changed, because ${ADMIN_CONTEXT} has no leader. ${this.#whoIsMissing()}`
     )
   }
 
-  /** The majority was lost after the leader had taken the change. The next leader may still have it. */
+  /** Creates the error for a change whose leader lost its quorum after accepting it. The next leader may still commit the change. */
   #unknown(cause: ServerError): ServerError {
     return new ServerError(
       'AXONIQ-10003',
-      `It is not known whether the change will be made: too few nodes have confirmed it in time. ${this.#whoIsMissing()}. Then look at the lists before you repeat it`,
+      `The outcome of the change is unknown, because too few nodes acknowledged it in time. ${this.#whoIsMissing()}. Check whether the change was applied before you repeat it`,
       { cause }
     )
   }
 
-  /** How many nodes are needed, which are missing, and what to do. */
+  /** Describes how many nodes a quorum needs, which are missing, and what to do. */
   #whoIsMissing(): string {
     const { admin, node, connected } = this.options
     const { members } = admin.metadata.groupOf(admin.metadata.admin)
     const primaries = members.filter(({ role }) => role === 'PRIMARY').map(member => member.node)
     const there = new Set([node, ...connected()])
     const missing = primaries.filter(name => !there.has(name))
-    const needed = `${Math.floor(primaries.length / 2) + 1} of its ${primaries.length} nodes are needed`
+    const needed = `A quorum requires ${Math.floor(primaries.length / 2) + 1} of its ${primaries.length} nodes`
     return missing.length === 0
-      ? `${needed}, and all are connected: try again in a moment. If this lasts, "myelin cluster" says why`
-      : `${needed}, and ${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} not connected: start them, or repair the network between the nodes`
+      ? `${needed}, and all are connected. Try again shortly; if the problem persists, run "myelin cluster" to see why`
+      : `${needed}, but ${missing.join(', ')} ${missing.length === 1 ? 'is' : 'are'} not connected. Start the missing nodes, or check the network between the nodes`
   }
 }
 
 function tooNew(words: readonly string[], older: readonly string[], missing: readonly string[]): ServerError {
   const steps = [
-    ...(older.length > 0 ? [`update ${formatList(older)}`] : []),
+    ...(older.length > 0 ? [`upgrade ${formatList(older)}`] : []),
     ...(missing.length > 0 ? [`start ${formatList(missing)} with this version`] : [])
   ]
   return new ServerError(
     'AXONIQ-2502',
-    `Nothing was changed, because not all nodes have confirmed that they know ${formatList(words)}: ${steps.join(', ') || 'wait a moment'}, then repeat this`
+    `Nothing was changed, because not all nodes have confirmed that they support ${formatList(words)}: ${steps.join(', ') || 'wait a moment'}, then try again`
   )
 }
 
-/** The majority did not confirm in time, or the leader was lost before it answered. */
+/** Returns whether the change may or may not have been committed: the quorum timed out, or the leader was lost before it responded. */
 function isUnknown(error: ServerError): boolean {
   return error.code === 'AXONIQ-10003' || (error.code === 'AXONIQ-1500' && !isUndone(error))
 }
 
-/** The change was certainly not stored: the node does not lead any more, or the call has not reached it. */
+/** Returns whether the change was definitely not stored: the target is no longer the leader, or the request never reached it. */
 function isUndone(error: ServerError): boolean {
   const isUnheard = error instanceof NodeCallError && error.isUnprocessed && error.code === 'AXONIQ-1500'
   return isUnheard || error.code === 'AXONIQ-1100' || error.code === 'AXONIQ-2100'

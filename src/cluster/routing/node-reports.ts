@@ -12,7 +12,7 @@ import type {
   RetentionReport
 } from '../rpc/protocol.js'
 
-/** How a follower keeps up, as its leader sees it. */
+/** A follower's replication lag, as seen by its leader. */
 interface FollowerLag {
   readonly node: string
   readonly isAnswering: boolean
@@ -20,21 +20,21 @@ interface FollowerLag {
 }
 
 export interface NodeReportsOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly consensus: Pick<Consensus, 'status' | 'groups' | 'leaderOf' | 'isStuck' | 'subscribe'>
   readonly clock: Clock
-  /** The newest feature version of `_admin` that this node knows. */
+  /** The highest `_admin` feature version that this node supports. */
   readonly rulesMax: number
-  /** What a change of the members of this group waits for, where this node leads it. */
+  /** Returns what a group's pending membership change is waiting for, if this node is its leader. */
   readonly waitsFor: (group: number) => string | undefined
-  /** How far the other members are behind, where this node leads. */
+  /** Returns the lag of the other members of a group that this node leads. */
   readonly followers: (status: GroupStatus) => readonly FollowerLag[]
-  /** This node stores nothing more, because its disk is full or nearly full. */
+  /** Returns whether this node rejects writes because its disk is full or nearly full. */
   readonly isFull: () => boolean
-  /** What retention has to report, by group. */
+  /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
-  /** Another node has fewer corrupt events than before. */
+  /** Called when a peer reports fewer corrupt events than before. */
   readonly peerHealed: () => void
   readonly integrity: () => IntegrityReport | undefined
   readonly held: () => readonly HeldStore[]
@@ -43,18 +43,18 @@ export interface NodeReportsOptions {
   readonly send: (node: string, report: NodeReport) => Promise<ReportAnswer>
 }
 
-/** Changes within this time are sent in one report. */
+/** Changes within this window are batched into one report. */
 const GATHER_MS = 10
-/** A report names all groups, so a node with many of them gathers longer. */
+/** A report lists every group, so the batching window grows with the number of groups. */
 const GATHER_MS_PER_GROUP = 0.5
-/** Sends lost reports again, and changes that no event announces, such as the texts of `waitsFor`. */
+/** The polling interval for resending lost reports, and for picking up changes that raise no event, such as `waitsFor`. */
 const REPEAT_MS = 1000
-/** A member that is this far behind could not replace the leader if it failed now. */
+/** The replication lag at which a member is reported as lagging, because it could not promptly take over from a failed leader. */
 export const LATE_MS = 10_000
 
 /**
- * Which nodes lead and store which group, as the nodes report to each other. A member of a group knows its leader itself. All other
- * nodes need the reports, to show the leader and to send calls to it.
+ * Exchanges status reports with the other nodes, to track which node leads and stores each group. The members of a group learn its leader
+ * from Raft; all other nodes rely on these reports to display the leader and forward calls to it.
  */
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
@@ -63,7 +63,7 @@ export class NodeReports {
   readonly #failing = new Map<string, readonly FailingChange[]>()
   readonly #integrity = new Map<string, IntegrityReport | undefined>()
   readonly #full = new Set<string>()
-  /** Connected nodes that are in no cluster. */
+  /** Connected nodes that report that they are not in a cluster. */
   readonly #empty = new Set<string>()
   readonly #waiting = new Set<() => void>()
   readonly #sent = new Map<string, string>()
@@ -82,12 +82,12 @@ export class NodeReports {
     )
   }
 
-  /** Name of the node that leads a group, as far as it is known here. */
+  /** Returns the name of the node that leads a group, or undefined if no leader is known. */
   leaderOf(group: number): string | undefined {
     return this.options.consensus.leaderOf(group) ?? this.#newest(group)
   }
 
-  /** Other nodes that report that they are primaries of the group. */
+  /** Returns the other nodes that report being primaries of a group. */
   primariesOf(group: number): { readonly node: string; readonly isStuck: boolean }[] {
     return [...this.#reports].flatMap(([node, groups]) => {
       const report = groups.get(group)
@@ -95,7 +95,7 @@ export class NodeReports {
     })
   }
 
-  /** Tells which nodes run a group, and whether it has ever had a leader, as far as the connected nodes know. */
+  /** Returns which nodes run a group and whether it has ever had a leader, according to the connected nodes. */
   foundingOf(group: number): FoundingFacts {
     const { node, consensus } = this.options
     const own = consensus.status(group) && reportOf(group, this.options)
@@ -109,7 +109,10 @@ export class NodeReports {
     }
   }
 
-  /** False only if a node is known not to be a primary of a group: by the members in force here, by its report, or by those of all primaries. */
+  /**
+   * Returns whether a node may be a voter in a group. Returns false only if the local membership, the node's own report, or the reports of
+   * all primaries rule it out.
+   */
   mayVote(node: string, group: number): boolean {
     const members = this.options.consensus.status(group)?.membership.members ?? []
     if (members.length > 0) return members.some(member => member.node === node && member.role === 'PRIMARY')
@@ -119,9 +122,10 @@ export class NodeReports {
     return answering === 0 || reports.some(({ primaries = 0 }) => primaries > answering)
   }
 
+  /** Describes what a group's pending membership change is waiting for, according to any node. */
   waitsFor(group: number): string | undefined {
     const holder = [this.options.node, ...this.#held.keys()].find(node => this.heldStore(node, group)?.remedy)
-    if (holder !== undefined) return `${holder}, whose preserved event store is refused`
+    if (holder !== undefined) return `${holder}, whose preserved event store was rejected`
     const own = this.options.waitsFor(group)
     if (own !== undefined) return own
     for (const groups of this.#reports.values()) {
@@ -131,12 +135,12 @@ export class NodeReports {
     return undefined
   }
 
-  /** What the node has reported of its groups; undefined: nothing since it was connected. */
+  /** Returns a node's latest report by group, or undefined if it has sent none since it connected. */
   reportOf(node: string): ReadonlyMap<number, GroupReport> | undefined {
     return this.#reports.get(node)
   }
 
-  /** What this node reports of its own groups. */
+  /** Returns this node's own report, by group. */
   ownReport(): ReadonlyMap<number, GroupReport> {
     return new Map(this.#own().map(report => [report.group, report]))
   }
@@ -146,7 +150,7 @@ export class NodeReports {
     return held?.find(store => store.group === group)
   }
 
-  /** The changes that a node has not been able to carry out. */
+  /** Returns the work that is failing on a node. */
   failingOn(node: string): readonly FailingChange[] {
     return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
   }
@@ -159,16 +163,17 @@ export class NodeReports {
     return node === this.options.node ? this.options.isFull() : this.#full.has(node)
   }
 
-  /** The node is connected, and says that it is in no cluster: it has lost its data. */
+  /** Returns whether a node is connected but reports that it is not in a cluster, which means that it has lost its data. */
   isEmpty(node: string): boolean {
     return this.#empty.has(node)
   }
 
-  /** The node is connected, and knows only an earlier feature version of `_admin` than this one. */
+  /** Returns whether a connected node supports only a lower `_admin` feature version than this node. */
   isOlder(node: string): boolean {
     return this.#older.has(node)
   }
 
+  /** Stores a report received from a peer. */
   received(
     node: string,
     { groups, isFull, rulesMax = 1, held = [], failing = [], integrity, lacksReport }: NodeReport
@@ -186,7 +191,7 @@ export class NodeReports {
     this.#wake()
   }
 
-  /** The node is disconnected, so its last report is not valid any more. */
+  /** Discards the last report of a node that has disconnected. */
   lost(node: string): void {
     this.#sent.delete(node)
     this.#older.delete(node)
@@ -198,13 +203,13 @@ export class NodeReports {
     if (this.#reports.delete(node)) this.#wake()
   }
 
-  /** Call this when something may have changed on this node. */
+  /** Wakes all waiters and schedules a report. Call this whenever the state of this node may have changed. */
   notify(): void {
     this.#wake()
     if (!this.#nextReport.isScheduled) this.#nextReport.schedule(this.#gatherMs())
   }
 
-  /** Resolves when something has changed, at the latest after `timeoutMs`. */
+  /** Resolves on the next local or remote change, or after `timeoutMs`. */
   changed(timeoutMs: number): Promise<void> {
     return new Promise(resolve => {
       const end = () => {
@@ -227,7 +232,7 @@ export class NodeReports {
     return Math.max(GATHER_MS, this.options.consensus.groups().length * GATHER_MS_PER_GROUP)
   }
 
-  /** If two nodes report that they lead, the one with the later term is right. */
+  /** Returns the node that claims leadership in the highest term. */
   #newest(group: number): string | undefined {
     let leader: string | undefined
     let newestTerm = 0
@@ -275,7 +280,7 @@ export class NodeReports {
       if (isMember !== false) this.#empty.delete(node)
       else {
         this.#empty.add(node)
-        // Asks again until the node has joined.
+        // Keep resending the report, to find out when the node has joined.
         this.#sent.delete(node)
       }
     } catch {

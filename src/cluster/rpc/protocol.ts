@@ -4,93 +4,99 @@ import type { TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
 import type { Continuation, NodeDescription } from '../metadata/records.js'
 
-/** For calls that may have to wait for a leader on the other node. */
+/** A longer timeout, for calls in which the remote node may have to wait for a leader. */
 const CHANGE = { timeoutMs: 15_000 }
 
-/** The methods that nodes call on each other to manage the cluster. `peer-service.ts` implements them. */
+/** The node-to-node RPCs for cluster management, implemented in `peer-service.ts`. */
 export const ClusterRpc = {
   join: defineRpc<JoinCall, JoinAnswer>('/myelin.Cluster/Join', CHANGE),
   rejoin: defineRpc<RejoinCall, RejoinAnswer>('/myelin.Cluster/Rejoin', CHANGE),
-  /** Returns the index of the change in the log of `_admin`. */
+  /** Proposes a metadata change, and returns its index in the `_admin` log. */
   change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', CHANGE),
   removal: defineRpc<RemovalCall, { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }>(
     '/myelin.Cluster/Standing'
   ),
   store: defineRpc<StoreCall, StoreAnswer>('/myelin.Cluster/PreservedStore'),
-  /** The other node may have to scan a whole segment. */
+  /** The timeout allows for the remote node scanning a whole segment. */
   history: defineRpc<HistoryCall, HistoryAnswer>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
   clusterIdentity: defineRpc<ClusterIdentityCall, ClusterIdentityAnswer>('/myelin.Cluster/Fate', {
     inAnyCluster: true
   }),
-  /** The timeout allows for waiting behind another caller, and for reading a 2 GiB segment from a slow disk. */
+  /** The timeout allows for queueing behind another caller, and for reading a 2 GiB segment from a slow disk. */
   attest: defineRpc<AttestCall, AttestAnswer>('/myelin.Cluster/Attest', {
     timeoutMs: 10 * 60_000,
     inAnyCluster: true
   }),
   replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', CHANGE),
   report: defineRpc<NodeReport, ReportAnswer>('/myelin.Cluster/Report'),
-  /** Must be sent to the leader of the group. */
+  /** Transfers the leadership of a group. Must be sent to its current leader. */
   transferLeadership: defineRpc<TransferCall, { readonly leader: string }>(
     '/myelin.Cluster/TransferLeadership',
     CHANGE
   )
 }
 
-/** Increase this when a new node of this version could not take part in a cluster of the previous version. */
+/** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
 export const CLUSTER_PROTOCOL = 1
 
+/** Asks a cluster member to admit the calling node. */
 export interface JoinCall {
   readonly protocol: number
-  /** The newest feature version of `_admin` that the node knows; absent: 1. */
+  /** The highest `_admin` feature version that the caller supports. Defaults to 1. */
   readonly rulesMax?: number
   readonly node: NodeDescription
   readonly contexts: 'all' | readonly string[]
-  /** The cluster that the calling node belongs to already. It only asks whether it is this one. */
+  /** The id of the cluster that the caller already belongs to, if any. The request then only verifies that it is the same cluster. */
   readonly cluster?: string | undefined
-  /** The node asks by itself, and not on an operator's command. Release 0.3.0 ignores it. */
+  /** Whether autocluster sent the request, rather than an operator. Release 0.3.0 ignores this. */
   readonly isAutomatic?: boolean | undefined
 }
 
+/** The cluster id, the caller's member id in `_admin`, and the addresses of the other nodes. */
 export interface JoinAnswer {
   readonly cluster: string
   readonly member: number
   readonly nodes: Readonly<Record<string, PeerAddress>>
 }
 
-/** A member that has lost its journal asks for a new id. */
+/** Requests a new member id for a node that has lost its journal. */
 export interface RejoinCall extends Pick<JoinCall, 'node' | 'rulesMax'> {
-  /** Its former id in the group of `_admin`. */
+  /** The caller's previous member id in `_admin`. */
   readonly member: number
 }
 
 export interface RejoinAnswer {
-  /** Null: the node was removed from the cluster. */
+  /** The new member id, or null if the node has been removed from the cluster. */
   readonly member: number | null
 }
 
 /**
- * Asks whether this member of the calling node was removed from the group. A node confirms it only if it has applied the removal, or
- * the addition of a later member of the same node.
+ * Asks whether a member on the calling node has been removed from a group. A node confirms this only if it has applied the removal, or has
+ * applied the addition of a newer member on the same node.
  */
 export interface RemovalCall {
   readonly group: number
   readonly member: number
 }
 
-/** Asks whether this cluster, or some of its contexts, have continued with a single node. */
+/** Asks whether this cluster, or any of its contexts, has been through quorum-loss recovery. */
 export interface ClusterIdentityCall {
   readonly cluster: string
 }
 
 export interface ClusterIdentityAnswer {
-  /** The node that has continued the whole cluster, under a new name. */
+  /** The node that recovered the whole cluster under a new id, if any. */
   readonly survivor?: string | undefined
   readonly continued?: readonly (readonly [group: number, Continuation])[]
-  /** The answering node, and its cluster; null: it is in none. Absent while it starts, and from release 0.3.0 and earlier. */
+  /**
+   * The responding node and its cluster id, which is null if it is not in a cluster. Absent during startup, and in releases up to 0.3.0.
+   */
   readonly self?: { readonly node: string; readonly cluster: string | null } | undefined
 }
 
-/** Asks a node to vouch for the tokens from `from` up to, but not including, `to`, so that the caller can purge its own files of them. */
+/**
+ * Asks a node to attest that it has the tokens `from` (inclusive) to `to` (exclusive), so that the caller can purge its quarantined files.
+ */
 export interface AttestCall {
   readonly cluster: string
   readonly contextId: number
@@ -98,57 +104,62 @@ export interface AttestCall {
   readonly member: number | undefined
   readonly from: number
   readonly to: number
-  /** The caller's transaction that ends at `to`, if the node is to compare it with its own. */
+  /** The caller's transaction that ends at `to`. If given, the responding node compares it with its own. */
   readonly last: TransactionStamp | undefined
-  /** The tokens for which the caller has only placeholders; each range from its first token to the one after its last. */
+  /** The half-open token ranges for which the caller has only placeholders. */
   readonly placeholders?: readonly (readonly [from: number, to: number])[]
 }
 
 export type AttestAnswer =
-  /** The node has just read the range intact, and has to keep it. `required` such answers of one revision of the members permit a purge. */
+  /**
+   * The node has just verified the range and is required to retain it. A purge needs `required` attestations from the same membership
+   * revision.
+   */
   | { readonly attestation: { readonly node: string; readonly revision: number; readonly required: number } }
-  /** An operator has decided what becomes of the caller's files. */
+  /** An operator has already decided whether the caller's files are erased or preserved. */
   | { readonly order: 'erase' | 'preserve' }
-  /** `isPlaceholder`: the refusal is for an event that the node has given up, and that is not among `placeholders`. */
+  /** The node cannot attest. `isPlaceholder` means that it has only a placeholder for an event that is not listed in `placeholders`. */
   | { readonly refusal: string; readonly isPlaceholder?: boolean }
 
-/** A change of a context that a node has not been able to carry out. */
+/** Work on a context that keeps failing on a node. */
 export interface FailingChange {
   readonly context: string
   readonly reason: string
   /**
-   * The background work that fails. Absent: the creation, change or removal of the node's own replica. `storage`: an I/O error has stopped
-   * that replica. `open`: its data is missing or corrupt, so it stays closed.
+   * The kind of work that is failing. If absent, it is creating, changing or removing the node's replica. `storage` means that an I/O error
+   * has stopped the replica, and `open` that the replica cannot be opened because its data is missing or corrupt.
    */
   readonly work?: 'storage' | 'open' | 'members' | 'retention' | 'transformation'
-  /** What to do. Absent: remove the cause on the reporting node. */
+  /** What the operator should do. The default is to fix the cause on the reporting node. */
   readonly remedy?: string
 }
 
-/** What a node has of a context. */
+/** Summarises a node's replica of a context, for choosing a survivor after quorum loss. */
 export interface ReplicaSummary {
   readonly context: string
-  /** −1: no events. */
+  /** The token of the last event, or -1 if there are no events. */
   readonly lastToken: number
-  /** The highest timestamp that an application gave to an event, in milliseconds since the epoch. */
+  /** The highest client-assigned event timestamp, in milliseconds since the epoch. */
   readonly newestEventMs?: number
-  /** The end of its log. */
+  /** The last entry in the replica's log. */
   readonly lastEntry: { readonly index: number; readonly term: number }
-  /** Entries after `lastToken` that may or may not have been confirmed. They count as confirmed if this replica continues. */
+  /**
+   * The number of entries after `lastToken` that may or may not have been committed. They are committed if this replica is the survivor.
+   */
   readonly undecidedEntries: number
-  /** Retention has left old events to a SECONDARY. */
+  /** Set if old events have been offloaded to a SECONDARY. */
   readonly hasDroppedEvents?: true
-  /** The numbers are those of the last checkpoint, and the files may have more events. */
+  /** Set if the journal is lost. The other fields then describe the last checkpoint, and the event files may contain more events. */
   readonly isJournalLost?: true
 }
 
 export interface TransferCall {
   readonly group: number
-  /** The best member, unless given. */
+  /** The node that should become leader. Defaults to the best candidate. */
   readonly to?: string | undefined
 }
 
-/** Asks for the newest preserved store with this name. A node answers once it has carried out the deletion of the context with this id. */
+/** Requests the newest preserved store with this name. The node responds only once it has finished deleting the context with this id. */
 export interface StoreCall {
   readonly name: string
   readonly contextId: number
@@ -158,13 +169,14 @@ export interface StoreAnswer {
   readonly store?: StoreFacts
 }
 
+/** Identifies a preserved event store, and the log position at which it ends. */
 export interface StoreFacts {
   readonly contextId: number
   readonly dcb: boolean
   readonly logEnd: { readonly index: number; readonly term: number }
 }
 
-/** Asks which transaction of a running context holds the token. */
+/** Requests the transaction that contains a token, from a running replica. */
 export interface HistoryCall {
   readonly name: string
   readonly group: number
@@ -173,93 +185,98 @@ export interface HistoryCall {
 
 export interface HistoryAnswer {
   readonly nextToken: number
-  /** Absent: the node does not have that event. */
+  /** Identifies the transaction. Absent if the node does not have that event. */
   readonly stamp?: TransactionStamp | undefined
 }
 
-/** A node takes no part in a context, because its preserved store is being checked, or was refused. */
+/** A preserved store that keeps its node from joining a context, because it is being verified or has been rejected. */
 export interface HeldStore {
   readonly group: number
-  /** The context is to begin with this store. */
+  /** Whether the context is to be initialised from this store. */
   readonly isFirst: boolean
   readonly reason: string
-  /** Set if the store was refused. */
+  /** What the operator should do. Set only if the store was rejected. */
   readonly remedy?: string
 }
 
+/** The state of one Raft group on the reporting node. */
 export interface GroupReport {
   readonly group: number
-  /** Member id and current term of the replica. Release 0.3.0 sends neither. */
+  /** The replica's member id and current term. Release 0.3.0 sends neither. */
   readonly member?: number | undefined
   readonly term?: number | undefined
-  /** Term in which the node leads the group. */
+  /** The term in which the node is the leader. Absent on followers. */
   readonly leads?: number | undefined
-  /** Current role of the node; none until it is added to the group. */
+  /** The node's actual role. Absent until it has been added to the group. */
   readonly role?: GroupRole | undefined
-  /** The replica has no entry from an elected leader. */
+  /** Set if the replica has no entry from an elected leader. */
   readonly isNew?: true | undefined
-  /** The replica of this node does not follow the leader, for example because its disk is full. */
+  /** Set if the replica has stopped following the leader, for example because its disk is full. */
   readonly isStuck?: true | undefined
   readonly fork?: Fork | undefined
-  /** The log index at which the applied state was found to differ from the leader's. */
+  /** The log index at which the applied state was found to diverge from the leader's. */
   readonly stateDiffersAt?: number | undefined
-  /** This node reads some old events from other members. */
+  /** Set if the replica has offloaded segments, which it reads from other members. */
   readonly hasDropped?: true
-  /** The token after the last of these. */
+  /** The token after the last offloaded event. */
   readonly droppedBefore?: number
-  /** Why expired events are not deleted, and what to do. */
+  /** Why deletion by age is suspended, and what to do about it. */
   readonly deletionSuspended?: string | undefined
-  /** What a change of the members waits for. */
+  /** What the pending membership change is waiting for. */
   readonly waitsFor?: string | undefined
-  /** Primaries among the members that are in force. */
+  /** The number of primaries among the actual members. */
   readonly primaries?: number | undefined
-  /** Where the node leads: members that do not answer it, and members that are far behind. */
+  /** The members that are not responding, and those that are lagging. Reported only by the leader. */
   readonly silent?: readonly string[] | undefined
   readonly late?: readonly string[] | undefined
-  /** Where the node leads: active backups that have to confirm every append. */
+  /** The number of active backups that must acknowledge every append. Reported only by the leader. */
   readonly backupsNeeded?: number | undefined
 }
 
 export type RetentionReport = Pick<GroupReport, 'hasDropped' | 'droppedBefore' | 'deletionSuspended'>
 
-/** Sent to all other nodes whenever its content changes. */
+/** A node's status, which it sends to all other nodes whenever it changes. */
 export interface NodeReport {
   readonly groups: readonly GroupReport[]
-  /** The newest feature version of `_admin` that the node knows; absent: 1. */
+  /** The highest `_admin` feature version that the node supports. Defaults to 1. */
   readonly rulesMax?: number
-  /** The node stores nothing more, because its disk is full or nearly full. */
+  /** Set if the node rejects writes because its disk is full or nearly full. */
   readonly isFull?: true | undefined
   readonly held?: readonly HeldStore[]
   readonly failing?: readonly FailingChange[]
-  /** The sender has no report of the receiver. It forgets one when its own connection breaks, which the receiver may not notice. */
+  /** Asks the receiver to resend its report. The sender discards reports when its connection breaks, which the receiver may not notice. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
 }
 
+/** The corrupt replicas on a node, and the health of its scrub. */
 export interface IntegrityReport {
   readonly corrupt: readonly CorruptionReport[]
-  /** Why the scrub of the node does not vouch for its data. */
+  /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
 }
 
-/** A replica with corrupt events. */
+/** Describes a replica that has corrupt events. */
 export interface CorruptionReport {
   readonly group: number
-  /** Ascending; each from its first token to the one after its last. */
+  /** The half-open token ranges of the corrupt events, in ascending order. */
   readonly ranges: readonly (readonly [from: number, to: number])[]
-  /** The replica takes no part in its group until it is repaired. */
+  /** Whether the replica is closed until it is repaired. */
   readonly isClosed: boolean
-  /** Why the last repair has failed. */
+  /** Why the last repair attempt failed. */
   readonly problem?: string | undefined
-  /** All the files concerned are missing. */
+  /** Whether all affected files are missing. */
   readonly isMissing?: boolean
-  /** The corrupt events that are intact in folders which an operator has named on the node. */
+  /** The directories that an operator has supplied as repair sources on the node, and the corrupt events that they hold intact. */
   readonly supply?:
     | { readonly folders: readonly string[]; readonly ranges: CorruptionReport['ranges'] }
     | undefined
 }
 
 export interface ReportAnswer {
-  /** False: the node is in no cluster, so it has lost its data or its journal. Absent: it is still starting, or of an earlier version. */
+  /**
+   * Whether the receiver is a cluster member; false means that it has lost its data or journal. Absent during startup, and in older
+   * releases.
+   */
   readonly isMember?: boolean | undefined
 }

@@ -1,25 +1,26 @@
 import { formatList } from '../../kernel/index.js'
 
-/** Clocks agree if they differ by at most this much. */
+/** The maximum skew between clocks that are considered to agree. */
 export const CLOCK_TOLERANCE_MS = 60_000
-/** The agreed time has jumped if it has moved by more than this against the monotonic clock since it was last read. */
+/** The agreed time counts as having jumped if it moves by more than this, relative to the monotonic clock, between two readings. */
 const JUMP_MS_MIN = 1000
 
-/** Bounds of a wall clock, minus this node's monotonic clock. They stay valid while time passes, unless the wall clock is set. */
+/** Bounds on the offset of a wall clock from this node's monotonic clock. They remain valid over time unless the wall clock is stepped. */
 export interface ClockOffset {
   readonly minMs: number
   readonly maxMs: number
 }
 
+/** A measurement of one node's wall clock. */
 export interface ClockReading {
   readonly node: string
-  /** Undefined: the node does not answer. */
+  /** Undefined if the node did not respond. */
   readonly offset: ClockOffset | undefined
 }
 
 /**
- * The narrowest bounds that contain the clocks of a majority of the nodes. If one of these clocks is right, the bounds contain the true
- * time. Undefined when no majority agrees. `readings`: one for every node of the cluster.
+ * Returns the narrowest interval that contains the clocks of a majority of the nodes, or undefined if no majority agrees. If any of those
+ * clocks is correct, the interval contains the true time. `readings` must have one entry for every node in the cluster.
  */
 export function agreedOffset(readings: readonly ClockReading[]): ClockOffset | undefined {
   const majority = Math.floor(readings.length / 2) + 1
@@ -32,16 +33,19 @@ export function agreedOffset(readings: readonly ClockReading[]): ClockOffset | u
   return best !== undefined && widthMs(best) <= CLOCK_TOLERANCE_MS ? best : undefined
 }
 
-/** Two majorities share a node, so their bounds overlap unless a clock was set, or this machine was suspended. */
+/**
+ * Returns whether the agreed time has jumped. Two majorities share a node, so their intervals overlap unless a clock was stepped or this
+ * machine was suspended.
+ */
 export function hasJumped(before: ClockOffset, now: ClockOffset): boolean {
   return Math.abs(distanceMs(before, now)) > JUMP_MS_MIN
 }
 
-/** Names the nodes that are silent or disagree with `reference`, for operators. The text is coarse, so that it rarely changes. */
+/** Describes the nodes that are unreachable or skewed relative to `reference`. The values are rounded, so that the text rarely changes. */
 export function describeClocks(readings: readonly ClockReading[], reference: ClockOffset): string {
   return formatList(
     readings.flatMap(({ node, offset }) => {
-      if (offset === undefined) return `${node} does not answer`
+      if (offset === undefined) return `${node} is unreachable`
       const ms = distanceMs(reference, offset)
       if (Math.abs(ms) <= CLOCK_TOLERANCE_MS / 2) return []
       return `${node} is ${roughly(Math.abs(ms))} ${ms > 0 ? 'ahead' : 'behind'}`
@@ -49,7 +53,7 @@ export function describeClocks(readings: readonly ClockReading[], reference: Clo
   )
 }
 
-/** How far `other` is ahead of `one`; negative if it is behind, and 0 if they overlap. */
+/** Returns how far `other` is ahead of `one`: negative if it is behind, and 0 if the intervals overlap. */
 function distanceMs(one: ClockOffset, other: ClockOffset): number {
   return Math.max(0, other.minMs - one.maxMs) - Math.max(0, one.minMs - other.maxMs)
 }

@@ -10,39 +10,39 @@ import {
 } from './clock-quorum.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** The time by the clocks of a majority of the nodes. */
+/** The current time according to a majority of the nodes' clocks. */
 export interface AgreedTime {
-  /** Bounds of the present, in milliseconds since the epoch. */
+  /** Bounds on the current time, in milliseconds since the epoch. */
   readonly earliestMs: number
   readonly latestMs: number
-  /** For how long this node has seen that time advance with its monotonic clock. */
+  /** How long the agreed time has advanced in step with this node's monotonic clock. */
   readonly steadyMs: number
-  /** `steadyMs` counts from a jump, and not from the first reading. */
+  /** Whether `steadyMs` is measured from a jump rather than from the first reading. */
   readonly hasJumped: boolean
 }
 
-/** `disagreement`: which clocks differ or are missing. */
+/** The agreed time, or a description of the clocks that are skewed or unreachable. */
 export type ClusterTime = AgreedTime | { readonly disagreement: string }
 
 interface Steady {
   readonly offset: ClockOffset
-  /** Monotonic. */
+  /** When the steady period started, on the monotonic clock. */
   readonly sinceMs: number
   readonly hasJumped: boolean
 }
 
 /** Returns the node's wall-clock time, in milliseconds since the epoch. */
 const TIME = defineRpc<undefined, number>('/myelin.Retention/Time')
-/** For how long all contexts share one reading. */
+/** How long a reading is cached and shared by all contexts. */
 const AGREEMENT_VALID_MS = 5000
 const DISAGREEMENT_VALID_MS = 1000
 
-/** Reads the wall clocks of all nodes of the cluster, so that no single one decides the age of events. It has no timer. */
+/** Reads the wall clocks of all nodes on demand, so that no single clock determines the age of events. */
 export class ClusterClock {
   readonly method: GrpcMethod
   #steady: Steady | undefined
   #disagreement: string | undefined
-  /** Monotonic. */
+  /** When the cached reading expires, on the monotonic clock. */
   #validUntilMs = Number.NEGATIVE_INFINITY
   readonly #reading = new SingleFlight()
   #outliers = ''
@@ -56,13 +56,15 @@ export class ClusterClock {
     this.method = rpcHandler(TIME, () => options.clock.now())
   }
 
-  /** By a reading that may be a few seconds old. */
+  /** Returns the cluster time from a reading that may be a few seconds old. */
   async recent(): Promise<ClusterTime> {
     if (this.options.clock.monotonicMs() >= this.#validUntilMs) await this.#read()
     return this.#time()
   }
 
-  /** By a reading that begins after this call. The monotonic clock may have stood still since an earlier one, in a suspended machine. */
+  /**
+   * Returns the cluster time from a new reading. A cached one may be wrong, because the monotonic clock stops while a machine is suspended.
+   */
   async fresh(): Promise<ClusterTime> {
     await this.#reading.current
     await this.#read()
@@ -88,7 +90,8 @@ export class ClusterClock {
   async #readAll(): Promise<void> {
     const { node: self, metadata, connected, clock } = this.options
     const { nodes } = metadata()
-    // A lone node may have been renamed. The removal of a dead node may wait for the deletion of events that only it had.
+    // A single node may have been renamed. Skip dead nodes that are being removed, since their removal may itself be waiting for a
+    // deletion.
     const peers = nodes.filter(
       ({ name, leaving }) =>
         nodes.length > 1 && name !== self && (leaving === undefined || connected().includes(name))
@@ -103,7 +106,7 @@ export class ClusterClock {
     const nowMs = clock.monotonicMs()
     this.#validUntilMs = nowMs + (offset === undefined ? DISAGREEMENT_VALID_MS : AGREEMENT_VALID_MS)
     this.#disagreement =
-      offset === undefined ? `seen from ${self}, ${describeClocks(readings, own)}` : undefined
+      offset === undefined ? `as seen from ${self}, ${describeClocks(readings, own)}` : undefined
     if (offset === undefined) return
     const steady = this.#steady ?? { offset, sinceMs: nowMs, hasJumped: false }
     this.#steady = hasJumped(steady.offset, offset)
@@ -120,12 +123,14 @@ export class ClusterClock {
       const wallMs = await rpc.call(node, TIME, undefined)
       return Number.isFinite(wallMs) ? this.#offsetOf(wallMs, sentMs) : undefined
     } catch {
-      // The node is down, or runs a release without this call. The caller reports it if no majority is left.
+      // The node is down, or its release lacks this RPC. The caller reports a problem if no majority remains.
       return undefined
     }
   }
 
-  /** For a wall clock that was read between the monotonic `beforeMs` and now, and cut to whole milliseconds. */
+  /**
+   * Returns the offset of a wall clock that was read between the monotonic time `beforeMs` and now, and truncated to whole milliseconds.
+   */
   #offsetOf(wallMs: number, beforeMs: number): ClockOffset {
     return { minMs: wallMs - this.options.clock.monotonicMs(), maxMs: wallMs + 1 - beforeMs }
   }
@@ -136,7 +141,7 @@ export class ClusterClock {
     if (clocks !== '' && clocks !== this.#outliers)
       this.options.log.warn(
         { clocks },
-        'a clock differs from those of most nodes: deletion by age ignores it, but it should be corrected'
+        'clock skew detected; deletion by age ignores the outlying clocks, but they should be corrected'
       )
     this.#outliers = clocks
   }

@@ -2,56 +2,60 @@ import type { TimeMark } from '../../eventstore/index.js'
 import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
-/** The longest time for which clocks and policy must be unchanged before events are dated or deleted. */
+/** The upper limit on how long the clocks and the policy must be stable before events are watermarked or deleted. */
 const HOLD_MS_MAX = 60 * 60_000
-/** So an event outlives the retention time by at most a quarter. */
+/** Sealing this often means that an event outlives the retention time by at most a quarter. */
 const SEALS_PER_RETENTION_TIME = 4
 
-/** What one replica knows of its context. */
+/** The input of `planDeletion`: one replica's view of its context. */
 export interface DeletionFacts {
-  /** The retention time; infinite if the context deletes nothing. */
+  /** The retention time, or Infinity if the context never deletes events. */
   readonly keptMs: number
-  /** For how long this node has seen this retention time, by its monotonic clock. */
+  /** How long this node has observed this retention time, on its monotonic clock. */
   readonly policyAgeMs: number
   readonly time: ClusterTime
-  /** This round has written a time mark. Under constant appends one may always be due, which must not hold up deletion. */
+  /**
+   * Whether this round has already written a watermark. Under constant appends another one may always be due, which must not starve
+   * deletion.
+   */
   readonly hasMarked: boolean
   readonly nextToken: number
-  /** First token of this replica's active segment. */
+  /** The first token of this replica's active segment. */
   readonly activeSegment: number
-  /** Token of the newest time mark. */
+  /** The token of the newest watermark. */
   readonly markedBefore: number
   readonly lastSeal: TimeMark | undefined
-  /** The first time mark with events that are not deleted. */
+  /** The oldest watermark that still covers undeleted events. */
   readonly oldestMark: TimeMark | undefined
 }
 
+/** The next action of deletion by age. */
 export type DeletionStep =
   | { readonly kind: 'wait' }
-  /** `reason` is for operators, and says what to do. */
+  /** Deletion cannot proceed. `reason` explains why, and what the operator should do. */
   | { readonly kind: 'suspend'; readonly reason: string }
-  /** Seal the active segment, and mark the time at its end. */
+  /** Seal the active segment, and write a watermark at its end. */
   | { readonly kind: 'seal' }
-  /** Mark the time at the end of the full segments. */
+  /** Write a watermark at the end of the sealed segments. */
   | { readonly kind: 'mark'; readonly token: number }
   | { readonly kind: 'delete'; readonly before: number }
 
-/** For how long the agreed time must have advanced steadily before it is trusted. */
+/** Returns how long the agreed time must have advanced steadily before it is trusted. */
 export function holdMs(keptMs: number): number {
   return Math.min(keptMs, HOLD_MS_MAX)
 }
 
-/** The next step of deletion by age (docs/adr/0029-deletion-by-age.md). The times in events and records play no part. */
+/** Returns the next step of deletion by age (ADR 29). Age is measured by watermarks, never by the timestamps in events or records. */
 export function planDeletion(facts: DeletionFacts): DeletionStep {
   const { keptMs, time, oldestMark } = facts
   if ('disagreement' in time)
     return suspend(
-      `no majority of the nodes agrees on the time within a minute (${time.disagreement}). Correct the wrong clock, or start the missing nodes`
+      `no majority of the nodes agrees on the time to within a minute (${time.disagreement}). Correct the clock skew, or start the missing nodes`
     )
   if (time.steadyMs < holdMs(keptMs))
     return time.hasJumped
       ? suspend(
-          'the clock has jumped. Make sure that it is right: deletion resumes when it has run steadily for an hour, or for the retention time if that is shorter'
+          'the clock has jumped. Verify that it is correct; deletion resumes once it has been stable for an hour, or for the retention time if that is shorter'
         )
       : { kind: 'wait' }
   const marking = facts.hasMarked ? undefined : dueMarking(facts, time.latestMs)
@@ -69,7 +73,7 @@ function dueMarking(
   { keptMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionFacts,
   nowMs: number
 ): DeletionStep | undefined {
-  // The distance counts in both directions, so that a seal with a wrong time does not stop later ones.
+  // Use the absolute difference, so that a seal dated in the future does not block later ones.
   const isSealDue =
     lastSeal === undefined || Math.abs(nowMs - lastSeal.atMs) >= keptMs / SEALS_PER_RETENTION_TIME
   if (Number.isFinite(keptMs) && isSealDue && nextToken > (lastSeal?.token ?? 0)) return { kind: 'seal' }

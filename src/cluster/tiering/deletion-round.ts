@@ -6,10 +6,10 @@ import { type DeletionStep, holdMs, planDeletion } from './deletion-plan.js'
 import type { LocalReplica } from './local-replica.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** A round takes at most this many steps, so that other contexts get their turn. */
+/** Limits the steps per round, so that one context cannot starve the others. */
 const STEPS_MAX = 64
 
-/** The context is to delete old events, and cannot. */
+/** Signals that a context is configured to delete expired events but currently cannot. */
 export class DeletionSuspendedError extends Error {
   constructor(
     readonly reason: string,
@@ -22,14 +22,15 @@ export class DeletionSuspendedError extends Error {
 export interface DeletionInput {
   readonly replica: LocalReplica
   readonly policy: RetentionPolicy
-  /** For how long this node has seen the policy, by its monotonic clock. */
+  /** How long this node has observed the policy, on its monotonic clock. */
   readonly policyAgeMs: number
   readonly clusterClock: ClusterClock
 }
 
 /**
- * Carries out `planDeletion` on the leader. Followers only plan, so that they can report a suspension, and need not begin to watch the
- * clocks when they are elected. Contexts that delete nothing date their full segments too, for a policy that is set later.
+ * One round of deletion by age for a context. The leader executes the steps from `planDeletion`. Followers only plan, so that they can
+ * report a suspension and are already tracking the clocks when they are elected. Contexts without deletion also watermark their sealed
+ * segments, in case a policy is set later.
  */
 export class DeletionRound {
   readonly #keptMs: number
@@ -42,7 +43,7 @@ export class DeletionRound {
     this.#keptMs = input.policy.deletes ? input.policy.keptMs : Number.POSITIVE_INFINITY
   }
 
-  /** Rejects only with DeletionSuspendedError. */
+  /** Runs the round. Rejects only with `DeletionSuspendedError`. */
   async run(): Promise<void> {
     const { policy, replica } = this.input
     try {
@@ -51,7 +52,7 @@ export class DeletionRound {
       if (policy.deletes) throw new DeletionSuspendedError(reasonOf(cause), { cause })
       this.options.log.debug(
         { context: replica.record.name, reason: reasonOf(cause) },
-        'full segments are not dated yet'
+        'failed to write a watermark for the sealed segments'
       )
     }
     if (policy.fault !== undefined) throw new DeletionSuspendedError(policy.fault)
@@ -71,7 +72,7 @@ export class DeletionRound {
     if (!this.#calls.isSupported) {
       if (!policy.deletes) return
       throw new Error(
-        'a member of the context runs an earlier release, or has not reported its version. Upgrade and start all members'
+        'a member of the context runs an earlier release or has not reported its version. Upgrade and start all members'
       )
     }
     if (policy.ignoresDeleted !== replica.retention.ignoresDeleted && this.#isLeader) {
@@ -106,7 +107,7 @@ export class DeletionRound {
     })
   }
 
-  /** False: the round ends. */
+  /** Writes a watermark, after sealing the active segment if requested. Returns false if the round should stop. */
   async #mark(step: Extract<DeletionStep, { kind: 'seal' | 'mark' }>): Promise<boolean> {
     this.#hasMarked = true
     const token = step.kind === 'mark' ? step.token : await this.#calls.sealSegment()
@@ -116,12 +117,12 @@ export class DeletionRound {
     return true
   }
 
-  /** False: the round ends. */
+  /** Deletes a batch of the events before the token `before`. Returns false if the round should stop. */
   async #delete(before: number): Promise<boolean> {
     const { replica } = this.input
     const deletion = await this.#calls.prepareDeletion(before).catch((cause: unknown) => {
       throw new Error(
-        `the expired events cannot be read, which is needed to record their tags: ${reasonOf(cause)}. If they are lost for good, delete them unread: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS}=ignore`,
+        `the expired events cannot be read, so their tags cannot be recorded: ${reasonOf(cause)}. If they are permanently lost, delete them without reading: myelin update-context -c ${replica.record.name} -prop ${DELETED_EVENTS}=ignore`,
         { cause }
       )
     })
@@ -129,7 +130,7 @@ export class DeletionRound {
     if (deletion.to === before)
       this.options.log.info(
         { context: replica.record.name, firstToken: before },
-        'old events deleted for good'
+        'permanently deleted expired events'
       )
     return true
   }

@@ -8,23 +8,25 @@ import type { RetentionOptions } from './retention-options.js'
 
 interface Inquiry {
   readonly revision: number
-  /** Absent while the members are being asked. */
+  /** The ids of the members that may leave. Absent while the query is in progress. */
   answer?: { readonly atMs: number; readonly free: readonly number[] }
 }
 
 const ASK_AGAIN_MS = 1000
-/** Longer than the membership reconciler of a node with very many contexts takes to look again. */
+/** Must exceed the membership reconciler's polling interval, even on a node with very many contexts. */
 const VALID_MS = 30_000
 
-/** Runs on the leader of a context. Keeps a member in its role for as long as it may have the last copy of old events. */
+/** Keeps a member in its role as long as it may hold the last copy of old events. Runs on the context's leader. */
 export class LeaveGuard {
   readonly #inquiries = new WeakMap<object, Inquiry>()
-  /** By store. */
+  /** The result of the last query, by store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
 
   constructor(private readonly options: RetentionOptions) {}
 
-  /** The members that must not leave yet. Never waits: until fresh answers of the members are there, these are all that are to leave. */
+  /**
+   * Returns the departing members that must stay for now. Never blocks: without a recent response from the members, it returns all of them.
+   */
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
     const leaving = leavers(actual, this.options.metadata().membersOf(record))
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
@@ -40,7 +42,7 @@ export class LeaveGuard {
       : leaving
   }
 
-  /** How many old events the members had together at the last inquiry. It grows while they fetch what a leaving member has. */
+  /** Returns the total number of old events on all members at the last query. It increases while they fetch a departing member's events. */
   oldEventsHeld(record: ContextRecord): number {
     const store = this.options.eventStore.find(record)
     return (store && this.#oldEventsHeld.get(store)) ?? 0
@@ -49,13 +51,13 @@ export class LeaveGuard {
   async #inquire(replica: LocalReplica, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: replica.desired.revision }
     this.#inquiries.set(replica.store, inquiry)
-    // Fails when this node loses the leadership, and while an active backup without a replica keeps a new leader from committing.
-    // Only the removal of that backup ends the latter, and its files stay or go to quarantine. Nobody else leaves.
+    // The query fails if this node loses leadership, or if an active backup without a replica keeps a new leader from committing. Only
+    // removing that backup resolves the latter, and its files are retained or quarantined, so it alone may leave.
     const free = await this.#findFree(replica, leaving).catch(() => this.#lostBackups(replica, leaving))
     inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
   }
 
-  /** The active backups whose node has lost its log, or says that it has no such replica any more. */
+  /** Returns the ids of the active backups whose node has lost its log, or reports that it no longer has that replica. */
   async #lostBackups(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
     const lost: number[] = []
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
@@ -67,7 +69,7 @@ export class LeaveGuard {
     return lost
   }
 
-  /** Returns undefined if the call fails. */
+  /** Fetches a node's inventory. Resolves with undefined if the call fails. */
   #queryHolding(node: string, { name, group }: ContextRecord) {
     return this.options.rpc.call(node, ReplicaRpc.holding, { name, group }).catch(() => undefined)
   }
@@ -75,7 +77,7 @@ export class LeaveGuard {
   async #findFree(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
     const { connected } = this.options
     const { members, self } = replica.membership
-    // A new leader may not have applied the last entry that lets primaries drop events.
+    // A new leader may not have applied the latest entry that allows primaries to offload events.
     await replica.store.caughtUp()
     const others = members.filter(
       ({ id, node, role }) => id !== self && storesEvents(role) && connected().includes(node)
@@ -83,7 +85,7 @@ export class LeaveGuard {
     const answers = await Promise.all(others.map(({ node }) => this.#queryHolding(node, replica.record)))
     const holdings = [await replica.holding(), ...answers.flatMap(answer => answer ?? [])]
     this.#oldEventsHeld.set(replica.store, oldEventsIn(holdings))
-    // Such a node goes on under its new id, with all events that it still has.
+    // A node that has lost its log continues under a new id with all the events that it still has.
     const isReplaced = ({ id, node }: Member) =>
       replica.hasLostLog({ id, node }) &&
       replica.desired.members.some(member => member.node === node && storesEvents(member.role)) &&

@@ -13,11 +13,11 @@ import type { ContextRecord, GroupRecord } from '../metadata/records.js'
 import type { Holding } from './needed-members.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** This node's replica of a context, with the configuration of one moment. */
+/** This node's replica of a context, together with a snapshot of its metadata and membership. */
 export class LocalReplica {
   readonly desired: GroupRecord
   readonly state: ContextStore['state']
-  /** These two belong to `state`, even after a transfer has replaced it. */
+  /** The progress objects of `state`. They keep referring to it even after a state transfer has replaced the store's state. */
   readonly retention: RetentionProgress
   readonly transformations: TransformationProgress
 
@@ -33,7 +33,7 @@ export class LocalReplica {
     this.transformations = store.feature(transformationFeature).progress
   }
 
-  /** Undefined unless the context runs here. */
+  /** Returns a view of the local replica, or undefined if the context is not running on this node. */
   static of(options: RetentionOptions, { name, group }: ContextName): LocalReplica | undefined {
     const record = options.metadata().find(name)
     const store = options.eventStore.find({ name, group })
@@ -43,7 +43,7 @@ export class LocalReplica {
       : undefined
   }
 
-  /** False once the desired members, the properties or the whole state have changed. */
+  /** Whether the desired members, the properties and the replica's state object are unchanged since this view was created. */
   get isCurrent(): boolean {
     const now = LocalReplica.of(this.options, this.record)
     return (
@@ -53,7 +53,7 @@ export class LocalReplica {
     )
   }
 
-  /** Undefined: this member is to leave. */
+  /** This member's desired role, or undefined if it is being removed. */
   get desiredRole(): GroupRole | undefined {
     return this.desired.members.find(({ id }) => id === this.membership.self)?.role
   }
@@ -62,24 +62,27 @@ export class LocalReplica {
     return this.desired.members.filter(({ role }) => role === 'SECONDARY')
   }
 
-  /** True if the role is both desired and in force. */
+  /** Returns whether this is both the member's desired role and its actual role. */
   is(role: GroupRole): boolean {
     const { members, self } = this.membership
     return this.desiredRole === role && members.some(member => member.id === self && member.role === role)
   }
 
-  /** True if the member's node has lost its disk or its journal, and has a newer id since. */
+  /** Returns whether the member's node has lost its disk or journal, and has since been assigned a newer id. */
   hasLostLog({ id, node }: Pick<Member, 'id' | 'node'>): boolean {
     return this.options.metadata().nodes.some(({ name, member }) => name === node && member > id)
   }
 
-  /** A node that is behind in `_admin` may still see a SECONDARY or a property that an operator has taken back. */
+  /**
+   * Catches up with `_admin` and returns whether this view is still current. Stale metadata may list a SECONDARY or property that was
+   * removed.
+   */
   async hasNewestConfiguration(): Promise<boolean> {
     await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
     return this.isCurrent
   }
 
-  /** Takes a checkpoint of all that is applied. A start never cuts the segments before it. */
+  /** Checkpoints everything applied so far, and returns the durable range. Startup never truncates segments below a checkpoint. */
   async checkpoint() {
     const { eventStore, sequencer } = this.options
     const { group } = this.record
@@ -87,13 +90,16 @@ export class LocalReplica {
     return eventStore.durableRange(group)
   }
 
-  /** Rejects unless a checkpoint has the events of the segment, or one can be taken. `fullBefore`: they must be in sealed files. */
+  /** Ensures that a checkpoint covers the segment's events, and rejects otherwise. With `fullBefore`, they must also be in sealed files. */
   async makeDurable({ segment, nextToken }: SegmentSummary, end: 'fullBefore' | 'nextToken'): Promise<void> {
     if (this.options.eventStore.durableRange(this.record.group)[end] >= nextToken) return
     if ((await this.checkpoint())[end] < nextToken)
-      throw new Error(`no checkpoint has event segment ${segment} yet: see whether the disk is full`)
+      throw new Error(
+        `event segment ${segment} has not been checkpointed yet. Check whether the disk is full`
+      )
   }
 
+  /** Returns the token ranges that this replica holds durably and intact on its own disk. */
   async holding(): Promise<Holding> {
     const { segments } = this.state
     const { expiredBefore } = this.retention
@@ -121,5 +127,5 @@ export class LocalReplica {
   }
 }
 
-/** The group tells a context from an earlier one of the same name. */
+/** Identifies a context. The group number distinguishes it from an earlier context with the same name. */
 export type ContextName = Pick<ContextRecord, 'name' | 'group'>

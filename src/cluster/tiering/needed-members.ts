@@ -1,30 +1,33 @@
 import type { Member } from '../../consensus/index.js'
 import { storesEvents } from '../metadata/records.js'
 
-/** Tokens from the first number up to, but without, the second. */
+/** A half-open token range: `from` is inclusive and `to` is exclusive. */
 type TokenRange = readonly [from: number, to: number]
 
-/** Which events a member has on its own disk. */
+/** The events that a member holds on its own disk. */
 export interface Holding {
   readonly member: number
-  /** Of the desired members. From its answer on, the member drops nothing because of a SECONDARY of an earlier revision. */
+  /**
+   * The membership revision that the member has seen. After reporting it, the member never offloads to a SECONDARY of an earlier revision.
+   */
   readonly revision: number
   readonly firstToken: number
-  /** No member has offloaded an event from this token on. */
+  /** The offload watermark: no member has offloaded an event at or after this token. */
   readonly expiredBefore: number
-  /** How many transformations the member knows as applied or being applied. It has their changes, in its files or its keys. */
+  /** The number of transformations that the member has applied or is applying. Their changes are in its files or its state store. */
   readonly transformations: number
   readonly ranges: readonly TokenRange[]
 }
 
+/** The desired members of a context, and the events that its actual members hold. */
 export interface ReplicaFacts {
   readonly desired: readonly Member[]
   readonly revision: number
-  /** Of the members that have answered, the leader among them. */
+  /** The inventories of the members that responded, including the leader. */
   readonly holdings: readonly Holding[]
 }
 
-/** The members that are to give up their replica, or the duty to keep all of it. */
+/** Returns the members that are about to lose their replica or their SECONDARY role. */
 export function leavers(actual: readonly Member[], desired: readonly Member[]): Member[] {
   return actual.filter(({ id, role }) => {
     const desiredRole = desired.find(member => member.id === id)?.role
@@ -32,7 +35,7 @@ export function leavers(actual: readonly Member[], desired: readonly Member[]): 
   })
 }
 
-/** The events that primaries may drop, counted once for each member that has them. */
+/** Counts the events that are eligible for offloading, once for each member that holds them. */
 export function oldEventsIn(holdings: readonly Holding[]): number {
   const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
   const ranges = holdings.flatMap(({ ranges }) => ranges)
@@ -40,20 +43,21 @@ export function oldEventsIn(holdings: readonly Holding[]): number {
 }
 
 /**
- * True while the member may have old events that would be lost without it. Events are safe on a SECONDARY that stays, or on all primaries
- * that stay and answer. A silent member is taken to have everything, unless the group needs its removal to confirm appends.
+ * Returns whether a departing member may hold old events that would be lost without it. An event is safe if it is on a remaining SECONDARY,
+ * or on all remaining primaries that responded. An unreachable member is assumed to hold everything, unless the group needs its removal in
+ * order to commit appends.
  */
 export function isNeeded(leaver: Member, { desired, revision, holdings }: ReplicaFacts): boolean {
   const from = Math.max(...holdings.map(({ firstToken }) => firstToken))
   const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
-  // A member that has missed a transformation may need the rewritten files of the leaver.
+  // A member that has missed a transformation may need the departing member's rewritten files.
   const transformations = Math.max(...holdings.map(holding => holding.transformations))
   const staying = (role: string) =>
     holdings.filter(({ member }) => desired.some(other => other.id === member && other.role === role))
   const own = holdings.find(({ member }) => member === leaver.id)
   if (own === undefined && (leaver.role === 'PRIMARY' || leaver.role === 'ACTIVE_BACKUP')) return false
   const primaries = staying('PRIMARY')
-  // A primary that does not know of the change may be about to drop more.
+  // A primary that has not seen the membership change may be about to offload more.
   if (primaries.some(primary => primary.revision !== revision)) return true
   const isSafe = ([start, end]: TokenRange) => {
     const has = (holding: Holding) =>

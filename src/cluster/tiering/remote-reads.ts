@@ -10,8 +10,8 @@ const RETRY_MS = 250
 const READS_MAX = 32
 
 /**
- * Reads offloaded segments from the members that have them, or else from the spare files of any node. A read waits for one of them, so that
- * clients do not notice a restart.
+ * Reads offloaded segments from the members that hold them, falling back to spare files on any node. A read retries until a source is
+ * available, so that clients do not notice a node restart.
  */
 export class RemoteReads {
   readonly stats = { bytes: 0, active: 0, failures: 0 }
@@ -19,7 +19,7 @@ export class RemoteReads {
 
   constructor(private readonly options: RetentionOptions) {}
 
-  /** Fills the target, or rejects with AXONIQ-7000. */
+  /** Fills the target buffer. Rejects with AXONIQ-7000 if no source responds within `myelin.event.secondary-timeout`. */
   async read(context: ContextName, read: OffloadedRead): Promise<void> {
     this.stats.active++
     try {
@@ -33,7 +33,7 @@ export class RemoteReads {
     }
   }
 
-  /** The files that the answering members have of a segment. They differ while a transformation rewrites it: the newest comes first. */
+  /** Returns the reachable members' summaries of a segment, newest version first. They differ while a transformation is rewriting it. */
   async findSummaries(
     { name, group }: ContextName,
     segment: number,
@@ -85,7 +85,8 @@ export class RemoteReads {
           if (members.includes(node)) reasons.set(node, `${node}: ${reasonOf(error)}`)
         }
       }
-      // Not awaited, because it waits for a fetch, which this read may be part of. A new stub ends the read through `signal`.
+      // Not awaited, because the check waits for any running fetch, which may include this read. A new stub aborts the read through
+      // `signal`.
       if (!isStubChecked) void eventStore.integrity.checkStub({ name, group }, summary.segment)
       isStubChecked = true
       await sleep(clock, RETRY_MS)
@@ -94,12 +95,12 @@ export class RemoteReads {
     this.stats.failures++
     throw new ServerError(
       'AXONIQ-7000',
-      `This node has dropped the events ${summary.segment} to ${summary.nextToken - 1} of context ${name}, and no other member gives them (${[...reasons.values()].join('; ') || 'there is none'}). Start a SECONDARY of the context, or see "Retention" in docs/operations.md`,
+      `Events ${summary.segment} to ${summary.nextToken - 1} of context ${name} were offloaded from this node, and no other member can serve them (${[...reasons.values()].join('; ') || 'there are no other members'}). Start a SECONDARY of the context, or see "Retention" in docs/operations.md`,
       { status: GrpcStatus.UNAVAILABLE }
     )
   }
 
-  /** Secondaries first, then backups, which keep everything too, then primaries. */
+  /** Returns the other replicas in order of preference: secondaries, then backups, which also retain all events, then primaries. */
   #candidates(group: number): string[] {
     const { members = [], self } = this.options.consensus.membershipOf(group) ?? {}
     const rank = (role: string) => (role === 'SECONDARY' ? 0 : role === 'PRIMARY' ? 2 : 1)

@@ -16,33 +16,37 @@ interface ReadCall extends ContextName {
 
 interface ConfirmCall extends ContextName {
   readonly summary: SegmentSummary
-  /** Of the desired members, as the caller knows them. */
+  /** The membership revision that the caller has seen. */
   readonly revision: number
 }
 
 interface SummaryCall extends ContextName {
   readonly segment: number
-  /** Absent: only a file that the node really has. Release 0.3.0 ignores it. */
+  /** The end of the requested range. If absent, only an existing file is described. Release 0.3.0 ignores this. */
   readonly nextToken?: number | undefined
-  /** With this, files of at least this version count too if the node has brought them back in a preserved store. */
+  /** If set, files of at least this version in a reused preserved store also qualify. */
   readonly versionMin?: number | undefined
 }
 
+/** The maximum number of bytes in one `ReplicaRpc.read` call. */
 export const READ_BYTES_MAX = 1024 * 1024
 const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 
-/** The methods that query another node's replica of a context. They fail with AXONIQ-7000. */
+/** The RPCs that query another node's replica of a context. They fail with AXONIQ-7000. */
 export const ReplicaRpc = {
-  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, in any files, including spare ones. */
+  /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, whether in its own or in spare files. */
   read: defineRpc<ReadCall, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
   /**
    * Succeeds if the node is a SECONDARY in the same revision, stores the segment's events durably, and has just verified them. The timeout
    * allows for reading a 2 GiB segment from a slow disk.
    */
   confirm: defineRpc<ConfirmCall, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
-  /** Describes the file that the node has for these tokens, or would have if its segments ended there. Null if it lacks the events. */
+  /**
+   * Describes the node's file for these tokens, or the file that it would have with the same segment boundaries. Returns null if it lacks
+   * the events.
+   */
   summary: defineRpc<SummaryCall, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
-  /** Returns null if the context is not running on the node. */
+  /** Returns the replica's inventory, or null if the context is not running on the node. */
   holding: defineRpc<ContextName, Holding | null>('/myelin.Retention/Holding', DATA)
 }
 
@@ -52,7 +56,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
     method(ReplicaRpc.read, async call => {
       const { name, summary, position, length } = call
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
-        throw new Error(`${length} bytes at ${position} cannot be read at once`)
+        throw new Error(`invalid read of ${length} bytes at position ${position}`)
       try {
         const { retention: old, views } = runningReplica(options, call).state.segments
         return await (old.has(summary) ? old : views).read(summary, position, length)
@@ -74,7 +78,7 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
       if (!replica.isCurrent) throw new Error('its role is changing')
     }),
     method(ReplicaRpc.summary, async call => {
-      // The caller may adopt the answer, and nothing would prove it wrong.
+      // The caller may adopt this summary without any way to verify it, so a forked replica must not provide one.
       const isForked = options.consensus.status(call.group)?.fork !== undefined
       const summary = isForked ? undefined : await summaryFor(LocalReplica.of(options, call), call)
       return summary ?? null
@@ -95,26 +99,29 @@ async function summaryFor(
     return new ReturnedSegments(options).describeRewritten([segment, nextToken], versionMin)
   const own = segments.retention.storedBefore(Number.POSITIVE_INFINITY).find(one => one.segment === segment)
   if (nextToken === undefined || own?.nextToken === nextToken) return own
-  // While a transformation is under way, one of the files with these tokens may have its changes, and the next one not.
+  // During a transformation, some of the files with these tokens may already be rewritten while others are not.
   return replica.transformations.eventsLeft > 0 ? undefined : segments.views.describe(segment, nextToken)
 }
 
-/** A context without events opens on a bare mount point too. Mounting the volume would hide what is offloaded to it. */
+/**
+ * Throws if the event volume may be unmounted. An empty context opens even on a bare mount point, and mounting the volume would hide the
+ * offloaded events.
+ */
 async function requireVolume({ metadata, eventStore }: RetentionOptions): Promise<void> {
   for (const name of eventStore.refused.keys()) {
     const record = metadata().find(name)
     if (record !== undefined && (await eventStore.lacksDirectory(record)))
-      throw new Error(`it lacks the directory of context ${name}, so its volume may not be mounted`)
+      throw new Error(`the directory of context ${name} is missing there, so its volume may not be mounted`)
   }
 }
 
 function runningReplica(options: RetentionOptions, context: ContextName): LocalReplica {
   const replica = LocalReplica.of(options, context)
-  if (replica === undefined) throw new Error('the context does not run there')
+  if (replica === undefined) throw new Error('the context is not running there')
   return replica
 }
 
-/** Reads the events of the segment from this node's disk, whichever files hold them. Starts a repair if one is corrupt. */
+/** Verifies the segment's events on this node's disk, whichever files hold them. Starts a repair if it finds corruption. */
 async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): Promise<void> {
   const { retention: old, views, integrity } = state.segments
   try {

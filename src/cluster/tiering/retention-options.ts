@@ -5,7 +5,7 @@ import type { RpcClient } from '../../peers/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 
 export interface RetentionOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
   readonly eventStore: EventStore
@@ -15,8 +15,8 @@ export interface RetentionOptions {
   readonly connected: () => readonly string[]
   readonly clock: Clock
   readonly log: Logger
-  /** axoniq.axonserver.event.retention-time, for contexts with a SECONDARY and without a time of their own. Absent: for ever. */
+  /** The default retention time of contexts that have a SECONDARY (`axoniq.axonserver.event.retention-time`). Unlimited if absent. */
   readonly retentionMs?: number
-  /** myelin.event.secondary-timeout */
+  /** How long a read of offloaded events waits for a source (`myelin.event.secondary-timeout`). */
   readonly secondaryTimeoutMs?: number
 }

@@ -6,21 +6,24 @@ import type { LocalReplica } from './local-replica.js'
 import { ReplicaRpc } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 
-/** A round offloads or fetches at most this many segments, so that other contexts get their turn. */
+/** Limits the segments offloaded or fetched per round, so that one context cannot starve the others. */
 const SEGMENTS_MAX = 64
 
-/** Brings the files of one context closer to what its properties and roles say. Stores no tasks, so a round may end at any point. */
+/**
+ * One round of reconciling a context's segment files with its retention policy and roles. It persists no tasks, so it can stop at any
+ * point.
+ */
 export class RetentionRound {
   constructor(
     private readonly options: RetentionOptions,
     private readonly replica: LocalReplica
   ) {}
 
-  /** Rejects with what holds it up, as a text for operators. */
+  /** Runs the round. If it is blocked, rejects with an explanation for operators. */
   async run({ keptMs, deletes }: RetentionPolicy): Promise<void> {
     const { replica } = this
     const { clock, consensus } = this.options
-    // One clock is enough here: a wrong one only moves events to the secondaries at the wrong time.
+    // The local clock is sufficient here: if it is wrong, events are merely offloaded too early or too late.
     const oldBefore =
       Number.isFinite(keptMs) && !deletes ? await this.#old.endOfSegmentsSealedBy(clock.now() - keptMs) : 0
     if (oldBefore > 0 && consensus.status(replica.record.group)?.role === 'leader')
@@ -29,28 +32,34 @@ export class RetentionRound {
       await this.#old.removeBefore((await replica.checkpoint()).firstToken)
     if (replica.desiredRole === undefined) return
     const [cut] = this.#old.offloaded.filter(({ segment }) => segment < replica.state.segments.firstToken)
-    // Its failure must not keep the other segments from being fetched, and a fetch may still succeed for this one.
+    // A failure here must not block fetching the other segments, and the fetch below may still succeed for this one.
     const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
     if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
     else if (replica.is('PRIMARY')) await this.#offload(Math.min(oldBefore, replica.retention.expiredBefore))
     if (cut !== undefined && this.#old.isOffloaded(cut.segment))
       throw new Error(
-        `The remaining events of the partly deleted segment ${cut.segment} cannot be fetched: ${failure}`
+        `Failed to fetch the remaining events of the partially deleted segment ${cut.segment}: ${failure}`
       )
   }
 
-  /** A member with other boundaries removes the deleted events of a segment, and then cannot serve its file any more. */
+  /**
+   * Fetches the rest of a partially deleted segment. A member with different segment boundaries removes the deleted events, and then cannot
+   * serve the original file.
+   */
   async #restore(summary: SegmentSummary): Promise<void> {
-    if (this.#old.isHeld) throw new Error('a backup or a transfer is copying the files of this node')
+    if (this.#old.isHeld) throw new Error("a backup or a state transfer is copying this node's files")
     await this.options.eventStore.integrity.restoreStub(this.replica.record, summary.segment)
-    this.#log(summary, 'the remaining events of a partly deleted segment were fetched')
+    this.#log(summary, 'fetched the remaining events of a partially deleted segment')
   }
 
   get #old() {
     return this.replica.state.segments.retention
   }
 
-  /** A node that was removed and added again does not count: it begins empty, and only after its earlier member has left. */
+  /**
+   * Whether the context has a usable SECONDARY. One that was removed and added again does not count until its old member has left, and then
+   * starts empty.
+   */
   get #hasSecondary(): boolean {
     const { secondaries, membership } = this.replica
     return secondaries.some(
@@ -68,7 +77,8 @@ export class RetentionRound {
 
   async #offload(token: number): Promise<void> {
     const { replica } = this
-    // A SECONDARY with other boundaries may have removed the deleted events of a segment, and could not serve it.
+    // Skip partially deleted segments: a SECONDARY with different boundaries may have removed the deleted events, and could not serve the
+    // file.
     const whole = this.#old
       .storedBefore(token)
       .filter(({ segment }) => segment >= replica.state.segments.firstToken)
@@ -82,7 +92,7 @@ export class RetentionRound {
         !(await this.#old.offload(summary, evidence, () => replica.isCurrent))
       )
         return
-      this.#log(summary, 'old events dropped: they are read from a SECONDARY')
+      this.#log(summary, 'offloaded a segment to a SECONDARY')
     }
   }
 
@@ -99,25 +109,25 @@ export class RetentionRound {
       return node
     } catch (cause) {
       throw new Error(
-        `Old events from ${summary.segment} on are kept until the SECONDARY ${node} confirms them: ${reasonOf(cause)}`,
+        `Events from token ${summary.segment} onward cannot be offloaded until SECONDARY ${node} confirms that it has them: ${reasonOf(cause)}`,
         { cause }
       )
     }
   }
 
-  /** The newest come first. If the oldest are lost everywhere, the others are still saved. */
+  /** Fetches offloaded segments back, newest first, so that the others are still recovered if the oldest are lost everywhere. */
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.replica.store.options
     await this.#takeBack()
     for (const summary of this.#old.offloaded.reverse().slice(0, SEGMENTS_MAX)) {
       if (!this.replica.isCurrent) return
-      // Twice the minimum stays free, so that old events do not take the space that appends need.
+      // Leave twice the minimum free, so that old events do not consume the space needed for appends.
       if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
         throw new Error(
-          `The disk of ${directory} has no room for the old events that this node has to fetch: free some space, or add a SECONDARY with more`
+          `The disk of ${directory} does not have enough free space for the offloaded events that this node must fetch. Free up space, or add a SECONDARY with more capacity`
         )
       await this.#old.fetch(summary)
-      this.#log(summary, 'old events fetched')
+      this.#log(summary, 'fetched an offloaded segment')
     }
   }
 
@@ -130,11 +140,14 @@ export class RetentionRound {
       try {
         await this.#old.restoreFrom(summary, path)
         dropped.delete(segment)
-        this.#log(summary, 'old events taken back from a file on this node')
+        this.#log(summary, 'restored an offloaded segment from a local file')
       } catch (error) {
-        // It may be a stub itself, or still being copied.
+        // The file may itself be a stub, or may still be being copied.
         if (!(error instanceof StorageCorruptionError)) throw error
-        this.options.log.debug({ reason: error.message }, 'a file is not the dropped segment of its name')
+        this.options.log.debug(
+          { reason: error.message },
+          'a local file does not match the offloaded segment with the same name'
+        )
       }
     }
   }

@@ -12,44 +12,44 @@ import { replicaMethods } from './replica-calls.js'
 import type { RetentionOptions } from './retention-options.js'
 import { RetentionRound } from './retention-round.js'
 
-/** Retention of one context on this node. */
+/** The retention status of one context on this node. */
 export interface RetentionStatus {
   readonly context: string
-  /** Earlier events are deleted. */
+  /** The token of the oldest event that has not been deleted. */
   readonly firstToken: number
-  /** Segments that this node reads from other members. */
+  /** The number of segments that this node reads from other members. */
   readonly offloadedSegments: number
   readonly offloadedBytes: number
-  /** Tombstones that deletions have written. */
+  /** The number of tombstones written for deleted events. */
   readonly tombstones: number
   readonly problem: string | undefined
 }
 
 interface Progress {
-  /** Monotonic. Infinite while a round is running. */
+  /** When the next round is due, on the monotonic clock. Infinity while a round is running. */
   dueMs: number
-  /** Rounds that have failed in a row. */
+  /** The number of consecutive failed rounds. */
   failures: number
   problem?: string | undefined
   /** Why deletion by age is suspended. */
   suspension?: string | undefined
-  /** The retention time after which events are deleted, and since when this node has seen it (monotonic). */
+  /** The retention time used for deletion, and when this node first saw it on the monotonic clock. */
   deletion?: { readonly keptMs: number; readonly sinceMs: number } | undefined
 }
 
 const POLL_MS = 1000
 const ROUNDS_MAX = 4
 const RETRY_MS_MAX = 10_000
-/** Single failures are normal: a SECONDARY is a moment behind, or the leader changes. */
+/** Occasional failures are normal, for example when a SECONDARY lags briefly or the leader changes. */
 const FAILURES_TO_REPORT = 3
 
-/** Retention on one node: runs the rounds of its contexts, and connects their stores with the replicas on other nodes. */
+/** Runs tiered storage and deletion by age for all contexts on this node, and connects their stores to the replicas on other nodes. */
 export class Retention {
   readonly reads: RemoteReads
   readonly guard: LeaveGuard
   readonly methods: readonly GrpcMethod[]
   readonly #clusterClock: ClusterClock
-  /** By store. */
+  /** The progress of each context, by store. */
   readonly #progress = new WeakMap<object, Progress>()
   readonly #timer: Timer
   #waiting: LocalReplica[] = []
@@ -69,17 +69,15 @@ export class Retention {
     )
   }
 
-  /** The contexts whose rounds keep failing. A suspended deletion has a finding of its own. */
+  /** The contexts whose rounds keep failing. Suspended deletion is excluded, because it has its own health finding. */
   get failures(): FailingChange[] {
     return this.#replicas().flatMap(replica => {
       const { problem, suspension } = this.#progressOf(replica)
-      // A new SECONDARY confirms nothing before it has its replica. If that does not advance, the change of members is reported.
+      // A new SECONDARY cannot confirm segments until it has caught up. If that stalls, it is reported as a stuck membership change.
       const awaitsMember =
         replica.desiredRole === 'PRIMARY' && replica.record.settled < replica.desired.revision
       if (problem === undefined || suspension !== undefined || awaitsMember) return []
-      return [
-        { context: replica.record.name, work: 'retention', reason: problem, remedy: 'Remove the cause' }
-      ]
+      return [{ context: replica.record.name, work: 'retention', reason: problem, remedy: 'Fix the cause' }]
     })
   }
 
@@ -88,7 +86,7 @@ export class Retention {
     this.#waiting = []
   }
 
-  /** The contexts that have or had a full segment, or are to delete old events. */
+  /** Returns the status of the contexts that have ever sealed a segment, or are configured to delete expired events. */
   status(): RetentionStatus[] {
     return this.#replicas().map(replica => {
       const { firstToken, retention: old } = replica.state.segments
@@ -106,7 +104,7 @@ export class Retention {
     })
   }
 
-  /** What this node reports to the others, for the groups where there is something to report. */
+  /** Returns the retention state to send to peers, by group. Groups with nothing to report are omitted. */
   reports(): Map<number, RetentionReport> {
     const reports = new Map<number, RetentionReport>()
     for (const replica of this.#replicas()) {
@@ -124,7 +122,7 @@ export class Retention {
   #missingSecondaries({ secondaries, desiredRole }: LocalReplica): string | undefined {
     if (desiredRole !== 'PRIMARY' || secondaries.length === 0) return undefined
     if (secondaries.some(({ node }) => this.options.connected().includes(node))) return undefined
-    return `No SECONDARY is connected, so reads of old events may fail: start ${secondaries.map(({ node }) => node).join(' or ')}`
+    return `No SECONDARY is connected, so reads of offloaded events may fail. Start ${secondaries.map(({ node }) => node).join(' or ')}`
   }
 
   #replicas(): LocalReplica[] {
@@ -160,7 +158,7 @@ export class Retention {
     else if (progress.deletion?.keptMs !== policy.keptMs)
       progress.deletion = { keptMs: policy.keptMs, sinceMs: nowMs }
     const policyAgeMs = nowMs - (progress.deletion?.sinceMs ?? nowMs)
-    // Neither holds up the other: files are removed and fetched while deletion is suspended.
+    // The two rounds fail independently, so files are still removed and fetched while deletion is suspended.
     const errors: unknown[] = []
     const failed = (error: unknown) => void errors.push(error)
     await new DeletionRound(this.options, { replica, policy, policyAgeMs, clusterClock: this.#clusterClock })
@@ -172,7 +170,7 @@ export class Retention {
     progress.dueMs = clock.monotonicMs() + Math.min((progress.failures - 1) * POLL_MS, RETRY_MS_MAX)
   }
 
-  /** `error`: undefined when the round has succeeded. */
+  /** Records and logs a change in a context's retention problem. `error` is undefined if the round succeeded. */
   #report(replica: LocalReplica, error: unknown): void {
     const { log } = this.options
     const progress = this.#progressOf(replica)
@@ -181,10 +179,9 @@ export class Retention {
     const context = replica.record.name
     const suspension = error instanceof DeletionSuspendedError ? error.reason : undefined
     if (suspension !== undefined) log.warn({ context, reason: suspension }, 'deletion by age is suspended')
-    else if (progress.suspension !== undefined)
-      log.info({ context }, 'deletion by age is no longer suspended')
+    else if (progress.suspension !== undefined) log.info({ context }, 'deletion by age has resumed')
     if (suspension === undefined && problem !== undefined)
-      log.warn({ context, reason: problem }, 'retention waits, and tries again')
+      log.warn({ context, reason: problem }, 'retention is blocked; retrying')
     progress.problem = problem
     progress.suspension = suspension
   }

@@ -18,15 +18,19 @@ import { ADMIN_CONTEXT, checkName } from '../names.js'
 import type { NodeAddress, NodeAndRole } from '../records.js'
 import { TemplateValue } from './template-value.js'
 
+/** The validated contents of `cluster-template.yml`. */
 export interface ReadTemplate {
-  /** The node that begins the cluster. */
+  /** The address of the node that bootstraps the cluster. */
   readonly first: PeerAddress
   readonly template: ClusterTemplate
 }
 
 const INTERNAL_PORT = 8224
 
-/** Reads `cluster-template.yml` for the node `own`. Undefined: the text has no template. Throws at the first mistake, with line and key. */
+/**
+ * Parses `cluster-template.yml` for the node `own`. Returns undefined if the text contains no template. Throws on the first error, naming
+ * its line and key.
+ */
 export async function readTemplate(
   file: string,
   text: string,
@@ -34,7 +38,7 @@ export async function readTemplate(
 ): Promise<ReadTemplate | undefined> {
   const root = (await TemplateValue.parse(file, text)).find('axoniq.axonserver.cluster-template')
   if (root === undefined) return undefined
-  // Versions of Axon Server have spelt the list of groups in three ways.
+  // Different versions of Axon Server spell this key in three different ways.
   const {
     first: firstValue,
     applications,
@@ -53,14 +57,16 @@ export async function readTemplate(
   const admins = groups.find(({ name }) => name === ADMIN_CONTEXT)?.roles
   const isFirst = isSameHost(first.host, own.internalHost) && first.port === own.internalPort
   if (isFirst && admins?.every(({ node, role }) => node !== own.name || role !== 'PRIMARY'))
-    throw firstValue.mistake(`this is the node ${own.name}, which must be a PRIMARY of ${ADMIN_CONTEXT}`)
+    throw firstValue.mistake(
+      `this address belongs to node ${own.name}, which must be a PRIMARY of ${ADMIN_CONTEXT}`
+    )
   const access = await readAccess(applications, users, [ADMIN_CONTEXT, ...contexts.map(({ name }) => name)])
   return { first, template: { groups, contexts, access } }
 }
 
 function readFirst(value: TemplateValue, own: NodeAddress): PeerAddress {
   const address = parseAddress(value.text())
-  if (address === undefined) throw value.mistake('it must be host or host:port')
+  if (address === undefined) throw value.mistake('expected host or host:port')
   const first = { port: INTERNAL_PORT, ...address }
   const isOwnName = first.host === own.name && (address.port ?? own.internalPort) === own.internalPort
   return isOwnName ? { host: own.internalHost, port: own.internalPort } : first
@@ -79,12 +85,12 @@ function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'acc
       const context = value.fields('name', 'metaData', 'dcbContext')
       const name = newName(context.name, contexts)
       if (isAdmin && name === ADMIN_CONTEXT) continue
-      if (isAdmin) throw context.name.mistake(`${ADMIN_CONTEXT} cannot have other contexts`)
+      if (isAdmin) throw context.name.mistake(`${ADMIN_CONTEXT} cannot contain other contexts`)
       context.name.check(() => checkName(name))
       const metaData = readMap(context.metaData)
       context.metaData.check(() => checkProperties(metaData))
       const dcb = context.dcbContext.text('false')
-      if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.mistake('it must be true or false')
+      if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.mistake('expected true or false')
       contexts.push({
         name,
         replicationGroup,
@@ -100,15 +106,17 @@ function readRoles(list: TemplateValue, isAdmin: boolean): NodeAndRole[] {
   const roles: NodeAndRole[] = []
   for (const item of list.items()) {
     const { node, role } = item.fields('node', 'role')
-    if (roles.some(other => other.node === node.text())) throw node.mistake(`${node.text()} is named twice`)
-    if (isAdmin && role.text() === 'MESSAGING_ONLY') throw role.mistake(`${ADMIN_CONTEXT} has no messages`)
+    if (roles.some(other => other.node === node.text())) throw node.mistake(`${node.text()} is listed twice`)
+    if (isAdmin && role.text() === 'MESSAGING_ONLY')
+      throw role.mistake(`${ADMIN_CONTEXT} cannot have MESSAGING_ONLY members`)
     roles.push({ node: node.text(), role: role.check(() => checkRole(role.text())) })
   }
-  if (!roles.some(({ role }) => role === 'PRIMARY')) throw list.mistake('a replication group needs a PRIMARY')
+  if (!roles.some(({ role }) => role === 'PRIMARY'))
+    throw list.mistake('a replication group needs at least one PRIMARY')
   return roles
 }
 
-/** An application without a token gets one that nobody knows, until it is renewed. */
+/** Reads the applications and users. An application without a token gets a random one, and is unusable until the token is renewed. */
 async function readAccess(
   applications: TemplateValue,
   users: TemplateValue,
@@ -152,10 +160,10 @@ async function readAccess(
   return access
 }
 
-/** Empty if absent. A placeholder, as properties may have it, would become a secret that anybody can guess. */
+/** Reads a token or password, or '' if absent. Rejects a `${...}` placeholder, which would otherwise become an easily guessed secret. */
 function readSecret(value: TemplateValue): string {
   const secret = value.text('')
-  if (/^\$\{.+\}$/.test(secret)) throw value.mistake('placeholders are not replaced in a template')
+  if (/^\$\{.+\}$/.test(secret)) throw value.mistake('placeholders are not supported in a template')
   return secret
 }
 
@@ -175,6 +183,7 @@ function readMap(map: TemplateValue): Record<string, string> {
 }
 
 function newName(value: TemplateValue, earlier: readonly { readonly name: string }[]): string {
-  if (earlier.some(({ name }) => name === value.text())) throw value.mistake(`${value.text()} is named twice`)
+  if (earlier.some(({ name }) => name === value.text()))
+    throw value.mistake(`${value.text()} is listed twice`)
   return value.text()
 }

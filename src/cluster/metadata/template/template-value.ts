@@ -8,7 +8,7 @@ interface Source {
   readonly lines: Yaml.LineCounter
 }
 
-/** A value in a YAML file, which may be absent. It knows its line and key, so that every mistake can name them. */
+/** A possibly absent value in a YAML file. It tracks its line and key for error messages. */
 export class TemplateValue {
   readonly #node: unknown
 
@@ -18,13 +18,15 @@ export class TemplateValue {
     private readonly position: { readonly key: string; readonly offset: number }
   ) {
     this.#node = source.yaml.isAlias(node) ? node.resolve(source.document) : node
-    if (node !== undefined && this.#node === undefined) throw this.mistake('its alias has no anchor')
+    if (node !== undefined && this.#node === undefined)
+      throw this.mistake('the alias does not refer to an anchor')
   }
 
+  /** Parses a YAML document and returns its root value. Throws on a syntax error. */
   static async parse(file: string, text: string): Promise<TemplateValue> {
     const { default: yaml } = await import('yaml')
     const lines = new yaml.LineCounter()
-    // Pretty errors quote the line, which may hold a password.
+    // Pretty errors quote the source line, which may contain a password.
     const document = yaml.parseDocument(text, { lineCounter: lines, prettyErrors: false })
     const [error] = document.errors
     const root = new TemplateValue({ file, yaml, document, lines }, document.contents, {
@@ -40,38 +42,40 @@ export class TemplateValue {
     return node === undefined || node === null || (this.source.yaml.isScalar(node) && node.value === null)
   }
 
-  /** As it is written: `007` is no number. Without a fallback, the value is required. */
+  /** Returns a scalar exactly as written, so `007` stays `007`. Throws if the value is absent and there is no fallback. */
   text(fallback?: string): string {
     if (this.isAbsent && fallback !== undefined) return fallback
-    if (this.isAbsent) throw this.mistake('it is missing')
-    if (!this.source.yaml.isScalar(this.#node)) throw this.mistake('it must be a single value')
+    if (this.isAbsent) throw this.mistake('a value is required')
+    if (!this.source.yaml.isScalar(this.#node)) throw this.mistake('expected a single value')
     return this.#node.source ?? String(this.#node.value)
   }
 
+  /** Returns the items of a list, or none if the value is absent. */
   items(): TemplateValue[] {
     if (this.isAbsent) return []
-    if (!this.source.yaml.isSeq(this.#node)) throw this.mistake('it must be a list')
+    if (!this.source.yaml.isSeq(this.#node)) throw this.mistake('expected a list')
     return this.#node.items.map((item, i) => this.#child(`[${i}]`, item, item))
   }
 
+  /** Returns the entries of a mapping, or none if the value is absent. */
   entries(): [key: string, value: TemplateValue][] {
     if (this.isAbsent) return []
-    if (!this.source.yaml.isMap(this.#node)) throw this.mistake('it must have keys and values')
+    if (!this.source.yaml.isMap(this.#node)) throw this.mistake('expected a mapping of keys to values')
     return this.#node.items.map(({ key, value }) => [String(key), this.#child(`.${key}`, value, key)])
   }
 
-  /** The values of these keys; any other key is a mistake. As in properties, case and dashes do not count. */
+  /** Returns the values of these keys, and throws if there is any other key. As in properties, keys ignore case and dashes. */
   fields<Key extends string>(...keys: Key[]): Record<Key, TemplateValue> {
     const fields = new Map(keys.map(key => [key, this.#child(`.${key}`, undefined, undefined)]))
     for (const [written, value] of this.entries()) {
       const key = keys.find(known => relaxed(known) === relaxed(written))
-      if (key === undefined) throw value.mistake(`the key is none of ${keys.join(', ')}`)
+      if (key === undefined) throw value.mistake(`unknown key; expected one of ${keys.join(', ')}`)
       fields.set(key, value)
     }
     return Object.fromEntries(fields) as Record<Key, TemplateValue>
   }
 
-  /** The value below a dotted path, whose parts may be nested or written in one key. */
+  /** Returns the value at a dotted path. The path's segments may be written as nested keys or joined in one key. */
   find(path: string): TemplateValue | undefined {
     for (const [written, value] of this.entries()) {
       const [desired, key] = [relaxed(path), relaxed(written)]
@@ -82,7 +86,7 @@ export class TemplateValue {
     return undefined
   }
 
-  /** Runs a rule, and reports its error as a mistake in this value. */
+  /** Runs a validation function, and rethrows its error with this value's line and key. */
   check<T>(rule: () => T): T {
     try {
       return rule()
@@ -91,12 +95,13 @@ export class TemplateValue {
     }
   }
 
+  /** Creates an error that names the file, line and key of this value. */
   mistake(what: string): Error {
     const { file, lines } = this.source
     const { key, offset } = this.position
     const where = `line ${lines.linePos(offset).line}${key && `, ${key.slice(1)}`}`
     return new TemplateMistake(
-      `${file}, ${where}: ${what}. Nothing was changed: correct the template, and start again`
+      `${file}, ${where}: ${what}. Nothing was changed: correct the template and restart the node`
     )
   }
 

@@ -14,7 +14,7 @@ import { askLeader, type LeaderHistoryOptions, relationTo } from '../leader-hist
 
 export interface ReturningStoresOptions extends LeaderHistoryOptions {
   readonly eventStore: EventStore
-  /** Lets `isReady` be asked again for the contexts that are missing. */
+  /** Triggers a reconciliation, which calls `isReady` again for the missing contexts. */
   readonly reconcile: () => void
   readonly clock: Clock
   readonly log: Logger
@@ -22,23 +22,23 @@ export interface ReturningStoresOptions extends LeaderHistoryOptions {
 
 interface Check {
   readonly directory: string | undefined
-  /** Set when the files were read. */
+  /** Set once the event files have been verified. */
   verified?: StoreEnd
   state: 'due' | 'running' | 'fits' | 'refused'
   report: HeldStore
-  /** Monotonic. Set after a failed repair. */
+  /** When to retry a failed repair, on the monotonic clock. */
   retryAtMs?: number
 }
 
 class RepairError extends Error {}
 
 const POLL_MS = 1000
-/** Each attempt reads all files. */
+/** Long, because each attempt reads all files. */
 const REPAIR_RETRY_MS = 15_000
 
 /**
- * Holds the creation of a context on this node back until its preserved store has proved that it fits. The files are read in the
- * background, because that may take minutes. Corrupt event files are repaired; otherwise, a store that does not fit is never changed.
+ * Delays the creation of a local replica until its preserved store is verified to match the context. The files are read in the background,
+ * because that can take minutes. Corrupt event files are repaired; apart from that, a store that does not match is never modified.
  */
 export class ReturningStores {
   readonly #checks = new Map<number, Check>()
@@ -48,21 +48,24 @@ export class ReturningStores {
     this.#timer = options.clock.every(POLL_MS, () => this.#checks.size > 0 && options.reconcile())
   }
 
+  /** The stores that are being verified or have been rejected. */
   get held(): HeldStore[] {
     return [...this.#checks.values()].map(({ report }) => report)
   }
 
-  /** Forgets the checks of all other contexts. */
+  /** Discards the checks of all contexts except these. */
   keepOnly(missing: readonly ContextRecord[]): void {
     for (const group of this.#checks.keys())
       if (!missing.some(record => record.group === group)) this.#checks.delete(group)
   }
 
-  /** True: the context must be created now. It has no preserved store here, or that has just been put in place. */
+  /**
+   * Returns true if the replica must be created now, because it has no preserved store on this node or its store has just been installed.
+   */
   async isReady(record: ContextRecord & ContextDefinition, member: Member): Promise<boolean> {
     const { preserved, checkpointer } = this.options.eventStore
     const { name, group, firstStore } = record
-    // The store was put in place, and opening it has failed.
+    // The store is already installed, but opening it failed.
     if (checkpointer.newest(group) !== undefined) return true
     const isFounder = record.membership?.members.length !== 0
     if (isFounder && firstStore === undefined) return true
@@ -75,13 +78,13 @@ export class ReturningStores {
       if (isDue) void this.#run(check, record)
       if (check.state !== 'fits') return false
       await (isFounder ? this.#beginWith(directory!, record, member) : preserved.offer(directory!, record))
-      this.options.log.info({ context: name, directory }, 'the preserved event store is taken up')
+      this.options.log.info({ context: name, directory }, 'reusing the preserved event store')
     }
     this.#checks.delete(group)
     return true
   }
 
-  /** Call this when the replica of a context has been created. */
+  /** Starts a scrub if the newly created replica was initialised from a preserved store. */
   created({ name, firstStore, founders }: ContextRecord, member: Member): void {
     if (firstStore !== undefined && founders?.[0]?.id === member.id)
       void this.options.eventStore.integrity.scrubber.scrubNow(name)
@@ -126,7 +129,7 @@ export class ReturningStores {
     }
   }
 
-  /** Why the store cannot be taken up; undefined: it fits. */
+  /** Returns why the store cannot be reused, or undefined if it can. */
   async #misfit(check: Check, record: ContextRecord): Promise<string | undefined> {
     const { eventStore } = this.options
     const { directory, report } = check
@@ -135,18 +138,18 @@ export class ReturningStores {
       directory === undefined ||
       (report.isFirst && (await eventStore.preserved.manifest(directory)).contextId !== firstStore)
     )
-      return 'The directory with which the context was created is gone'
+      return 'The directory from which the context was created no longer exists'
     if (check.verified === undefined) await eventStore.preserved.verifyState(directory)
-    // The founder's event files are scrubbed once it runs: a running replica serves its intact events, and has all means to repair the others.
+    // The initial member's event files are scrubbed once it is running. It can then serve its intact events and use every repair source.
     if (report.isFirst) return undefined
     check.verified ??= await this.#verifyOrRepair(directory, record)
     const { token, last } = check.verified
     const answer = await askLeader(record, token, this.options)
     return {
       contained: undefined,
-      longer: `${directory} is longer than the leader's store: it has ${token + 1} events, and the leader ${answer.nextToken}`,
-      unknown: `${directory} cannot be compared, because retention has removed its last event, with token ${token}`,
-      different: `${directory} differs from the leader's store, which has another event with token ${token}`
+      longer: `${directory} is ahead of the leader's store: it has ${token + 1} events, but the leader has ${answer.nextToken}`,
+      unknown: `${directory} cannot be compared with the leader's store, because retention has removed its last event (token ${token})`,
+      different: `${directory} differs from the leader's store, which has a different event at token ${token}`
     }[relationTo(answer, token, last)]
   }
 
@@ -159,26 +162,29 @@ export class ReturningStores {
       const sources = await integrity.sourcesOf(record)
       await preserved.repair(directory, sources.records).catch((cause: unknown) => {
         const reason = [reasonOf(cause), ...sources.unavailable()].join('; ')
-        throw new RepairError(`${directory} is corrupt, and cannot be repaired yet: ${reason}`)
+        throw new RepairError(`${directory} is corrupt and cannot be repaired yet: ${reason}`)
       })
-      this.options.log.info({ context: record.name, directory }, 'a preserved event store is repaired')
+      this.options.log.info({ context: record.name, directory }, 'repaired a preserved event store')
       return preserved.verifyEvents(directory)
     }
   }
 
   #refuse(check: Check, { name }: ContextRecord, reason: string): void {
     const remedy = check.report.isFirst
-      ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage, and create the context again: it then begins with the store of another node`
-      : `Move ${check.directory} out of the event storage, and keep it. The node then fetches all events from the leader`
+      ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage, and create the context again. It will then start from another node's store`
+      : `Move ${check.directory} out of the event storage, but do not delete it. The node will then fetch all events from the leader`
     check.state = 'refused'
     check.report = { ...check.report, reason, remedy }
     this.options.log.error(
       { context: name, reason, remedy },
-      'the preserved event store is refused, and was not changed'
+      'rejected the preserved event store; its files are unchanged'
     )
   }
 
-  /** The log goes on with its index and term, because the event files contain them. Entry 1 is left out, so that new members get a state. */
+  /**
+   * Initialises the context from a store. The log resumes at the store's index and term, because the event files refer to them. It never
+   * includes entry 1, so new members always receive a state transfer.
+   */
   async #beginWith(directory: string, record: ContextRecord, member: Member): Promise<void> {
     const { preserved } = this.options.eventStore
     const { position } = await preserved.manifest(directory)

@@ -11,14 +11,17 @@ import type { HistoryAnswer, HistoryCall, StoreAnswer, StoreCall } from '../../r
 export interface StoreAnswersOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
-  /** This node knows that the context with this id was deleted, and has carried that out. */
+  /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
   readonly hasPreserved: (contextId: number) => boolean
 }
 
-/** What this node tells about its stores when a preserved one is to be taken up. */
+/** Responds to peers' queries about this node's stores, which they use to decide whether a preserved store can be reused. */
 export class StoreAnswers {
   constructor(private readonly options: StoreAnswersOptions) {}
 
+  /**
+   * Describes this node's preserved or restored store with this name, if any. Rejects with AXONIQ-2107 while the deletion is in progress.
+   */
   async store({ name, contextId }: StoreCall): Promise<StoreAnswer> {
     const { eventStore, hasPreserved } = this.options
     const isFromBackup = contextId === FROM_BACKUP
@@ -33,10 +36,11 @@ export class StoreAnswers {
       return { store: { contextId, dcb, logEnd } }
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
-      throw new ServerError('AXONIQ-9000', `${error.message}: move ${directory} away`)
+      throw new ServerError('AXONIQ-9000', `${error.message}. Move ${directory} out of the event storage`)
     }
   }
 
+  /** Returns the replica's next token, and the stamp of the transaction that contains `token` if it has that event. */
   async history({ name, group, token }: HistoryCall): Promise<HistoryAnswer> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)

@@ -7,7 +7,7 @@ import type { PreservedContext } from '../../metadata/records.js'
 import type { StoreAnswer, StoreCall, StoreFacts } from '../../rpc/protocol.js'
 
 export interface StoreSurveyOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
   readonly ask: (node: string, call: StoreCall) => Promise<StoreAnswer>
@@ -17,15 +17,18 @@ export interface StoreSurveyOptions {
 
 type Stores = ReadonlyMap<string, StoreFacts | undefined>
 
-/** Longest wait for nodes that still carry out the deletion. */
+/** How long to wait for nodes that are still deleting the previous context. */
 const WAIT_MS_MAX = 10_000
 const RETRY_MS = 100
 
-/** Finds the store with which a new context begins: one that was restored on a connected node, or else the newest preserved one. */
+/** Selects the store from which a new context is initialised: one restored on a connected node, or else the newest preserved one. */
 export class StoreSurvey {
   constructor(private readonly options: StoreSurveyOptions) {}
 
-  /** The fields for the change `createContext`; none for an ordinary context. Throws if confirmed events might be left behind. */
+  /**
+   * Returns the store-related fields of a `createContext` change, which are empty for an ordinary context. Rejects with AXONIQ-2107 if
+   * acknowledged events may be on an unreachable node.
+   */
   async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: FirstStore }> {
     const { metadata } = this.options
     const before = metadata()
@@ -40,18 +43,21 @@ export class StoreSurvey {
       .filter(([, store]) => store && newerFirst(store, newest) === 0)
       .map(([one]) => one)
       .sort()
-    // A manifest may wrongly say "classic", so the metadata decides too. That includes the store of an earlier context of this name,
-    // which is still the newest if its successor was deleted before it opened.
+    // A manifest may wrongly say "classic", so consult the metadata too. This also applies to the store of an earlier context with this
+    // name, which is still the newest if its successor was deleted before it opened.
     const wasDcb = newest.dcb || (newest.contextId !== FROM_BACKUP && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
         'AXONIQ-2311',
-        `The event store of ${name} on ${nodes.join(', ')} is that of a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or under another name`
+        `The event store of ${name} on ${nodes.join(', ')} belongs to a ${wasDcb ? 'DCB' : 'classic'} context. Nothing was changed: create the context ${wasDcb ? 'with' : 'without'} --dcb, or use a different name`
       )
     return { ...follows, firstStore: { nodes, contextId: newest.contextId } }
   }
 
-  /** At most one store. By sending the command to a node, the operator chooses its store; any other must be the only candidate. */
+  /**
+   * Finds at most one restored store. This node's store wins, since the operator sent the command here; any other must be the only
+   * candidate.
+   */
   async #findRestored(name: string, isPreserved: boolean): Promise<Stores> {
     const { node: self, ask, connected } = this.options
     const call = { name, contextId: FROM_BACKUP }
@@ -60,7 +66,7 @@ export class StoreSurvey {
     const found = new Map<string, StoreFacts>()
     const askOne = async (node: string) => {
       const { store } = await ask(node, call).catch((error: unknown): StoreAnswer => {
-        // A corrupt store. A node that does not answer, or is of release 0.3.0, must not prevent every new context.
+        // Fail only for a corrupt store. A node that is unreachable or runs release 0.3.0 must not block the creation of every context.
         if (error instanceof ServerError && error.code === 'AXONIQ-9000')
           throw new ServerError('AXONIQ-9000', `${node}: ${error.message}`)
         return {}
@@ -75,11 +81,14 @@ export class StoreSurvey {
     if (candidates.length <= 1) return found
     throw new ServerError(
       'AXONIQ-2311',
-      `Context ${name} could begin with ${candidates.join(', and ')}. Nothing was changed: send this to the node whose restored store you want, or move the unwanted directories ${name}.from.backup away`
+      `Context ${name} could be initialised from more than one store: ${candidates.join(', and ')}. Nothing was changed: send the request to the node whose restored store you want, or move the unwanted ${name}.from.backup directories away`
     )
   }
 
-  /** A majority of the former primaries is enough, because one of them has every confirmed entry (Raft 5.4.1). */
+  /**
+   * Queries all nodes for their preserved stores. A majority of the former primaries suffices, because one of them has every committed
+   * entry (Raft §5.4.1).
+   */
   async #askAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
     const { node: self, metadata, ask, connected, clock } = this.options
     const stores = new Map<string, StoreFacts | undefined>()
@@ -101,7 +110,7 @@ export class StoreSurvey {
     }
     const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
     if (holders.length * 2 > primaries.length) {
-      // A longer log on another node was never confirmed, or was given up with a lost majority.
+      // A longer log on another node was either never committed, or abandoned in a quorum-loss recovery.
       const newest = holders.map(node => stores.get(node)!).sort(newerFirst)[0]!
       return new Map([...stores].filter(([, store]) => store && newerFirst(store, newest) === 0))
     }
@@ -109,7 +118,7 @@ export class StoreSurvey {
     const silent = [...failures].map(([node, reason]) => `${node} (${reason})`)
     throw new ServerError(
       'AXONIQ-2107',
-      `The newest events of the preserved context ${name} may be on ${silent.join(', ')}. Nothing was changed: repeat this when these nodes answer, or unregister those that are gone for good`
+      `The newest events of the preserved context ${name} may be on ${silent.join(', ')}. Nothing was changed: try again when these nodes are reachable, or unregister those that are permanently lost`
     )
   }
 }

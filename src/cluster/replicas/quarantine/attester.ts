@@ -26,27 +26,31 @@ export interface AttesterOptions {
   readonly consensus: Pick<Consensus, 'membershipOf'>
 }
 
-/** With two, one more disk can fail right after a purge. */
+/** Two attestations let the data survive one more disk failure right after a purge. */
 const ATTESTATIONS_MAX = 2
 
 class PlaceholderError extends Error {}
 
-/** The members that must keep all events of a context. Primaries offload old ones if there is a SECONDARY, and so do not count then. */
+/**
+ * Returns the members that must retain all events of a context. This excludes primaries if there is a SECONDARY, because they offload old
+ * events.
+ */
 export function archivingMembers(members: readonly Member[]): Member[] {
   const hasSecondary = members.some(({ role }) => role === 'SECONDARY')
   return members.filter(({ role }) => storesEvents(role) && !(hasSecondary && role === 'PRIMARY'))
 }
 
-/** Vouches, to a node that wants to purge quarantined files, that this node has the same events intact and is going to keep them. */
+/** Attests that this node has a range of events intact and will retain them, so that another node can purge its quarantined copy. */
 export class Attester {
-  /** Each other node asks one question at a time, which bounds the queue. */
+  /** The queue is bounded, because each peer sends one request at a time. */
   readonly #mutex = new Mutex()
 
   constructor(private readonly options: AttesterOptions) {}
 
+  /** Verifies the requested range. If this node cannot attest it, resolves with the reason rather than rejecting. */
   async attest(call: AttestCall): Promise<AttestAnswer> {
     const { metadata } = this.options
-    if (call.cluster !== metadata().cluster) return { refusal: 'it is in another cluster, or in none' }
+    if (call.cluster !== metadata().cluster) return { refusal: 'it is not in the same cluster' }
     const order = metadata().orderFor(call.contextId, call.member)
     if (order !== undefined) return { order }
     return this.#mutex
@@ -65,18 +69,18 @@ export class Attester {
     const { revision } = metadata().groupOf(record)
     this.#requireDuty(record)
     const { state } = store
-    // A start cuts the files back to the checkpoint, so only what lies below it is safe from the loss of the journal.
+    // Startup truncates the files to the checkpoint, so only checkpointed events would survive the loss of the journal.
     if (eventStore.durableRange(record.group).nextToken < call.to)
       await eventStore.checkpointer.reach(record.group, sequencer.applied(record.group).index)
     if (eventStore.durableRange(record.group).nextToken < call.to)
       throw new Error(`it does not have the event with token ${call.to - 1}`)
     await this.#verify(store, call).catch(async (error: unknown) => {
-      // The caller's files may be the last intact copy, and only known corruption is repaired from them.
+      // Report the corruption: the caller's files may be the last intact copy, and they are used to repair only known corruption.
       if (error instanceof StorageCorruptionError)
         await eventStore.integrity.check(record, [[call.from, call.to]])
       throw error
     })
-    // With old metadata, this node might vouch although it has been removed itself, or the caller's files were ordered to stay.
+    // With stale metadata, this node might attest although it has been removed itself, or although the caller's files must be preserved.
     await sequencer.readBarrier?.(ADMIN_GROUP)
     const now = metadata().findById(call.contextId)
     if (
@@ -84,7 +88,7 @@ export class Attester {
       metadata().groupOf(now).revision !== revision ||
       eventStore.find(now)?.state !== state
     )
-      throw new Error('the members of the context are changing')
+      throw new Error("the context's membership is changing")
     const required = Math.min(ATTESTATIONS_MAX, archivingMembers(metadata().membersOf(now)).length)
     return { attestation: { node: this.#requireDuty(now).node, revision, required } }
   }
@@ -93,11 +97,11 @@ export class Attester {
     const { self, members = [] } = this.options.consensus.membershipOf(record.group) ?? {}
     const own = archivingMembers(this.options.metadata().membersOf(record)).find(({ id }) => id === self)
     if (own === undefined || !members.some(({ id }) => id === self))
-      throw new Error('it is not a member that has to keep all events')
+      throw new Error('it is not a member that must retain all events')
     return own
   }
 
-  /** Reads every file with tokens of the range from this node's disk. Events that retention has deleted for good need no replica. */
+  /** Reads and verifies every local file that overlaps the range. Events that retention has permanently deleted are skipped. */
   async #verify(store: ContextStore, { from, to, last, placeholders = [] }: AttestCall): Promise<void> {
     const { segments, options } = store.state
     const summaries = segments.summaries()
@@ -105,7 +109,7 @@ export class Attester {
     const throttle = appendAwareThrottle(store)
     const beforeRead = () => throttle.waitAfterStep()
     const files = new OfflineSegments(options)
-    // The caller may have the real event.
+    // The caller may have the real event where this node has only a placeholder.
     const refusePlaceholders = (record: TransactionRecord) => {
       const lost = placeholdersIn(record).find(
         token =>
@@ -113,12 +117,13 @@ export class Attester {
           token < to &&
           !placeholders.some(([first, next]) => first <= token && token < next)
       )
-      if (lost !== undefined) throw new PlaceholderError(`it has given up the event with token ${lost}`)
+      if (lost !== undefined)
+        throw new PlaceholderError(`it has only a placeholder for the event with token ${lost}`)
     }
     for (let token = Math.max(from, segments.firstToken); token < to; ) {
       const summary = summaries.find(({ segment, nextToken }) => segment <= token && token < nextToken)
       if (summary === undefined || segments.retention.isOffloaded(summary.segment))
-        throw new Error(`it has no intact file with token ${token}`)
+        throw new Error(`it has no intact file containing token ${token}`)
       if (summary !== summaries.at(-1))
         await segments.retention.verify({ ...summary, beforeRead }, refusePlaceholders)
       else if ((await files.scan(summary, refusePlaceholders)).recordsCrc !== summary.recordsCrc)
@@ -126,11 +131,11 @@ export class Attester {
       token = summary.nextToken
     }
     if (last === undefined) return
-    // Two replicas with the same transaction at the same log position have the same history up to it (Raft §5.3).
+    // Two replicas with the same transaction at the same log position have identical histories up to that point (Raft §5.3).
     const holder = summaries.findLast(({ segment }) => segment < to)
     const own =
       holder && to > segments.firstToken && (await findStamp(to - 1, visit => files.scan(holder, visit)))
     if (!own) throw new Error('retention has deleted these events, so they cannot be compared')
-    if (!isDeepStrictEqual(own, last)) throw new Error(`it has another event with token ${to - 1}`)
+    if (!isDeepStrictEqual(own, last)) throw new Error(`it has a different event at token ${to - 1}`)
   }
 }

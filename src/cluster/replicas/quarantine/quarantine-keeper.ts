@@ -18,12 +18,12 @@ import type { AttestAnswer, AttestCall, FailingChange } from '../../rpc/protocol
 import { archivingMembers } from './attester.js'
 
 export interface QuarantineKeeperOptions {
-  /** Name of this node. */
+  /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
   readonly connected: () => readonly string[]
   readonly eventStore: EventStore
-  /** Asks a node, which may be this one: by name within the cluster, by address outside it. */
+  /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
   readonly attest: (node: string | PeerAddress, call: AttestCall) => Promise<AttestAnswer>
   readonly clock: Clock
   readonly log: Logger
@@ -35,24 +35,24 @@ interface Progress {
   events?: QuarantinedEvents & { readonly files: readonly string[] }
   keptBecause: string
   attempts: number
-  /** Monotonic. */
+  /** When the next purge attempt is due, on the monotonic clock. */
   dueMs: number
-  /** The range that was not attested last time. It is asked about first, so that no member reads the others in vain. */
+  /** The range that failed attestation last time. It is requested first, so that members do not read the other ranges for nothing. */
   doubtful?: TokenRange | undefined
-  /** An operator's command, or the automatic purge, is changing the entry. */
+  /** Whether an operator command or the automatic purge is modifying the entry. */
   isLocked?: boolean
 }
 
 const POLL_MS = 1000
-/** With more entries, polls are further apart, so that their cost stays the same. */
+/** The polling interval grows with the number of entries, so that the cost of polling stays constant. */
 const ENTRIES_PER_POLL = 50
 const BACKOFF_MS_MAX = 10 * 60_000
-const UNFINISHED = 'its files are still being moved, or its note is lost'
-const PRESERVED = 'an operator has ordered that these files be preserved'
+const UNFINISHED = 'its files are still being moved, or its note file is missing'
+const PRESERVED = 'an operator has requested that these files be preserved'
 
 /**
- * Looks after this node's quarantine. An entry is purged when an operator says so, when its context is deleted, or when enough members have
- * attested all its events. Age and disk pressure never purge anything (ADR 25).
+ * Manages this node's quarantine. An entry is purged on an operator's command, when its context is deleted, or once enough members have
+ * attested all its events. Nothing is ever purged because of age or disk pressure (ADR 25).
  */
 export class QuarantineKeeper {
   readonly #entries = new Map<string, Progress>()
@@ -63,7 +63,7 @@ export class QuarantineKeeper {
     this.#nextPoll = new DelayedTask(options.clock, () => void this.#poll())
   }
 
-  /** The number and size of the entries, as of the last poll. */
+  /** The number and total size of the entries, as of the last poll. */
   get totals(): { readonly entries: number; readonly bytes: number } {
     return {
       entries: this.#entries.size,
@@ -71,7 +71,7 @@ export class QuarantineKeeper {
     }
   }
 
-  /** The entries that may hold events of a deleted context, and that no tombstone reaches, because their origin is not certain. */
+  /** The entries that may hold events of a deleted context, but cannot be erased automatically because their origin is uncertain. */
   get unerased(): FailingChange[] {
     const metadata = this.options.metadata()
     const origins = [undefined, ...metadata.recoveries.map(({ lostCluster }) => lostCluster)]
@@ -83,7 +83,7 @@ export class QuarantineKeeper {
       )
       .map(({ context, id }) => ({
         context,
-        reason: `it no longer exists, but the quarantine entry ${id} may hold its events. Purge or restore that entry with "myelin quarantine"`
+        reason: `it no longer exists, but quarantine entry ${id} may still hold its events. Purge or restore that entry with "myelin quarantine"`
       }))
   }
 
@@ -100,7 +100,7 @@ export class QuarantineKeeper {
     const statuses: QuarantineStatus[] = []
     for (const progress of [...this.#entries.values()]) {
       const { id, context, reason, directory, atMs } = progress.entry
-      // The entry may be purged while it is read.
+      // The entry may be purged while it is being read.
       const { ranges = [] } = (await this.#eventsOf(progress).catch(() => undefined)) ?? {}
       const tokens = ranges.length > 0 && { firstToken: ranges[0]!.from, lastToken: ranges.at(-1)!.to - 1 }
       statuses.push({
@@ -117,14 +117,17 @@ export class QuarantineKeeper {
     return statuses
   }
 
-  /** Destroys an entry on an operator's order. Rejects with AXONIQ-1302 if there is none, and with AXONIQ-1900 while it is being changed. */
+  /**
+   * Destroys an entry on an operator's command. Rejects with AXONIQ-1302 if it does not exist, and with AXONIQ-1900 while it is being
+   * modified.
+   */
   async purge(id: string): Promise<void> {
     await this.#purge(await this.#find(id), { kind: 'ordered' })
   }
 
   /**
-   * Makes an entry the store with which the next context of this name begins. Rejects like `purge`, with AXONIQ-1304 if the name is taken,
-   * and with AXONIQ-9000 if the entry is corrupt or incomplete.
+   * Restores an entry as the initial store of the next context created with this name. Rejects like `purge`, and also with AXONIQ-1304 if
+   * the name is in use and AXONIQ-9000 if the entry is corrupt or incomplete.
    */
   async restore(id: string, context: string): Promise<RestoredEntry> {
     const { metadata, eventStore, log } = this.options
@@ -136,7 +139,7 @@ export class QuarantineKeeper {
     )
       throw new ServerError(
         'AXONIQ-1304',
-        `There already is a context ${context}, or a restored store that waits for one. Nothing was changed: choose another name`
+        `A context or a restored store named ${context} already exists. Nothing was changed: choose a different name`
       )
     return this.#locked(progress, async () => {
       const { nextToken, ...store } = await eventStore.files
@@ -145,7 +148,7 @@ export class QuarantineKeeper {
           if (!(error instanceof StorageCorruptionError)) throw error
           throw new ServerError(
             'AXONIQ-9000',
-            `Quarantine entry ${id} cannot be restored, and stays where it is: ${error.message}`
+            `Quarantine entry ${id} cannot be restored and remains in quarantine: ${error.message}`
           )
         })
       log.info({ id, context }, 'quarantine entry restored')
@@ -169,7 +172,7 @@ export class QuarantineKeeper {
     if (found !== undefined) return found
     throw new ServerError(
       'AXONIQ-1302',
-      `This node has no quarantine entry ${id}: see "myelin quarantine list"`
+      `Quarantine entry ${id} does not exist on this node. Run "myelin quarantine list" to see the entries`
     )
   }
 
@@ -184,12 +187,12 @@ export class QuarantineKeeper {
         progress.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** progress.attempts++, BACKOFF_MS_MAX)
       }
     } catch (error) {
-      log.debug({ reason: reasonOf(error) }, 'the quarantine could not be listed')
+      log.debug({ reason: reasonOf(error) }, 'failed to list the quarantine')
     }
     this.start()
   }
 
-  /** One at a time, because an older listing that ends later would drop the entries that a newer one has found. */
+  /** Reloads the entries. Serialised, because an older listing that finished later would drop entries found by a newer one. */
   #refresh(): Promise<void> {
     return this.#refreshMutex.run(() => this.#readEntries())
   }
@@ -203,7 +206,9 @@ export class QuarantineKeeper {
       const known = this.#entries.get(entry.id)
       if (known?.isLocked || (entry.isComplete && isDeepStrictEqual(known?.entry, entry))) continue
       const bytes = await quarantine.bytesOf(entry)
-      const keptBecause = entry.isComplete ? 'the members have not been asked yet' : UNFINISHED
+      const keptBecause = entry.isComplete
+        ? 'no attestation has been requested from the members yet'
+        : UNFINISHED
       if (this.#entries.get(entry.id) === known)
         this.#entries.set(entry.id, { entry, bytes, keptBecause, attempts: 0, dueMs: -Infinity })
     }
@@ -211,24 +216,23 @@ export class QuarantineKeeper {
 
   async #eventsOf(progress: Progress): Promise<QuarantinedEvents> {
     const { eventStore } = this.options
-    // Retention may take files back, and an operator may put some in.
+    // Retention may reclaim files from the entry, and an operator may add some.
     const files = await eventStore.quarantine.eventFiles(progress.entry.directory)
     if (!isDeepStrictEqual(files, progress.events?.files))
       progress.events = { files, ...(await eventStore.files.quarantinedEvents(progress.entry)) }
     return progress.events!
   }
 
-  /** Purges the entry if there is evidence. Otherwise resolves with the reason why it stays. */
+  /** Purges the entry if there is evidence that this is safe. Otherwise resolves with the reason for retaining it. */
   async #expire(progress: Progress): Promise<string | undefined> {
     const { entry } = progress
     const { contextId, member } = entry
     if (!entry.isComplete) return UNFINISHED
     if (entry.cluster === undefined || contextId === undefined)
-      return 'it is not known which context the files belonged to'
+      return 'the context that the files belonged to is unknown'
     const order = this.#orderFor(entry)
     if (order !== undefined) return order === 'erase' ? this.#purge(progress, { kind: 'ordered' }) : PRESERVED
-    if (entry.reason === 'superseded')
-      return 'it may hold data that was lost when another replica continued alone'
+    if (entry.reason === 'superseded') return 'it may hold data that was lost in a quorum-loss recovery'
 
     const events = await this.#eventsOf(progress)
     const { ranges, last, corruptFile } = events
@@ -256,7 +260,7 @@ export class QuarantineKeeper {
     if ((await this.#eventsOf(progress)) !== events) return 'its files are changing'
     const [first] = attested as [Attested]
     if (attested.some(({ revision }) => revision !== first.revision))
-      return 'the members of the context are changing'
+      return "the context's membership is changing"
     return this.#purge(progress, { kind: 'attested', nodes: first.nodes, required: first.required })
   }
 
@@ -266,7 +270,10 @@ export class QuarantineKeeper {
     return isOurs && contextId !== undefined ? metadata.orderFor(contextId, member) : undefined
   }
 
-  /** The nodes that can attest an entry, and the id that their cluster has now. Quorum-loss recovery changes it, and keeps the contexts. */
+  /**
+   * Returns the nodes that can attest an entry, and their current cluster id. Quorum-loss recovery changes that id but retains the
+   * contexts.
+   */
   #witnesses(entry: QuarantineEntry): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
     const record = metadata.findById(entry.contextId!)
@@ -295,7 +302,7 @@ export class QuarantineKeeper {
         .catch((error: unknown) => ({ refusal: reasonOf(error) }))
       if ('order' in answer) return answer.order
       if ('refusal' in answer) {
-        // Losses are rare, so the file is read only now.
+        // Placeholders are rare, so the files are scanned for them only on demand.
         if ('isPlaceholder' in answer && call.placeholders === undefined) {
           const placeholders = await this.options.eventStore.files.quarantinedPlaceholders(entry, call)
           return this.#collect(entry, nodes, { ...call, placeholders })
@@ -326,7 +333,7 @@ export class QuarantineKeeper {
   async #locked<T>(progress: Progress, change: () => Promise<T>): Promise<T> {
     const { id } = progress.entry
     if (progress.isLocked || this.#entries.get(id) !== progress)
-      throw new ServerError('AXONIQ-1900', `Quarantine entry ${id} is being changed: try again in a moment`)
+      throw new ServerError('AXONIQ-1900', `Quarantine entry ${id} is being modified. Try again shortly`)
     progress.isLocked = true
     try {
       const result = await change()
@@ -341,6 +348,6 @@ export class QuarantineKeeper {
 interface Attested {
   readonly nodes: readonly string[]
   readonly required: number
-  /** Of the context's members. */
+  /** The membership revision under which the nodes attested. */
   readonly revision: number
 }
