@@ -76,7 +76,7 @@ t.test(
     t.match(printed, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
     t.match(
       complaint,
-      /^node-2 does not answer \(since 20.*Z\)\. Everything works.*unregister-node -n node-2\.\n$/
+      /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2\.\n$/
     )
   }
 )
@@ -167,12 +167,12 @@ t.test('replication groups can be created, changed, listed and deleted', async t
   )
   await administration.createContext({ context: 'orders', replicationGroup: 'sales' })
   t.match(await run('transfer-leadership', '-g', 'sales', '-n', 'b'), done('b leads orders\n'))
-  const pending = { changePending: true, pendingSince: 0, waitsFor: 'a, which fetches the events' }
+  const pending = { changePending: true, pendingSince: 0, waitsFor: 'a, which is receiving the events' }
   administration.disturb('sales', { pending })
   t.match(
     await run('replication-groups'),
     done(
-      /^Name +Leader +Members +\n.*\n.*\nsales +b +a\[PRIMARY\],b\[PRIMARY\] \(changing since 1970.*, waiting for a, which fetches the events\)\n$/
+      /^Name +Leader +Members +\n.*\n.*\nsales +b +a\[PRIMARY\],b\[PRIMARY\] \(changing since 1970.*, waiting for a, which is receiving the events\)\n$/
     )
   )
   t.same(await run('delete-node-from-replication-group', '-g', 'sales', '-n', 'a'), done())
@@ -191,7 +191,7 @@ t.test('a failed command prints where and why, and its exit code tells the HTTP 
   })
   t.match(await run('add-node-to-context', '-c', 'default', '-n', 'node-1', '-r', 'KING'), {
     exitCode: 144,
-    complaint: /400 Bad Request - \[AXONIQ-2510\] There is no role KING/
+    complaint: /400 Bad Request - \[AXONIQ-2510\] Unknown role KING/
   })
   t.match(await run('update-license', '-f', 'nowhere'), { exitCode: 148, complaint: /nowhere: ENOENT/ })
   const before = administration.asked.length

@@ -51,7 +51,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
     errors: /Nothing was changed/
   })
   t.match(await nodes.run('node-2', 'quarantine', 'purge', '../default', '--yes'), {
-    errors: /no quarantine entry/
+    errors: /Quarantine entry .* does not exist/
   })
   await run('node-2', `quarantine purge ${purged} --yes`)
 

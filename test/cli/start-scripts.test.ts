@@ -17,7 +17,7 @@ t.test('a node says that it does not apply its template, and a script can initia
   const server = await nodes.start('a', { directory })
   const health = async () => (await call(`${server.url}/actuator/health`)).text
   const initialise = (query: string) => call(`${server.url}/v2/cluster/init${query}`, 'POST')
-  t.match(server.output, /WARN.*cluster-template\.yml is not applied/)
+  t.match(server.output, /WARN.*cluster-template\.yml was not applied/)
   t.match(await initialise('?dcb=perhaps'), { status: 400, text: /'dcb' must be true or false/ })
   t.match(await health(), /"notJoined":"The cluster template/)
   for (const query of ['', '?dcb=false'])

@@ -93,7 +93,7 @@ t.test('no DCB context is created while a node runs a version without them', asy
   const [, b] = await nodes.form('a', 'b')
   await t.rejects(
     b!.administration.createContext({ context: 'courses', dcbContext: true }),
-    /know dcb: update a/
+    /support dcb: upgrade a/
   )
   await t.resolves(b!.administration.createContext({ context: 'courses', dcbContext: false }))
 })

@@ -37,7 +37,7 @@ t.test('jumps and wrong clocks are recognised', async t => {
   t.notOk(hasJumped({ minMs: 0, maxMs: 40_000 }, at(39_000)), 'another majority')
   t.equal(
     describeClocks(readings(0, 365 * DAY, -3 * HOUR, 90_000 + 10, undefined), at(0)),
-    'n2 is 365 days ahead, n3 is 3 hours behind, n4 is 2 min ahead and n5 does not answer'
+    'n2 is 365 days ahead, n3 is 3 hours behind, n4 is 2 min ahead and n5 is unreachable'
   )
 })
 

@@ -51,9 +51,9 @@ t.test('a new kind of change is refused until the last node is updated, also one
   const holders = () => ['a', 'b', 'c'].filter(name => nodes.node(name).cluster.admin.metadata.find('orders'))
 
   await until('c has reported', () => b!.cluster.reports.reportOf('c') !== undefined)
-  await t.rejects(remove(), { code: 'AXONIQ-2502', message: /know deleteContext: update a and c, then/ })
+  await t.rejects(remove(), { code: 'AXONIQ-2502', message: /support deleteContext: upgrade a and c, then/ })
   await update('a')
-  await t.rejects(remove(), { message: /update c, then/ })
+  await t.rejects(remove(), { message: /upgrade c, then/ })
   await until('all nodes have the context', () => holders().length === 3)
 
   await update('c')

@@ -77,7 +77,7 @@ t.test('all nodes report a fork as critical, the witness keeps its events, and t
       title: /has forked between b and a$/,
       meaning: /In default, b is at log entry \d+ \(term \d+\) and a was at \d+ \(term \d+\)/,
       remedy:
-        /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep that of b: /
+        /stop b, move its directories aside and keep them.* myelin register-node -S \S+ -h a\. To keep the history on b: /
     })
   const restarted = await nodes.restart('b')
   await findingOn(restarted, 'historyForked', 'default')
@@ -154,16 +154,16 @@ t.test('a returning minority is not elected, although it has compacted the entri
   await virtualTime.sleep(10_000)
   await expectFinding(t, nodes.node('b'), {
     title: /^The history of default has forked between a and [bc]$/,
-    meaning: /The history of b and c has a quorum.*stopped on a,/,
-    remedy: /To keep that of b and c: stop a, move its directories aside and keep them, start a empty/
+    meaning: /The history on b and c has a quorum.*replicas on a have stopped,/,
+    remedy: /To keep the history on b and c: stop a, move its directories aside and keep them, start a empty/
   })
   if (t.passing()) t.equal(await nodes.append(), 6)
 })
 
 t.test('the status of a stopped majority offers both sides', async t => {
   const expected = {
-    title: /^Nothing can be stored in default: the history of default has forked between b and a$/,
-    meaning: /The history of b and c has a quorum of the primaries, and that of a has none/
+    title: /^Appends to default are blocked: the history of default has forked between b and a$/,
+    meaning: /The history on b and c has a quorum of the primaries; the history on a does not/
   }
   t.test('the advice keeps the majority', async t => {
     const nodes = nodesOf(t)
@@ -172,7 +172,7 @@ t.test('the status of a stopped majority offers both sides', async t => {
       await expectFinding(t, nodes.node(name), {
         ...expected,
         remedy:
-          /To keep that of b and c: stop a, move its directories aside and keep them, restart b and c, start a empty, and let it join again: myelin register-node -S \S+ -h b\. /
+          /To keep the history on b and c: stop a, move its directories aside and keep them, restart b and c, start a empty, and register it again: myelin register-node -S \S+ -h b\. /
       })
     nodes.crash('a')
     for (const name of ['b', 'c']) await nodes.restart(name)
@@ -185,7 +185,7 @@ t.test('the status of a stopped majority offers both sides', async t => {
     await stopMajority(nodes)
     await expectFinding(t, nodes.node('c'), {
       remedy:
-        /To keep that of a: stop all other nodes, move their directories aside and keep them, restart a, run "myelin continue-alone -S \S+", then start the others empty and register them/
+        /To keep the history on a: stop all other nodes, move their directories aside and keep them, restart a, run "myelin continue-alone -S \S+", then start the other nodes empty and register them/
     })
     for (const name of ['b', 'c']) nodes.crash(name)
     const a = await nodes.restart('a')
@@ -198,7 +198,7 @@ t.test('the status of a stopped majority offers both sides', async t => {
 
 t.test('replicas that have stopped for a history that is gone are restarted, never emptied', async t => {
   const expected = {
-    title: /^Nothing can be stored in default/,
+    title: /^Appends to default are blocked/,
     remedy: /^Restart b and c, and keep their data[^:]*$/
   }
   t.test('the other member is down, then empty, then registered', async t => {
@@ -206,7 +206,7 @@ t.test('replicas that have stopped for a history that is gone are restarted, nev
     await stopMajority(nodes)
     nodes.crash('a')
     await expectFinding(t, nodes.node('b'), {
-      remedy: /To keep that of a: start a, and read the status again$/
+      remedy: /To keep the history on a: start a, and check the status again$/
     })
     const a = await nodes.start('a')
     await expectFinding(t, nodes.node('b'), expected)
@@ -236,9 +236,9 @@ t.test('a blocked election is reported once, and only while the other member has
   await nodes.start('a', nodes.node('a').disk)
   await virtualTime.sleep(10_000)
   await expectFinding(t, b, {
-    title: /^Nothing can be stored in default/,
+    title: /^Appends to default are blocked/,
     meaning: /Neither history is known to have a quorum/,
-    remedy: /^Delete nothing. Start c if you can/
+    remedy: /^Do not delete anything. Start c if possible/
   })
   nodes.crash('a')
   await nodes.start('a')

@@ -67,7 +67,10 @@ t.test('a node joins the contexts that it names, or none, and can be added to ot
     ['orders'],
     'a node outside _admin lists only its own contexts'
   )
-  await t.rejects(b.administration.createContext({ context: 'x' }), { code: 'AXONIQ-1100', message: /Ask a/ })
+  await t.rejects(b.administration.createContext({ context: 'x' }), {
+    code: 'AXONIQ-1100',
+    message: /Send the request to a/
+  })
   await a!.administration.setMember('default', { node: 'c', role: 'PRIMARY' })
   await nodes.settled()
   await until('c has default', () => c.eventStore.has('default'))
@@ -82,8 +85,11 @@ t.test('an invalid join is refused before anything changes', async t => {
   const fresh = await nodes.start('fresh')
   await nodes.start('other')
   await t.rejects(join(alone, a!), { code: 'AXONIQ-2306' })
-  await t.rejects(join(fresh, fresh), { code: 'AXONIQ-2502', message: /this node itself/ })
-  await t.rejects(join(fresh, nodes.node('other')), { code: 'AXONIQ-2502', message: /in no cluster itself/ })
+  await t.rejects(join(fresh, fresh), { code: 'AXONIQ-2502', message: /this node's own address/ })
+  await t.rejects(join(fresh, nodes.node('other')), {
+    code: 'AXONIQ-2502',
+    message: /target node is not in a cluster/
+  })
   await t.rejects(join(fresh, a!, ['nowhere']), { code: 'AXONIQ-1302' })
   const host = 'no-such-host'
   const request = { first: { host, port: 8224 }, contexts: 'all' } as const

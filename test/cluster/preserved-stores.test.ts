@@ -159,8 +159,8 @@ t.test('a store that is longer or differs is refused and not cut, until it is mo
   await fill(a, 2)
   await comeBack(a)
   t.match(await refusal(a), {
-    title: 'b refuses its preserved event store of default',
-    meaning: /is longer .* has 5 events, and the leader 2/,
+    title: 'b has rejected its preserved event store of default',
+    meaning: /is ahead of .* has 5 events, but the leader has 2/,
     remedy: /Move \/events\/default out/
   })
   await fill(a, 5)
@@ -200,7 +200,7 @@ t.test('a context comes back with all confirmed events, without the node that co
   await t.rejects(create(names), /newest events .* may be on b \(not connected\), c/)
   await restartAndPreserve(nodes, follower)
   await t.rejects(create(['d']), new RegExp(`newest event store of default is on ${follower}`))
-  await t.rejects(create(names, true), /is that of a classic context/)
+  await t.rejects(create(names, true), /belongs to a classic context/)
   await create(names)
   await nodes.start(leader, nodes.node(leader).disk)
   await until('the new context has all members', () => nodes.isSettled)
@@ -369,7 +369,7 @@ t.test('a DCB context that was deleted before it took up its store comes back as
     clock: virtualTime,
     ask: async (_, { contextId }) => (contextId === 2 ? { store } : {})
   })
-  await t.rejects(survey.fieldsFor('seats', false), /is that of a DCB context/)
+  await t.rejects(survey.fieldsFor('seats', false), /belongs to a DCB context/)
   t.equal((await survey.fieldsFor('seats', true)).firstStore?.contextId, 1)
 })
 
@@ -430,7 +430,7 @@ function filesOf({ disk: { fs } }: MemoryNode): string {
 }
 
 async function refusal({ administration }: MemoryNode) {
-  const find = () => administration.health().findings.find(({ title }) => title.includes('refuses'))
+  const find = () => administration.health().findings.find(({ title }) => title.includes('has rejected'))
   await until('the health report has the refusal', () => find() !== undefined)
   return find()
 }

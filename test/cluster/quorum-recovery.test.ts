@@ -12,13 +12,13 @@ const ORDERS = { context: 'orders' }
 t.test('nothing is given up while there is a majority, or on another node than was shown', async t => {
   const { nodes, a } = await shop(t)
   const { quorumRecovery } = a.cluster
-  await t.rejects(quorumRecovery.preview({}), /_admin has its majority/)
-  await eventually(() => assert.rejects(quorumRecovery.preview(ORDERS), /orders has its majority/))
-  await t.rejects(quorumRecovery.preview({ context: 'none' }), /no context none/)
+  await t.rejects(quorumRecovery.preview({}), /_admin still has a quorum/)
+  await eventually(() => assert.rejects(quorumRecovery.preview(ORDERS), /orders still has a quorum/))
+  await t.rejects(quorumRecovery.preview({ context: 'none' }), /Context none does not exist/)
   for (const name of ['b', 'c']) nodes.crash(name)
   await t.rejects(
     quorumRecovery.recover({ ...(await previewOf(a, ORDERS)), ...ORDERS, node: 'b', by: 'me' }),
-    /names another one/
+    /names a different node or cluster/
   )
   t.same(quorumRecovery.records, [])
 })
@@ -36,7 +36,7 @@ t.test('two old copies that return together never run, and keep their event file
   const [ofB, ofC] = ['b', 'c'].map(name => nodes.crash(name))
   t.match(
     (await previewOf(a, ORDERS)).warnings.join(),
-    /No answer from b and c.*Nothing changes for stock in shop/
+    /No response from b and c.*Nothing changes for stock in shop/
   )
   await recover(a, ORDERS)
   t.same(rolesOf(a.administration, 'orders'), { a: 'PRIMARY' })
@@ -92,7 +92,7 @@ t.test('a backup that has more is named, and continues a whole replication group
   const token = await nodes.append('orders')
   await has(b, 'orders', token)
   nodes.crash('c')
-  t.match((await previewOf(a, scope)).warnings.join(), /b has more of orders/)
+  t.match((await previewOf(a, scope)).warnings.join(), /b has more data for orders/)
   await recover(b, scope)
   t.equal(await nodes.append('orders'), token + 1)
   await nodes.append('stock')
@@ -168,7 +168,7 @@ for (const survivor of ['a', 's'])
       nodes.crash('b')
       t.match(
         (await previewOf(nodes.node('a'), ORDERS)).warnings.join(),
-        /OLD events of orders are on a SECONDARY/
+        /OLD events of orders were offloaded to a SECONDARY/
       )
       await recover(nodes.node(survivor), ORDERS)
       t.same(
@@ -205,10 +205,10 @@ t.test('nodes that were only cut off end when they reach the survivor, and remem
   nodes.links.reachesOtherClusters = true
   for (const name of ['b', 'c'])
     await until(`${name} ends`, () =>
-      nodes.fatals.some(text => text.startsWith(name) && text.includes('a has continued'))
+      nodes.fatals.some(text => text.startsWith(name) && text.includes('a has recovered'))
     )
   nodes.crash('a')
-  await t.rejects(nodes.restart('b'), /must not work with its old state/)
+  await t.rejects(nodes.restart('b'), /must not run with its old state/)
 })
 
 t.test('recoveries of contexts displace each other, and never the name of a lost cluster', async t => {

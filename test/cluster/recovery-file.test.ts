@@ -15,21 +15,21 @@ const NODES = ['a', 'b'].map((name, i) => ({
 
 t.test('each mistake in recovery.json is named', async t => {
   for (const [text, words] of [
-    ['[{', /^recovery.json is not applied: it is not JSON/],
-    ['{}', /must be a list/],
+    ['[{', /^Cannot apply recovery.json: it is not valid JSON/],
+    ['{}', /must be an array/],
     ['[{"name":"a"},null]', /entry 2 has no name/],
-    ['[{"name":"a","hostname":"x"}]', /has the key hostname/],
-    ['[{"name":"a","httpPort":70000}]', /needs a number .* for httpPort/],
-    ['[{"name":"x","oldName":"y"}]', /no node y, only a, b/],
-    ['[{"name":"b","oldName":"a"}]', /a cannot get the name of the node b/],
-    ['[{"name":"a"},{"name":"x","oldName":"a"}]', /a has two entries/],
+    ['[{"name":"a","hostname":"x"}]', /has the unknown key hostname/],
+    ['[{"name":"a","httpPort":70000}]', /must have a number .* for httpPort/],
+    ['[{"name":"x","oldName":"y"}]', /node y does not exist in this cluster, whose nodes are a, b/],
+    ['[{"name":"b","oldName":"a"}]', /a cannot be renamed to b/],
+    ['[{"name":"a"},{"name":"x","oldName":"a"}]', /a is listed twice/],
     ['[{"name":"x","oldName":"a"},{"name":"x","oldName":"b"}]', /would be named x/],
-    ['[{"name":"a","internalHostName":"B"}]', /would be at B:8224/]
+    ['[{"name":"a","internalHostName":"B"}]', /would have the address B:8224/]
   ] as const)
     t.throws(() => new RecoveryFile('recovery.json', text).addressesOf(NODES), words)
   t.throws(
     () => new RecoveryFile('', '[{"name":"a","grpcPort":1}]').checkClientAddress(NODES[0]!),
-    /is 1, but its properties say 8124/
+    /is 1, but the node is configured with 8124/
   )
 })
 

@@ -64,7 +64,7 @@ t.test('the beginning of the name of the lost cluster is not enough to continue 
   await checkpointed(a!, 0)
   const lost = a!.administration.cluster!
   const disk = nodes.crash('a')
-  await t.rejects(nodes.start('a', disk, lost.slice(0, -1)), { message: new RegExp(`whole name: ${lost}$`) })
+  await t.rejects(nodes.start('a', disk, lost.slice(0, -1)), { message: new RegExp(`full id: ${lost}$`) })
 })
 
 t.test('a survivor that starts slowly never connects to its former cluster', async t => {

@@ -59,21 +59,25 @@ t.test('a template forms its cluster in any order of joining, and its export for
 
 t.test('a mistake is named with its line and key', async t => {
   for (const [right, wrong, words] of [
-    ['first: a', 'frist: a', /t.yml, line 3, .*\.frist: the key is none of/],
-    ['first: a', 'first:', /line 3, .*first: it is missing/],
+    ['first: a', 'frist: a', /t.yml, line 3, .*\.frist: unknown key; expected one of/],
+    ['first: a', 'first:', /line 3, .*first: a value is required/],
     ['first: a', 'first: a: b', /line 3: /],
     ['node: a', 'node: z', /line 3, .*must be a PRIMARY of _admin/],
-    ['name: shop', 'name: _admin', /line 6, .*name: _admin is named twice/],
-    ['b, role: PRIMARY', 'b, role: ACTIVE_BACKUP', /line 7, .*needs a PRIMARY/],
-    ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*no role BOSS/],
+    ['name: shop', 'name: _admin', /line 6, .*name: _admin is listed twice/],
+    ['b, role: PRIMARY', 'b, role: ACTIVE_BACKUP', /line 7, .*needs at least one PRIMARY/],
+    ['PASSIVE_BACKUP', 'BOSS', /line 8, .*\[1\]\.roles\[0\]\.role: .*Unknown role BOSS/],
     ['30d', 'soon', /line 11, .*event.retention-time must be a duration/],
     ['30d', '90, event.retention-deletes-last-copy: true', /line 11, .*must be a duration with a unit/],
-    ['name: orders', 'name: ../x', /line 11, .*is no name/],
+    ['name: orders', 'name: ../x', /line 11, .*is not a valid name/],
     ['-that-is-long-enough', '', /line 15, .*token: .*at least 16/],
     ['a-token-that-is-long-enough', `\${TOKEN_OF_THE_TILL}`, /line 15, .*token: placeholders are not/],
     ['secret', `"\${PASSWORD}"`, /line 18, .*password: placeholders are not/],
-    ['[USE_CONTEXT]', 'USE_CONTEXT', /line 16, .*must be a list/],
-    ['context: _admin', 'context: nowhere', /line 18, .*users\[0\]: .*no context nowhere/]
+    ['[USE_CONTEXT]', 'USE_CONTEXT', /line 16, .*expected a list/],
+    [
+      'context: _admin',
+      'context: nowhere',
+      /line 18, .*users\[0\]: .*context nowhere: the context does not exist/
+    ]
   ] as const)
     await t.rejects(read(TEMPLATE.replace(right, wrong)), words)
 })

@@ -141,7 +141,7 @@ export class MemoryAdministration implements Administration {
   async removeMember(name: string, node: string, removal?: Removal): Promise<void> {
     this.preserved.push(removal?.preserveEventStore === true)
     const group = this.#group(name)
-    if (!group.roles.has(node)) fail('AXONIQ-2307', `${node} is no member of ${name}`)
+    if (!group.roles.has(node)) fail('AXONIQ-2307', `${node} is not a member of ${name}`)
     checkLastPrimary(group, node)
     leave(group, node)
     this.#changed()
@@ -321,8 +321,9 @@ export class MemoryAdministration implements Administration {
 
   #checkNodes(members: readonly NodeAndRole[]): void {
     for (const { node, role } of members) {
-      if (!this.#inCluster().nodes.has(node)) fail('AXONIQ-1301', `There is no node ${node} in this cluster`)
-      if (!ROLES.includes(role)) fail('AXONIQ-2510', `There is no role ${role}`)
+      if (!this.#inCluster().nodes.has(node))
+        fail('AXONIQ-1301', `Node ${node} does not exist in this cluster`)
+      if (!ROLES.includes(role)) fail('AXONIQ-2510', `Unknown role ${role}`)
     }
   }
 
@@ -333,11 +334,13 @@ export class MemoryAdministration implements Administration {
   }
 
   #group(name: string): Group {
-    return this.#inCluster().groups.get(name) ?? fail('AXONIQ-2108', `There is no replication group ${name}`)
+    return (
+      this.#inCluster().groups.get(name) ?? fail('AXONIQ-2108', `Replication group ${name} does not exist`)
+    )
   }
 
   #context(name: string): Context {
-    return this.#inCluster().contexts.get(name) ?? fail('AXONIQ-1302', `There is no context ${name}`)
+    return this.#inCluster().contexts.get(name) ?? fail('AXONIQ-1302', `Context ${name} does not exist`)
   }
 }
 
@@ -347,7 +350,7 @@ function describe(name: string): NodeInfo {
 }
 
 function groupOf(cluster: Cluster, context: string): string {
-  return cluster.contexts.get(context)?.group ?? fail('AXONIQ-1302', `There is no context ${context}`)
+  return cluster.contexts.get(context)?.group ?? fail('AXONIQ-1302', `Context ${context} does not exist`)
 }
 
 function checkLastPrimary({ roles }: Group, node: string): void {
@@ -361,8 +364,7 @@ function leave(group: Group, node: string): void {
 }
 
 function checkName(name: string): void {
-  if (!NAME.test(name))
-    fail('AXONIQ-2308', `"${name}" is no name: a letter, then letters, digits, "-" and "_"`)
+  if (!NAME.test(name)) fail('AXONIQ-2308', `"${name}" is not a valid name`)
 }
 
 function fail(code: ErrorCode, message: string): never {

@@ -18,7 +18,7 @@ export interface GatedFeature {
 }
 
 /** If an election hides the answer to the first attempt, the next one finds the context. */
-const CREATED = /"success":true|^$|exists already/
+const CREATED = /"success":true|^$|exists already|already exists/
 
 export const GATED_FEATURES: readonly GatedFeature[] = [
   {
@@ -27,7 +27,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     attempt: (server, round) =>
       rest(server, 'POST', '/v1/context', { context: `tagged-${round}`, dcbContext: true }),
     accepted: CREATED,
-    refused: /Nothing was changed.*dcb.*update .*node-3/
+    refused: /Nothing was changed.*dcb.*upgrade .*node-3/
   },
   {
     name: 'converting a context',
@@ -46,7 +46,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
       return exitCode === 0 ? 'converted' : errors
     },
     accepted: /^converted$/,
-    refused: /Nothing was changed.*convertContext.*update .*node-3/
+    refused: /Nothing was changed.*convertContext.*upgrade .*node-3/
   },
   {
     name: 'the role SECONDARY',

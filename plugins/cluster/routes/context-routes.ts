@@ -74,7 +74,7 @@ export function contextRoutes(
 ): HttpRoute[] {
   const groupOf = (name: string): string => {
     const context = administration.contexts().find(({ context }) => context === name)
-    if (context === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${name}`)
+    if (context === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
     return context.replicationGroup
   }
   const purge = defineRoute({

@@ -130,6 +130,6 @@ export function groupRoutes(administration: Administration): HttpRoute[] {
 /** Returns the replication group with this name. Throws AXONIQ-2108 if there is none. */
 export function findGroup(administration: Administration, name: string): GroupInfo {
   const group = administration.groups().find(group => group.name === name)
-  if (group === undefined) throw new ServerError('AXONIQ-2108', `There is no replication group ${name}`)
+  if (group === undefined) throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
   return group
 }

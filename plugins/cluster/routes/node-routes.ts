@@ -87,7 +87,7 @@ export function nodeRoutes(options: NodeRoutesOptions): HttpRoute[] {
       handle({ params }) {
         const json = nodes().find(({ name }) => name === params.node)
         if (json === undefined)
-          throw new ServerError('AXONIQ-1301', `There is no node ${params.node} in this cluster`)
+          throw new ServerError('AXONIQ-1301', `Node ${params.node} does not exist in this cluster`)
         return { json }
       }
     }),

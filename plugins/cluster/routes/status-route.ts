@@ -34,7 +34,7 @@ export function statusRoute(sources: StatusSources, contextNames: () => readonly
     errors: ['AXONIQ-1302'],
     async handle({ query: { context }, rights }) {
       if (!contextNames().includes(context) || !rights.may(context))
-        throw new ServerError('AXONIQ-1302', `There is no context "${context}".`)
+        throw new ServerError('AXONIQ-1302', `Context "${context}" does not exist.`)
       const nodes = await sources.messaging.activity.gather({
         method: STATUS_RPC,
         request: { context },

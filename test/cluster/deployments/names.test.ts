@@ -73,12 +73,12 @@ else {
     for (const [change, words] of [
       [
         { '_.name': 'attic' },
-        /archive at inside\.private:9224, and was started as attic at inside\.private:9224/
+        /archive at inside\.private:9224, but was started as attic at inside\.private:9224/
       ],
       [{ '_.internal-port': 9225 }, /was started as archive at inside\.private:9225/],
       [
         { '_.internal-hostname': 'cellar' },
-        /was started as archive at cellar\.private:9224.* Set .* as they were/
+        /was started as archive at cellar\.private:9224.* restore the previous values of /
       ]
     ] as const) {
       const start = nodes.start('archive', { ...archive, properties: { ...named, ...change } })

@@ -22,7 +22,7 @@ t.test('a single node without its volume says so, and advises no quorum-loss rec
   t.equal(severity, 'broken')
   t.equal(findings.length, 1)
   t.match(findings[0], { contexts: ['default'], meaning: MISSING })
-  t.notMatch(JSON.stringify(findings), /does not answer|continue-alone/)
+  t.notMatch(JSON.stringify(findings), /is unreachable|continue-alone/)
   t.match(cluster.repair.status.closed, [{ context: 'default', reason: MISSING }], 'so does the scrub')
 })
 
@@ -39,7 +39,7 @@ t.test('the other nodes give the reason why a replica is closed', async t => {
   const quorumLoss = () => findings().find(({ severity }) => severity === 'broken')
   await until('the quorum is lost', () => quorumLoss()?.kind === 'noMajority')
   t.match(quorumLoss(), {
-    meaning: /^b does not answer\. c cannot open its replica: /,
+    meaning: /^b is unreachable\. c cannot open its replica: /,
     remedy: /^Bring b and c back into service.* continue-alone -c default /
   })
 })

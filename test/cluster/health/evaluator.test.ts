@@ -64,12 +64,12 @@ t.test('all is well only if every member has the part that it is to have', async
 
 t.test('it says whether one more failure stops a context', async t => {
   const meaning = (...members: MemberFacts[]) => verdict(context('x', 'a', ...members)).findings[0]?.meaning
-  const atRisk = 'Everything works, but if one more node fails, nothing can be stored in x'
+  const atRisk = 'Service is not affected, but one more node failure would block appends to x'
   t.equal(meaning(p('a'), p('b'), p('c', 'silent')), atRisk)
-  t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'silent')), 'Everything works')
+  t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'silent')), 'Service is not affected')
   t.equal(meaning(p('a'), backup('b'), backup('c', 'silent')), atRisk, 'one of two active backups')
   const passive = { node: 'b', role: 'PASSIVE_BACKUP' }
-  t.equal(meaning(p('a'), { ...passive, state: 'silent' }), 'Everything works')
+  t.equal(meaning(p('a'), { ...passive, state: 'silent' }), 'Service is not affected')
   t.equal(meaning(p('a'), { ...passive, state: 'incomplete' }), undefined, 'nothing depends on the copy')
   t.equal(meaning(p('a'), p('b', 'incomplete')), undefined, 'two primaries are no safer than one')
 })
@@ -79,13 +79,13 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
   t.match(found, { severity: 'broken', findings: [{ kind: 'noMajority', nodes: ['b', 'c'] }] })
   t.equal(found.findings.length, 1, 'the same nodes are not reported twice')
   t.match(found.findings[0], {
-    title: 'Nothing can be stored in x',
-    meaning: 'b and c do not answer, and the other primaries are no majority',
-    remedy: /^Start b and c again: a majority of the primaries is enough/
+    title: 'Appends to x are blocked',
+    meaning: 'b and c are unreachable, and the remaining primaries do not form a quorum',
+    remedy: /^Start b and c again; a majority of the primaries is sufficient/
   })
   const [first, second] = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'empty'))).findings
   t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
-  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /let it join when a majority answers again/ })
+  t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /register it again once a quorum is available/ })
 })
 
 t.test('it offers to continue a single context only while _admin has its majority', async t => {
@@ -134,7 +134,7 @@ t.test('nodes that have no copy cannot bring a majority back, also if all are co
   t.match(verdict(two).findings[0], {
     kind: 'copiesLost',
     nodes: ['b', 'c'],
-    remedy: /continue alone/
+    remedy: /recover from the quorum loss/
   })
 })
 
@@ -166,11 +166,11 @@ t.test('one cause is one finding, with all its contexts; _admin is named by what
   const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
   t.same(others, [])
   t.same(finding?.contexts, names)
-  t.equal(finding?.title, 'Nothing can be stored in k, l, m, n, o and 2 more')
-  t.match(finding?.meaning, /Nodes, contexts and users cannot be changed either$/)
+  t.equal(finding?.title, 'Appends to k, l, m, n, o and 2 more are blocked')
+  t.match(finding?.meaning, /Changes to nodes, contexts and users are also blocked$/)
   t.equal(
     verdict(context('_admin', null, ...members)).findings[0]?.title,
-    'Nodes, contexts and users cannot be changed'
+    'Changes to nodes, contexts and users are blocked'
   )
 })
 
@@ -221,7 +221,7 @@ t.test('corrupt events are counted on the replicas that answer and have them', a
   ])
   t.same(found('a', corrupt(p('a'), [5, 6]), corrupt(p('b'), [5, 6]), p('c', 'silent')), [
     'broken: Event 5 of x: no replica is intact',
-    'degraded: c does not answer'
+    'degraded: c is unreachable'
   ])
   t.same(found('a', { ...p('a'), offloadedBefore: 10 }, corrupt(secondary, [8, 12])), [
     'broken: Events 8-9 of x: no replica is intact'

@@ -36,9 +36,9 @@ t.test('the followers of a leader are on its side, and each command names its no
   t.strictSame(others, [])
   t.match(finding, {
     title: /^The history of default has forked between a and c$/,
-    meaning: 'The history of c, d and e has a quorum of the primaries, and that of a and b has none'
+    meaning: 'The history on c, d and e has a quorum of the primaries; the history on a and b does not'
   })
-  t.match(finding!.remedy, 'To keep that of c, d and e: stop a and b, move their directories aside')
+  t.match(finding!.remedy, 'To keep the history on c, d and e: stop a and b, move their directories aside')
   t.match(finding!.remedy, 'register-node -S http://a:8024 -h c; myelin register-node -S http://b:8024 -h c.')
   t.match(finding!.remedy, 'restart a, run "myelin continue-alone -S http://a:8024"')
 })
@@ -46,7 +46,10 @@ t.test('the followers of a leader are on its side, and each command names its no
 t.test('members that refuse each other their votes are divided along a chain of reports', async t => {
   const forks = ['ad', 'bc', 'cd'].map(([node, peer]) => fork(node!, peer!, 'blockedElection'))
   const [finding] = findingsOf(contextOf('default', NODES, null, forks))
-  t.match(finding!.remedy, /To keep that of a and c: stop all other nodes.*To keep that of b and d: /)
+  t.match(
+    finding!.remedy,
+    /To keep the history on a and c: stop all other nodes.*To keep the history on b and d: /
+  )
 })
 
 t.test('contexts share a finding only if their sides are the same', async t => {
@@ -64,6 +67,6 @@ t.test('a node is not emptied while another context depends on it', async t => {
   const [finding] = findingsOf(forked, contextOf('other', ['a'], 'a', []))
   t.match(
     finding!.remedy,
-    'add primaries on other nodes to each context that has no quorum without a, stop a'
+    'add primaries on other nodes to every context that would lose its quorum without a, stop a'
   )
 })

@@ -28,9 +28,9 @@ t.test('a state transfer to a new member that keeps failing is reported by every
   for (const node of [a, b]) {
     await until(`${node.name} reports it`, () => failing(node) !== undefined)
     t.match(failing(node), {
-      title: 'a cannot carry out a change of the members of default',
+      title: 'a cannot complete a membership change in default',
       meaning: /the state transfer to b keeps failing: .*EACCES/,
-      remedy: /Remove the cause, on b or on the leader, or take the change back/
+      remedy: /Fix the cause on b or on the leader, or revert the change/
     })
   }
   b.disk.fs.injectFault(undefined)
@@ -55,5 +55,5 @@ t.test('retention that keeps failing is reported', async t => {
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   const a = tiered.nodes.node('a')
   await until('it is reported', () => failing(a) !== undefined)
-  t.match(failing(a), { title: 'a cannot carry out the retention of orders', meaning: /EIO/ })
+  t.match(failing(a), { title: 'a cannot complete retention in orders', meaning: /EIO/ })
 })

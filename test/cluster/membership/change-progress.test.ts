@@ -44,7 +44,7 @@ const CASES: Record<string, [at: (second: number) => ChangeFacts, second?: numbe
   'a member that stops catching up': [
     s => facts({ match: Math.min(s, 100) }),
     160,
-    /no progress, and waits for something/
+    /no progress while waiting for something/
   ],
   'a member that does not answer': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
   'a wait while appends go on': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
@@ -66,7 +66,7 @@ for (const [name, [at, second, reason]] of Object.entries(CASES)) {
       progress = progressAfter(progress, at(now), now * 1000)
       const stall = stallOf(at(now), now * 1000 - progress.atMs)
       if (stall !== undefined)
-        return t.match({ now, ...stall }, { now: second ?? -1, reason, remedy: /take the change back/ })
+        return t.match({ now, ...stall }, { now: second ?? -1, reason, remedy: /revert the change/ })
     }
     t.equal(second, undefined)
   })

@@ -77,7 +77,7 @@ const TABLE: readonly [claim: string, wanted: Member[], GroupFacts, Step | 'wait
     facts([member(1)]),
     {
       kind: 'wait',
-      for: 'another PRIMARY: n1 was removed and added again, and another node must lead while it starts anew'
+      for: 'another PRIMARY: n1 was removed and added again, so another node must lead while its replica is rebuilt'
     }
   ],
   [

@@ -29,7 +29,7 @@ t.test('a leader that knows only an old configuration does not undo later change
   const waitsFor = () => b!.cluster.reports.waitsFor(group) ?? ''
   await until(
     'b has removed a member, or waits for the newest configuration',
-    () => members() < 4 || waitsFor().includes('newest configuration')
+    () => members() < 4 || waitsFor().includes('latest cluster configuration')
   )
   nodes.network.filter = filter
   await nodes.settled()

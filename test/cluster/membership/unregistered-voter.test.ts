@@ -12,7 +12,7 @@ t.test(
     await administration.removeMember('default', 'b')
     await t.rejects(administration.removeNode('b'), {
       code: 'AXONIQ-2107',
-      message: /b may still vote in default/
+      message: /b may still be a voter in default/
     })
 
     await nodes.start('c', disk)
@@ -32,7 +32,7 @@ t.test('this also holds if the node is down, and the leader of _admin has no rep
   await nodes.settled()
   const disk = nodes.crash('c')
   await administration.removeMember('orders', 'c')
-  await t.rejects(administration.removeNode('c'), { message: /c may still vote in orders/ })
+  await t.rejects(administration.removeNode('c'), { message: /c may still be a voter in orders/ })
 
   await nodes.start('c', disk)
   await nodes.settled()

@@ -98,26 +98,35 @@ t.test('a node that can not join is told why, and the cluster does not change', 
   const fresh = await nodes.ports('fresh')
   const join = (host: string, port: number) => `register-node -h ${host} -p ${port}`
   const refusals: [node: string, ...Refusal][] = [
-    ['fresh', join('localhost', fresh.internal), 'AXONIQ-2502', /this node itself/],
+    ['fresh', join('localhost', fresh.internal), 'AXONIQ-2502', /this node's own address/],
     ['fresh', join('no-such-host.invalid', 8224), 'AXONIQ-2501', /cannot be resolved/],
     ['fresh', join('localhost', a.grpc), 'AXONIQ-2502', /internal port/],
     ['fresh', join('localhost', a.http), 'AXONIQ-2502', /internal port/],
     ['fresh', join('localhost', 1), 'AXONIQ-2502', /internal port/],
-    ['fresh', `${join('localhost', a.internal)} -c nothing`, 'AXONIQ-1302', /no context nothing/],
-    ['second-b', join('localhost', a.internal), 'AXONIQ-2500', /needs a name/],
+    [
+      'fresh',
+      `${join('localhost', a.internal)} -c nothing`,
+      'AXONIQ-1302',
+      /context nothing, which does not exist/
+    ],
+    ['second-b', join('localhost', a.internal), 'AXONIQ-2500', /needs a unique name/],
     ['other', join('localhost', a.internal), 'AXONIQ-2306', /never merged/]
   ]
   for (const [node, ...refusal] of refusals) await refuses(t, node, refusal)
   const both = await nodes.run('fresh', ...`${join('localhost', a.internal)} -c x --no-contexts`.split(' '))
   t.match(both, { exitCode: 1, errors: /no-contexts/ })
   t.same(await nodes.contexts('fresh'), [], 'the node is in no cluster')
-  for (const words of [/needs a name/, /other belongs to cluster/, /no context nothing/])
+  for (const words of [
+    /needs a unique name/,
+    /other belongs to cluster/,
+    /context nothing, which does not exist/
+  ])
     t.match(nodes.server('a').output, words, 'node a logs which nodes it has refused')
 })
 
 t.test('a node of another version is refused, and told to install the same version', async t => {
   const join = await strangerOf(t, 'newer')
-  const refusal = { code: 'AXONIQ-2502', message: /version 99.*install the same version/ }
+  const refusal = { code: 'AXONIQ-2502', message: /version 99.*Install the same version/ }
   await t.rejects(join({ protocol: 99 }), refusal)
 })
 
@@ -125,7 +134,11 @@ t.test('a node with an invalid address is refused, and the cluster does not chan
   const join = await strangerOf(t, 'odd')
   const before = await everything()
   for (const wrong of [{ internalPort: 70_000 }, { internalHost: 5 }])
-    await t.rejects(join({}, wrong), { code: 'AXONIQ-2502', message: /could reach/ }, JSON.stringify(wrong))
+    await t.rejects(
+      join({}, wrong),
+      { code: 'AXONIQ-2502', message: /not a valid node address/ },
+      JSON.stringify(wrong)
+    )
   t.same(await everything(), before)
 })
 
@@ -144,7 +157,7 @@ t.test('an impossible change is refused and changes nothing', async t => {
   const roles = ['PRIMARY', 'PASSIVE_BACKUP'].map(role => ({ node: 'a', role }))
   const before = await everything()
   const twice = await call(`${nodes.server('b').url}/v1/context`, 'POST', json({ context: 'x', roles }))
-  t.match(twice, { status: 400, text: /AXONIQ-2311.*named twice/ })
+  t.match(twice, { status: 400, text: /AXONIQ-2311.*listed twice/ })
   t.match(await nodes.run('b', ...'register-context -c x -n a -p a'.split(' ')), {
     exitCode: 1,
     errors: /twice/

@@ -101,7 +101,7 @@ t.test('a node and a context come back with the commands of the manual, while a 
     t.same(await names(), ['_admin'])
     await until('the files are gone', () => NODES.every(name => !existsSync(at(name, 'orders.2'))))
     await until('no file has an aggregate id', () => NODES.every(name => !isInAnyFile('order-', at(name))))
-    t.match(await atTerminal(`${command} --yes`, ''), /There is no context orders/)
+    t.match(await atTerminal(`${command} --yes`, ''), /Context orders does not exist/)
   })
 })
 

@@ -24,13 +24,14 @@ t.test('a cluster loses two of three nodes under load, and the old nodes cannot 
   t.equal(await cluster.get('/v1/recoveries'), '[]')
   await manual.runNext({ input: 'node-1\n' })
   await cluster.storesEvents()
-  t.match((await cluster.run('continue-alone', '--yes')).errors, /has its majority/)
+  t.match((await cluster.run('continue-alone', '--yes')).errors, /still has a quorum/)
 
   // If the survivor answers too late for the start, the node ends a moment afterwards.
   const lastWords = LOST.map(name =>
     nodes.start(name).then(server => server.exited.then(() => server.output), String)
   )
-  for (const words of await Promise.all(lastWords)) t.match(words, /node-1 has continued this cluster alone/)
+  for (const words of await Promise.all(lastWords))
+    t.match(words, /node-1 has recovered this cluster from quorum loss/)
 
   for (const name of LOST)
     cpSync(join(nodes.server(name).directory, 'data'), join(rescue, name, 'data'), { recursive: true })

@@ -91,7 +91,7 @@ t.test('an operator forms a cluster of three nodes by command, and can follow it
     return status === 'WARN' && (details as Record<string, string>)['node-3.connection'] === 'not connected'
   })
   await eventually('the dashboard says so', async () =>
-    (await call(`${first.url}/internal/dashboard/state`)).text.includes('node-3 does not answer')
+    (await call(`${first.url}/internal/dashboard/state`)).text.includes('node-3 is unreachable')
   )
   await eventually('another node leads', async () =>
     (await contexts(first)).every(({ leader }) => leader !== null && leader !== 'node-3')

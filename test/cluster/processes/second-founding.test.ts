@@ -23,7 +23,10 @@ t.test('with a list of peers, an empty first node founds nothing while they are 
   await cluster.start(FIRST, {
     'myelin.autocluster.peers': ports.map(({ internal }) => `localhost:${internal}`).join()
   })
-  await cluster.untilStatus(FIRST, /founds no cluster until localhost:\d+, localhost:\d+ of/)
+  await cluster.untilStatus(
+    FIRST,
+    /will not bootstrap a cluster until .* peers localhost:\d+, localhost:\d+ \(/
+  )
   await Promise.all(OTHERS.map(name => cluster.start(name)))
   await cluster.untilRejoined()
 })
@@ -48,9 +51,9 @@ t.test(
     await nodes.settled(FIRST)
     await cluster.append(FIRST, 'second', 1)
     await Promise.all(OTHERS.map(name => cluster.start(name)))
-    for (const name of [FIRST, SECOND]) await cluster.untilStatus(name, /Split cluster/)
+    for (const name of [FIRST, SECOND]) await cluster.untilStatus(name, /Split brain/)
     t.equal((await nodes.run(SECOND, 'status')).exitCode, 2)
-    await t.rejects(cluster.append(FIRST, 'refused', 1), /founded a second cluster/)
+    await t.rejects(cluster.append(FIRST, 'refused', 1), /bootstrapped a second cluster/)
     await nodes.settled(SECOND)
     await cluster.append(SECOND, 'later', 1)
 
@@ -61,7 +64,11 @@ t.test(
       async () => (await nodes.run(SECOND, 'cluster')).errors === ''
     )
     await cluster.start(FIRST)
-    await t.rejects(cluster.append(FIRST, 'refused', 1), /founded a second cluster/, 'also after a restart')
+    await t.rejects(
+      cluster.append(FIRST, 'refused', 1),
+      /bootstrapped a second cluster/,
+      'also after a restart'
+    )
     const id = /continue-alone=([\w-]+)/.exec((await nodes.run(FIRST, 'cluster')).errors)![1]!
     await nodes.kill(FIRST)
     await cluster.start(FIRST, { 'myelin.cluster.continue-alone': id })

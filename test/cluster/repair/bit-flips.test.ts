@@ -152,7 +152,7 @@ t.test('a single node names lost events, and goes on with a backup or without th
   })
   t.not((await cluster.run('n1', 'backup', 'create', 'tuesday')).exitCode, 0)
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--from', 'sunday'), {
-    errors: `${join(server.directory, 'backups', 'sunday')}: name the folder`
+    errors: `${join(server.directory, 'backups', 'sunday')}. Specify a backup`
   })
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--from', 'monday'), {
     exitCode: 1,

@@ -17,7 +17,9 @@ t.test(
     await transform(tiered.store('a'), new Map([[2, event('long', 2, 1002, 'erased')]]))
     const { eventStore } = await tiered.nodes.start('b', disk)
     const finding = () => untilFinding(tiered, /1 of 2 replicas are intact/)
-    await until('the repair has failed', async () => (await finding()).meaning.includes('has failed'))
+    await until('the repair has failed', async () =>
+      (await finding()).meaning.includes('repair attempt failed')
+    )
     t.match(
       (await finding()).remedy,
       /delete-node-from-context -c orders -n b.*add-node-to-context -c orders -n b -r PASSIVE_BACKUP/

@@ -99,7 +99,7 @@ t.test('the preview neither writes off nor overlooks a replica that has stopped'
   t.match((await previewOf(a)).warnings.join(), /c has a stopped replica of orders/)
   const own = (await previewOf(c)).warnings.join()
   t.match(own, /This node has a stopped replica of orders/)
-  t.notMatch(own, /ALL these events/)
+  t.notMatch(own, /ALL of those events/)
   await recover(c)
   c.disk.fs.injectFault(undefined)
   await virtualTime.sleep(RETRIES_MS)

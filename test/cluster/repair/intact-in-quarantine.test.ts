@@ -35,7 +35,7 @@ t.test('a placeholder is no reason to purge the real event', async t => {
   const x = await tiered.nodes.start('x', away)
   await until('x keeps its files', async () =>
     (await x.cluster.quarantine.list()).some(({ keptBecause }) =>
-      /given up the event with token 12/.test(keptBecause)
+      /only a placeholder for the event with token 12/.test(keptBecause)
     )
   )
 })

@@ -48,13 +48,13 @@ t.test('the other events stay readable, the status names the tokens, and a backu
   t.same(await eventually(() => tiered.read('a', 13)), range(13, COUNT))
   t.match(await untilFinding(tiered, /^Event 12 of orders: no replica is intact/), {
     severity: 'broken',
-    remedy: /myelin repair -c orders .*--from FOLDER.*--accept-loss/
+    remedy: /myelin repair -c orders .*--from DIRECTORY.*--accept-loss/
   })
   await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
   await tiered.restart('a')
   await tiered.nodes.node('a').eventStore.integrity.scrubber.stop()
   t.equal(repair().status.corrupt[0]?.tokens, '12', 'a restart does not forget it')
-  await t.rejects(repair().repair(CONTEXT, '/tuesday'), /finds no event files/)
+  await t.rejects(repair().repair(CONTEXT, '/tuesday'), /found no event files/)
   await repair().repair(CONTEXT, '/monday')
   t.ok(fs.contentOf(fileOf(10)).equals(fs.contentOf(backup)))
   await goesOn(t, tiered)

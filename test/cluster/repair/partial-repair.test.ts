@@ -74,7 +74,7 @@ t.test('what a backup has of a missing file is not given up, also after a restar
   const { tiered, changed, repair } = await withBackup(t, 10)
   await loseFile(tiered, 'a')
   await scrub(tiered, 'a')
-  t.match(await untilFinding(tiered, /^Events 10-19/), { meaning: /^Event files of a are missing\./ })
+  t.match(await untilFinding(tiered, /^Events 10-19/), { meaning: /^Event files on a are missing\./ })
   t.same(await repair().repair(CONTEXT, '/monday'), [])
   t.match(repair().status.corrupt, [
     { supplied: { folders: ['/monday'], tokens: '10-14', lacking: '15-19' } }
@@ -83,7 +83,7 @@ t.test('what a backup has of a missing file is not given up, also after a restar
   await until('the status names the folder', () =>
     tiered.admin
       .health()
-      .findings.some(({ meaning }) => /10-14 are in \/monday on a; 15-19 are not/.test(meaning))
+      .findings.some(({ meaning }) => /10-14 are available in \/monday on a; 15-19 are not/.test(meaning))
   )
   t.same(await repair().acceptLoss(CONTEXT), [[15, 20]])
   t.same(await changed(), range(15, 20))

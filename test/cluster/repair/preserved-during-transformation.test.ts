@@ -51,7 +51,7 @@ t.test('a rewritten file that the manifest does not know yet is not repaired to 
   await preserveAndCreate(tiered, 'b')
   await tiered.admin.setMember(CONTEXT, { node: 'a', role: 'PASSIVE_BACKUP' })
   await tiered.untilEvent(24, 'a')
-  t.same(tiered.logged('a preserved event store is repaired'), [])
+  t.same(tiered.logged('repaired a preserved event store'), [])
   for (const name of ['a', 'b']) tiered.nodes.node(name).disk.fs.injectFault(undefined)
   await until('both have finished', () => ['a', 'b'].every(name => isFinished(tiered.store(name))))
   t.ok(fs.contentOf(fileOf(0).replace(CONTEXT, `${CONTEXT}.2`)).equals(rewritten))

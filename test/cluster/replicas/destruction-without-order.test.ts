@@ -106,7 +106,7 @@ t.test('the status names unlabelled files in quarantine that may be those of a d
   await tiered.admin.deleteContext(CONTEXT)
   const findings = () => tiered.admin.health().findings
   await until('the status names them', () =>
-    findings().some(({ meaning }) => /entry orders\.unclaimed may hold/.test(meaning))
+    findings().some(({ meaning }) => /entry orders\.unclaimed may still hold/.test(meaning))
   )
   await b.cluster.quarantine.purge('orders.unclaimed')
   await until('all is well', () => findings().length === 0)

@@ -96,7 +96,7 @@ for (const failing of ['write', 'sync']) {
       contexts: [BAD],
       nodes: ['a'],
       meaning: new RegExp(`^Cannot ${failing} ${DIRECTORY}.*EIO`),
-      remedy: /^Repair or remount that volume on a/
+      remedy: /^Repair or remount the volume on a/
     })
     t.throws(() => a.eventStore.get(BAD), { code: 'AXONIQ-9100', message: /EIO/ })
 

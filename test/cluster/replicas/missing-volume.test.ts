@@ -49,7 +49,7 @@ async function preservedWhileUnmounted(t: Test) {
   const mount = unmount(a.disk)
   await t.rejects(
     tiered.admin.deleteContext(CONTEXT, { preserveEventStore: true }),
-    /keeps trying: .*orders is missing or empty/
+    /keeps retrying: .*orders is missing or empty/
   )
   return { tiered, disk: a.disk, mount }
 }
@@ -128,7 +128,7 @@ t.test('a node starts although the volume of a deleted context fails, and erases
   const old = tiered.nodes.node('a')
   await tiered.fill(3)
   breakVolume(old.disk, 'remove')
-  await t.rejects(tiered.admin.deleteContext(CONTEXT), /keeps trying/)
+  await t.rejects(tiered.admin.deleteContext(CONTEXT), /keeps retrying/)
   await checkpointed(old, 0)
   tiered.nodes.crash('a')
   breakVolume(old.disk, 'open')

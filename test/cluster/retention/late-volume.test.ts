@@ -64,6 +64,6 @@ t.test('nothing is offloaded to a node that lacks the directory of another conte
   await nodes.start('s', disk)
   await tiered.fill(35)
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
-  await tiered.untilProblem('a', /SECONDARY s .*lacks the directory of context other/)
+  await tiered.untilProblem('a', /SECONDARY s .*the directory of context other is missing/)
   t.equal(tiered.files('a'), 'EEEE')
 })

@@ -33,7 +33,7 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
   const { nodes } = tiered
   const disk = nodes.crash('s')
   await tiered.restart('a')
-  await tiered.untilProblem('a', /No SECONDARY is connected.*start s/)
+  await tiered.untilProblem('a', /No SECONDARY is connected.*Start s/)
   await until('the verdict names it', () =>
     tiered.admin.health().findings.some(({ meaning }) => /s is a SECONDARY of orders/.test(meaning))
   )
@@ -51,7 +51,7 @@ t.test('old events are read from the SECONDARY, and a read waits while it restar
   )
   await tiered.fill(65)
   t.same(await tiered.read('a', 30), range(30, 65), 'newer events do not wait')
-  await tiered.untilProblem('a', /from 30 on are kept until the SECONDARY s confirms/)
+  await tiered.untilProblem('a', /from token 30 onward cannot be offloaded until SECONDARY s confirms/)
   t.equal(tiered.files('a'), '---EEEE')
   await nodes.start('s', disk)
   t.same(new Set((await Promise.all(waiting)).map(String)), new Set([String(ALL)]))
@@ -112,7 +112,7 @@ t.test('a dead last SECONDARY is removed only after it has returned its events',
   const tiered = await dropped(t, {}, { secondaryTimeoutMs: 0 })
   const disk = tiered.nodes.crash('s')
   await tiered.admin.removeNode('s')
-  await tiered.untilProblem('a', /has dropped the events 20 to 29.*s: it is not connected/)
+  await tiered.untilProblem('a', /Events 20 to 29 .* were offloaded from this node.*s: it is not connected/)
   await t.rejects(tiered.read('a'), { code: 'AXONIQ-7000', message: /Start a SECONDARY/ })
   await until('the removal waits', () => /fetch the old events of s/.test(tiered.waitsFor))
   await tiered.nodes.start('s', disk)
@@ -127,7 +127,7 @@ t.test('a SECONDARY that is removed and added again keeps its files while a prim
   fs.freeBytes = async () => 50_000
   await tiered.admin.removeMember(CONTEXT, 's')
   await tiered.admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
-  await tiered.untilProblem('a', /no room for the old events/)
+  await tiered.untilProblem('a', /not have enough free space for the offloaded events/)
   t.equal(tiered.files('s'), 'EEEE')
   fs.freeBytes = async () => 1e9
   await until('the change is in force', () => tiered.nodes.isSettled)
@@ -246,7 +246,7 @@ t.test('a wiped SECONDARY reports what it lacks, and takes the files of a backup
   const { fs: backup } = tiered.nodes.crash('s')
   await tiered.restart('a')
   await tiered.joinEmpty('s')
-  await tiered.untilProblem('s', /has dropped the events.*no other member/)
+  await tiered.untilProblem('s', /were offloaded from this node.*no other member/)
   const isMissed = () =>
     tiered.nodes
       .node('a')

@@ -233,7 +233,10 @@ t.test('backups of one node', async t => {
     const copy = copyOf('b/good')
     flipBit(join(copy, FIRST))
     t.match(await restore(copy), { exitCode: 1, errors: /is damaged/ })
-    t.match(await restore(copy, '-c', 'empty', '--as', '../x'), { exitCode: 1, errors: /is no name/ })
+    t.match(await restore(copy, '-c', 'empty', '--as', '../x'), {
+      exitCode: 1,
+      errors: /is not a valid name/
+    })
     await writeManifest(fs, copy, { ...(await openBackup(fs, copy)).manifest, version: '999.0.0' })
     t.match(await restore(copy), { exitCode: 1, errors: /Myelin 999.0.0 wrote/ })
     t.same(readdirSync(join(root, 'restored')), [])

@@ -32,18 +32,18 @@ t.test('the loss of a leader is logged with the contexts, then what to do, then 
   const [lost, ...others] = after(1)
   t.match(
     lost,
-    /^warn no leader: nothing can be stored until there is a new one .*"contexts":"orders".*node-1/
+    /^warn no leader: appends are blocked until a new one is elected .*"contexts":"orders".*node-1/
   )
   t.same(others, [])
   const [broken, ...more] = after(10)
-  t.match(broken, /^error Nothing can be stored in orders\. node-2 does not answer.*Start node-2 again/)
+  t.match(broken, /^error Appends to orders are blocked\. node-2 is unreachable.*Start node-2 again/)
   t.same(more, [], 'once')
   t.equal(after(120).length, 2, 'and again every minute')
   administration.connect('node-2', true)
   administration.disturb('orders', { leader: 'node-2' })
   t.match(after(1), [
     /^info new leader .*"contexts":"orders","leader":"node-2"/,
-    /^info events can be stored again .*"contexts":"orders","afterSeconds":13/
+    /^info appends are possible again .*"contexts":"orders","afterSeconds":13/
   ])
 })
 
@@ -62,5 +62,5 @@ t.test('what makes the next failure hurt is logged once, after the time of a res
   const { administration, after } = await watched('orders')
   administration.connect('node-2', false)
   t.same(after(9), [])
-  t.match(after(100), [/^warn node-2 does not answer/])
+  t.match(after(100), [/^warn node-2 is unreachable/])
 })

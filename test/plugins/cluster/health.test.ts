@@ -27,7 +27,7 @@ t.test('a node that is in no cluster is healthy', async t => {
 })
 
 t.test('a node that can not find its cluster says why', async t => {
-  const reason = 'No node of a cluster answers at node-1:8224'
+  const reason = 'No cluster node responds at node-1:8224'
   const { check } = clusterHealth(new MemoryAdministration('node-2'), { reason })
   t.same(await check(), { status: 'WARN', details: { notJoined: reason } })
 })
@@ -49,7 +49,7 @@ t.test('raft health names the leaders, and how far followers are behind', async 
   const behind = '5 entries, 700 bytes and 60 s behind'
   t.match(await check(), { status: 'WARN', details: { 'orders.follower.node-3.status': behind } })
   administration.follow('node-3', { isAnswering: false })
-  t.match(await check(), { status: 'WARN', details: { 'orders.follower.node-3.status': /does not answer/ } })
+  t.match(await check(), { status: 'WARN', details: { 'orders.follower.node-3.status': /not responding/ } })
   administration.follow('node-3', {})
   administration.disturb('default', { leader: null })
   t.match(await check(), { status: 'WARN', details: { 'default.leader': null } })

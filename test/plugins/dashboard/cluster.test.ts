@@ -99,7 +99,7 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
     await tab.shows('All is well')
     await Promise.all([cluster.kill('node-1'), cluster.kill('node-2')])
     await tab.shows(
-      /Nothing can be stored in default: 2 of 3 nodes are down, since .*node-1 and node-2 do not answer/
+      /Appends to default are blocked: 2 of 3 nodes are down, since .*node-1 and node-2 are unreachable/
     )
   })
 

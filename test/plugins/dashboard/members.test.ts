@@ -69,7 +69,7 @@ t.test(
 
     await t.test('two dead nodes stop it, and no removal is offered then', async () => {
       await cluster.kill('node-2')
-      await tab.shows(/^(?!.*Remove node-).*Nothing can be stored in default: 2 of 3 nodes are down, since/)
+      await tab.shows(/^(?!.*Remove node-).*Appends to default are blocked: 2 of 3 nodes are down, since/)
       await Promise.all([cluster.start('node-2'), cluster.start('node-3')])
       await tab.shows(/All is well.*a\/b 店 Gone/)
     })

@@ -39,18 +39,18 @@ t.test('the overview', withBrowser(), async t => {
     await tab.shows(/default node-1 Leader ?node-2 Primary ?node-3 Active backup/)
     await tab.shows(/_admin node-1 Leader ?node-2 Primary –/)
     administration.connect('node-2', false)
-    await tab.shows(/Degraded: .*node-2 does not answer.*Everything works, but if one more/)
+    await tab.shows(/Degraded: .*node-2 is unreachable.*Service is not affected, but one more/)
     const pending = {
       changePending: true,
       pendingSince: clock.now() - 300_000,
       waitsFor: 'node-3 fetches the events'
     }
     administration.disturb('default', { leader: null, pending })
-    await tab.shows(/Nothing can be stored in default Began 0 s ago.*Start node-2 again\./)
+    await tab.shows(/Appends to default are blocked Began 0 s ago.*Start node-2 again\./)
     await tab.shows(/node-2 Not connected.*Changing for 5 min: node-3 fetches the events/)
     clock.advance(300_000)
     await page.reload()
-    await tab.shows('Nothing can be stored in default Began 5 min ago')
+    await tab.shows('Appends to default are blocked Began 5 min ago')
     t.same(await tab.barriers(), [])
   })
 
@@ -59,7 +59,7 @@ t.test('the overview', withBrowser(), async t => {
     await administration.initialise(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
     for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
     await page.goto(url)
-    await tab.shows('Nothing can be stored in a, b, c, d, e and 2 more, since')
+    await tab.shows('Appends to a, b, c, d, e and 2 more are blocked, since')
     await until('the stream is refused', () => tab.errors.join().includes('429'))
   })
 

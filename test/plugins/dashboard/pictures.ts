@@ -98,7 +98,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   await tab.button('Cancel').click()
   await tab.go('overview')
   await cluster.kill('node-3')
-  await take('degraded', /Degraded: .*node-3 does not answer/)
+  await take('degraded', /Degraded: .*node-3 is unreachable/)
   await cluster.kill('node-2')
   await take('broken', 'billing and default: 2 of 3 nodes are down')
   application.kill()

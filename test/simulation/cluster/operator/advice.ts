@@ -128,7 +128,8 @@ export class Advice {
     const { quarantine } = server.cluster
     const purge = async () => {
       for (const { id, directory, keptBecause } of await quarantine.list()) {
-        if (!meaning.includes(`entry ${id} `) && !/is corrupt|continued alone/.test(keptBecause)) continue
+        if (!meaning.includes(`entry ${id} `) && !/is corrupt|quorum-loss recovery/.test(keptBecause))
+          continue
         const ids = world.copies.readableOn(server.machine.disks.events, directory)
         const events = [...ids].map(id => world.ledger.events[id]!)
         const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
@@ -151,7 +152,7 @@ export class Advice {
 
   /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
   async #readLog(machine: Machine): Promise<unknown> {
-    // Its log says "this node was removed from its cluster [...] Register it again".
+    // Its log says "this node was removed from its cluster [...]", and asks for `myelin register-node`.
     if (machine.serving?.administration.isInitialised === false)
       return this.console.register(machine, this.console.world.bestInformed!.name)
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
@@ -196,7 +197,7 @@ export class Advice {
       for (const record of records) world.ledger.historyOf(record).epoch++
     }
     const outcome = await console.send(`continue ${context ?? ADMIN_CONTEXT} alone`, recover, server)
-    if (outcome === 'rejected' && context !== undefined && console.lastError.includes('leave out -c')) {
+    if (outcome === 'rejected' && context !== undefined && console.lastError.includes('omit -c')) {
       demand(
         !world.has('literalAdvice'),
         'sound advice',
