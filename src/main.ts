@@ -42,7 +42,7 @@ async function checkServer(argv: readonly string[], file: string | undefined): P
   return checkServer({ argv, ...surroundings(), ...(file !== undefined && { file }) })
 }
 
-/** For a verb that writes the data of a node which does not run. */
+/** Prepares a kernel without console output, for commands that write to the data of a stopped node. */
 async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
   keepFilesPrivate()
   const { Kernel } = await import('./kernel/kernel.js')
@@ -54,12 +54,12 @@ async function findCommands(): Promise<readonly CommandFile[]> {
   return findCommandFiles({ argv: [], ...surroundings() })
 }
 
-/** Runs the server until a signal stops it. Then ends the process, because a plugin may have left a socket or timer open. */
+/** Runs the server until it receives a stop signal, then exits explicitly, because a plugin may have leaked a socket or timer. */
 async function startServer(request: StartRequest): Promise<never> {
   const stop = listenForStop()
   collectLessOften()
   keepFilesPrivate()
-  // Keeps the process alive while plugins only wait for promises.
+  // Keeps the process alive while the plugins are waiting only on promises.
   setInterval(() => {}, 2 ** 30)
   try {
     process.exit(await run(request, stop))
@@ -95,7 +95,7 @@ async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<
 
 async function runUntilStopped(kernel: Kernel, stop: StopRequest): Promise<number> {
   const signal = await stop.requested
-  kernel.log.info({ signal }, 'the server stops')
+  kernel.log.info({ signal }, 'shutting down')
   const failures = await kernel.stop()
   return failures.length === 0 ? 0 : 1
 }
@@ -110,7 +110,7 @@ function seconds(ms: number): string {
   return (ms / 1000).toFixed(3)
 }
 
-/** A KernelError explains itself. For any other error, the stack is shown too. */
+/** Formats an error for standard error. A KernelError is self-explanatory, so the stack of its cause is shown only on request. */
 function describe(error: unknown, withStack: boolean): string {
   if (!(error instanceof Error)) return String(error)
   const cause = error.cause instanceof Error ? `\n${error.cause.stack}` : ''

@@ -1,4 +1,4 @@
-/** `myelin/testing`: a kernel for tests of plugins, fakes, and test suites for plugins that replace a service. */
+/** `myelin/testing`: a test kernel, fakes, and conformance suites for plugins that replace a service. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -19,12 +19,12 @@ export {
 export type { GivenService }
 
 export interface TestKernelOptions {
-  /** Plugin objects, or entries as in `myelin.plugins`. No other plugins are loaded. */
+  /** The only plugins to load, as plugin objects or as entries in the format of `myelin.plugins`. */
   readonly plugins: readonly (Plugin | string)[]
   readonly properties?: Readonly<Record<string, string | number | boolean>>
-  /** Fakes for the services that the plugins require, made with `give`. */
+  /** Fakes for the services that the plugins require, created with `give`. */
   readonly services?: readonly GivenService[]
-  /** Directory where relative paths start, also those of plugins. */
+  /** The base directory for relative paths, including plugin paths. Defaults to a temporary directory. */
   readonly cwd?: string
 }
 
@@ -35,13 +35,14 @@ export interface LogEntry {
   readonly [field: string]: unknown
 }
 
+/** Pairs a token with a fake instance, for `TestKernelOptions.services`. */
 export function give<T>(token: Token<T>, instance: T): GivenService {
   return { token, instance }
 }
 
 /**
- * A server for one test, which reads no configuration files and no environment. Its clock, and with it every deadline, only moves
- * when the test advances it. `Fatal.end` throws instead of ending the process.
+ * An isolated kernel for one test. It reads no configuration files or environment variables. Its clock, and therefore every timeout, moves
+ * only when the test advances it. `Fatal.end` throws instead of exiting the process.
  */
 export class TestKernel {
   readonly log: LogEntry[] = []
@@ -49,7 +50,7 @@ export class TestKernel {
   #kernel: Kernel | undefined
 
   private constructor(
-    /** An empty directory; removed by `stop`. */
+    /** A temporary directory that starts out empty and is removed by `stop`. */
     readonly directory: string
   ) {}
 
@@ -68,12 +69,12 @@ export class TestKernel {
     return this.#kernel!.services
   }
 
-  /** Takes any name, because the plugins under test may declare their own. */
+  /** The settings. Any name is accepted, because the plugins under test may declare their own properties. */
   get settings(): Settings<string> {
     return this.#kernel!.settings
   }
 
-  /** Stops the plugins. Throws the first error of a plugin that failed to stop. */
+  /** Stops the plugins and removes the temporary directory. If any plugin fails to stop, throws the first error. */
   async stop(): Promise<void> {
     const failures = await this.#kernel!.stop()
     await this.#removeDirectory()

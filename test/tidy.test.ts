@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { repository } from './support/repository.js'
 
-// Git refuses a clone that belongs to another user, as one that is mounted into a container does.
+// By default, Git rejects a clone owned by another user, such as one mounted into a container.
 const git = ['-c', 'safe.directory=*', 'ls-files', '-z', '--cached', '--others', '--exclude-standard']
 const files = execFileSync('git', git, { cwd: repository })
   .toString()
@@ -14,7 +14,7 @@ const isCode = (file: string) =>
   /^(src|plugins)\/.*\.tsx?$/.test(file) && !file.startsWith('src/wire/generated/')
 const code = files.filter(isCode).map(file => ({ file, text: readFileSync(join(repository, file), 'utf8') }))
 
-t.test('time and randomness come in through ports', t => {
+t.test('deterministic code gets time and randomness only through injected interfaces', t => {
   const areas = /^src\/(consensus|eventstore|storage|messaging|cluster)\//
   const banned = /\b(Date\.now|new Date\(\)|setTimeout|setInterval|Math\.random|performance\.now)\b/
   for (const { file, text } of code) {
@@ -26,7 +26,7 @@ t.test('time and randomness come in through ports', t => {
 
 t.test('sleeps and mutexes come from src/kernel/async', t => {
   const exempt = /^(src\/kernel\/async|plugins\/dashboard\/page)\//
-  // These wait while nothing else may be keeping the process alive, which the timers of a Clock do not.
+  // These must keep the process alive while they wait, which the timers of a Clock do not.
   const mayUseNodeTimers = /^(src\/cli|plugins\/(journal|rocksdb|[^/]+\/commands))\//
   const inlineSleep =
     /new Promise(<\w+>)?\((setImmediate\)|\(?(\w+)\)? =>[\s{]*(void )?[\w.#]*(after|defer|setTimeout|setImmediate)\([^\n]*\b\3\b)/
@@ -39,18 +39,21 @@ t.test('sleeps and mutexes come from src/kernel/async', t => {
   t.end()
 })
 
-t.test('backups reach disk, time and randomness through ports, except at their edges', t => {
-  const inner = /^plugins\/backup\/(?!index\.ts|commands\/)/
-  const banned =
-    /node:(fs|timers|perf_hooks)|\b(NodeFileSystem|Date\.now|set(Timeout|Immediate)|randomUUID)\b/
-  for (const { file, text } of code) {
-    if (inner.test(file) && banned.test(text)) t.fail(`${file}: ${banned.exec(text)?.[0]}`)
+t.test(
+  'backup code accesses disk, time and randomness only through injected interfaces, except at its edges',
+  t => {
+    const inner = /^plugins\/backup\/(?!index\.ts|commands\/)/
+    const banned =
+      /node:(fs|timers|perf_hooks)|\b(NodeFileSystem|Date\.now|set(Timeout|Immediate)|randomUUID)\b/
+    for (const { file, text } of code) {
+      if (inner.test(file) && banned.test(text)) t.fail(`${file}: ${banned.exec(text)?.[0]}`)
+    }
+    t.end()
   }
-  t.end()
-})
+)
 
-t.test('plugins ask the kernel to end the process', t => {
-  // The probe is the text of a program that runs in a process of its own.
+t.test('plugins exit the process only through Fatal', t => {
+  // The probe is the source text of a program that runs in a separate process.
   const plugins = code.filter(
     ({ file }) => file.startsWith('plugins/') && file !== 'plugins/rocksdb/probe.ts'
   )
@@ -58,14 +61,14 @@ t.test('plugins ask the kernel to end the process', t => {
   t.end()
 })
 
-t.test('nothing is left unfinished', t => {
+t.test('the code has no markers of unfinished work', t => {
   const marks = new RegExp(['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X'].map(mark => `\\b${mark}\\b`).join('|'))
-  for (const { file, text } of code) if (marks.test(text)) t.fail(`${file} has an open mark`)
+  for (const { file, text } of code) if (marks.test(text)) t.fail(`${file} has a marker of unfinished work`)
   t.end()
 })
 
-t.test('libraries that are loaded late are used through their default export', t => {
-  // The bundle gives such a library no other one, although the same import works without the bundle.
+t.test('lazily loaded libraries are used through their default export', t => {
+  // In the bundle, such a library has only a default export, even though named imports work without the bundle.
   const named = /\{(?! default: \w+ \})[^{}]*\} = await import\(.(?!\.|node:).*/
   for (const { file, text } of code) if (named.test(text)) t.fail(`${file}: ${named.exec(text)?.[0]}`)
   t.end()
@@ -75,7 +78,7 @@ t.test('files are short enough to read', t => {
   for (const { file, text } of code) {
     const lines = text.split('\n').length
     if (lines > 500) t.fail(`${file} has ${lines} lines`)
-    else if (lines > 300) t.comment(`${file} has ${lines} lines: look whether it has more than one duty`)
+    else if (lines > 300) t.comment(`${file} has ${lines} lines: check whether it should be split`)
   }
   for (const file of files.filter(file => !file.startsWith('test/upgrade/releases/'))) {
     if (statSync(join(repository, file)).size > 512 * 1024) t.fail(`${file} is larger than 512 KiB`)
@@ -83,7 +86,7 @@ t.test('files are short enough to read', t => {
   t.end()
 })
 
-t.test('each area and plugin introduces itself', t => {
+t.test('every area and plugin has a README', t => {
   for (const parent of ['src', 'plugins', 'examples']) {
     for (const entry of readdirSync(join(repository, parent), { withFileTypes: true })) {
       if (!entry.isDirectory()) continue
@@ -93,7 +96,7 @@ t.test('each area and plugin introduces itself', t => {
   t.end()
 })
 
-t.test('links between documents lead somewhere', t => {
+t.test('links between documents are not broken', t => {
   for (const file of files.filter(file => file.endsWith('.md'))) {
     const text = readFileSync(join(repository, file), 'utf8')
     for (const [, target] of text.matchAll(/\]\((?!https?:|#)([^)#]+)/g)) {
@@ -104,7 +107,7 @@ t.test('links between documents lead somewhere', t => {
   t.end()
 })
 
-t.test('the change log speaks of this version', t => {
+t.test('the changelog has an entry for this version', t => {
   const { version } = JSON.parse(readFileSync(join(repository, 'package.json'), 'utf8')) as {
     version: string
   }

@@ -1,4 +1,4 @@
-// docs/errors.md from the error tables.
+// Generates docs/errors.md from the error tables.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -14,16 +14,16 @@ export async function outputs() {
 
 function document({ ERROR_CODES, GrpcStatus }, kernelErrors) {
   const codes = Object.entries(ERROR_CODES).sort(([left], [right]) => numberOf(left) - numberOf(right))
-  const parts = [introduction, ...codes.map(entry => wireEntry(entry, GrpcStatus))]
+  const blocks = [introduction, ...codes.map(entry => wireEntry(entry, GrpcStatus))]
   if (kernelErrors !== undefined) {
-    parts.push(kernelIntroduction, ...Object.entries(kernelErrors).map(kernelEntry))
+    blocks.push(kernelIntroduction, ...Object.entries(kernelErrors).map(kernelEntry))
   }
-  return `${parts.join('\n\n')}\n`
+  return `${blocks.join('\n\n')}\n`
 }
 
 const introduction = `# Errors
 
-<!-- Generated from src/wire/error-codes.ts and src/kernel/kernel-error-table.ts; change those and run npm run fix. -->
+<!-- Generated from src/wire/error-codes.ts and src/kernel/kernel-error-table.ts; edit those files and run npm run fix. -->
 
 Every error that the server returns has a code. Over gRPC, the code is in the \`AxonIQ-ErrorCode\` trailer and in brackets at the start of
 the error message; in command and query responses, it is in \`error_code\`. Over HTTP, the code is in the response body. Client libraries
@@ -32,11 +32,11 @@ use the gRPC status to decide whether to retry. Errors marked *caller* are usual
 Command and query handlers put their own codes in their responses, such as AXONIQ-4002, 4004, 4005, 5001 and 5003. The server forwards
 these unchanged; see the documentation of the client library for their meaning.
 
-## Codes that clients see`
+## Errors returned to clients`
 
-const kernelIntroduction = `## Errors at start and stop
+const kernelIntroduction = `## Startup and shutdown errors
 
-These errors never reach a client. They end the start, or report a problem during the stop. Words in braces are placeholders.`
+These errors are never sent to clients. They either abort startup or report a problem during shutdown. Names in braces are placeholders.`
 
 function wireEntry([code, { name, grpcStatus, httpStatus, callerFault, summary, remedy }], GrpcStatus) {
   const status = Object.keys(GrpcStatus).find(key => GrpcStatus[key] === grpcStatus)
@@ -44,8 +44,8 @@ function wireEntry([code, { name, grpcStatus, httpStatus, callerFault, summary, 
   return `### ${code} ${name}\n\ngRPC ${status} · HTTP ${httpStatus}${caller}\n\n${summary}\n\n**What to do:** ${remedy}`
 }
 
-function kernelEntry([code, { title, sentence, remedy }]) {
-  return `### ${code}\n\n${title}.\n> ${sentence}\n\n**What to do:** ${remedy}`
+function kernelEntry([code, { title, message, remedy }]) {
+  return `### ${code}\n\n${title}.\n> ${message}\n\n**What to do:** ${remedy}`
 }
 
 function numberOf(code) {

@@ -6,7 +6,7 @@ import { selectPlugins } from './loader/select-plugins.js'
 import type { CheckContext, Findings, Plugin, PropertyDeclaration } from './plugin.js'
 import { readProduct } from './product.js'
 
-/** Does everything that a start does before plugins run: reads the configuration, and finds, checks and orders the plugins. */
+/** Implements `myelin config check`: reads the configuration and loads, validates and orders the plugins, without starting them. */
 export async function checkServer(options: Omit<LoadOptions, 'declarations'>): Promise<CheckResult> {
   const { plugins, declarations, warnings, problem } = await pluginsOf(options)
   const findings = await lookAround(plugins, { ...options, declarations })
@@ -16,7 +16,7 @@ export async function checkServer(options: Omit<LoadOptions, 'declarations'>): P
   )
   return problem === undefined
     ? { text, exitCode }
-    : { text: `${text}\nErrors in plugins:\n  ${problem}\n`, exitCode: 1 }
+    : { text: `${text}\nPlugin errors:\n  ${problem}\n`, exitCode: 1 }
 }
 
 interface Found {
@@ -49,7 +49,7 @@ async function lookAround(plugins: readonly Plugin[], options: LoadOptions): Pro
   }
   const found = settings === undefined ? [] : await Promise.all(checks.map(check => check(settings, context)))
   return {
-    // Several ports may lack the same protection.
+    // Deduplicated, because several plugins may report the same problem for their ports.
     problems: [...new Set(found.flatMap(({ problems }) => problems))],
     warnings: found.flatMap(({ warnings }) => warnings),
     notes: found.flatMap(({ notes }) => notes)

@@ -1,20 +1,21 @@
 import { token } from './token.js'
 
+/** A handle for cancelling a scheduled task. */
 export interface Timer {
   cancel(): void
 }
 
-/** The source of time, which tests replace. `src/consensus` and `src/eventstore` use no other one. */
+/** An injectable source of time and timers. `src/consensus` and `src/eventstore` read time only through this interface. */
 export interface Clock {
-  /** Milliseconds since the Unix epoch; may jump. */
+  /** Returns the wall-clock time in milliseconds since the Unix epoch. It can jump in either direction. */
   now(): number
-  /** Milliseconds that only grow; the origin means nothing. */
+  /** Returns a monotonic time in milliseconds, from an arbitrary origin. */
   monotonicMs(): number
   /** Runs `task` once after `delayMs`. A pending timer does not keep the process alive. */
   after(delayMs: number, task: () => void): Timer
   /** Runs `task` every `intervalMs` until cancelled. */
   every(intervalMs: number, task: () => void): Timer
-  /** Runs `task` once pending I/O has been served, like `setImmediate`. Deferred tasks run in order, and keep the process alive. */
+  /** Runs `task` after pending I/O callbacks, like `setImmediate`. Deferred tasks run in order and keep the process alive. */
   defer(task: () => void): void
 }
 

@@ -3,6 +3,7 @@ import { ConfigurationError } from './config/configuration-error.js'
 import { KernelError } from './kernel-error.js'
 import type { PropertyDeclaration } from './plugin.js'
 
+/** The arguments, environment variables and working directory of the process. */
 export interface Surroundings {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
@@ -10,8 +11,8 @@ export interface Surroundings {
 }
 
 /**
- * The configuration is read twice when a plugin declares properties, because the list of plugins is itself a property. The first
- * reading does not refuse unknown keys: they may belong to a plugin.
+ * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
+ * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
 export function readBeforePlugins(surroundings: Surroundings): Reading {
   return inWords(() => {
@@ -21,6 +22,7 @@ export function readBeforePlugins(surroundings: Surroundings): Reading {
   })
 }
 
+/** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
 export function readWithPlugins(
   first: Reading,
   surroundings: Surroundings,

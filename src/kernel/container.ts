@@ -6,11 +6,11 @@ import { serviceName, type Token } from './token.js'
 
 type Factory<T> = (services: Services) => T
 
-/** The services of one kernel. One instance per token, created at the first `get`; a second binding is refused. */
+/** The service container of one kernel. Each token has a single instance, created on first use, and can be bound only once. */
 export class Container implements Services, ServiceRegistry {
   readonly #container: DependencyContainer = root.createChildContainer()
   readonly #bound = new Set<Token<unknown>>()
-  /** Services that are being created, outermost first. */
+  /** Services under construction, outermost first. Used to report dependency cycles. */
   readonly #making: Token<unknown>[] = []
 
   bind<T>(token: Token<T>, factory: Factory<T>): void {
@@ -41,7 +41,7 @@ export class Container implements Services, ServiceRegistry {
     return this.#container.isRegistered(token) ? this.#container.resolveAll<T>(token) : []
   }
 
-  /** Keeps the first instance: tsyringe would call the factory again at each `resolve`. */
+  /** Registers the factory and caches its result, because tsyringe would otherwise call it on every `resolve`. */
   #register<T>(token: Token<T>, factory: Factory<T>): void {
     let made: { readonly instance: T } | undefined
     let isMaking = false

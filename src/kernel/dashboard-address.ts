@@ -1,8 +1,8 @@
 import { token } from './token.js'
 
-/** Where a browser finds this node's dashboard. The start logs it last. */
+/** The URL of this node's dashboard, which is logged at the end of startup. */
 export interface DashboardAddress {
-  /** Set by the plugin that opens the HTTP port, once it listens. Stays undefined on a node without a dashboard. */
+  /** Set by the HTTP plugin once it is listening. Undefined on a node without a dashboard. */
   url?: string
 }
 

@@ -3,7 +3,7 @@ import { DurationWindow } from './duration-window.js'
 
 const THIRDS = 3
 
-/** Counts operations and their total duration, and keeps the durations of the last `windowMs`. */
+/** Tracks the count and total duration of operations, plus their latency distribution over the last `windowMs`. */
 export class DurationTimer {
   #count = 0
   #totalMs = 0

@@ -1,8 +1,8 @@
-/** Parts of the window: each `advance` replaces the oldest one. */
+/** Number of time slices in the window. Each `advance` clears the oldest. */
 const SLICES = 3
 /** Resolution: 1/64 ms. */
 const UNITS_PER_MS = 64
-/** Each doubling of the duration has eight buckets, so that a percentile is wrong by at most 6 %. The last bucket ends at 65 s. */
+/** Eight buckets per power of two limit the error of a percentile to 6%. The last bucket ends at 65 s. */
 const STEP_BITS = 3
 const STEPS = 2 ** STEP_BITS
 const DOUBLINGS = 20
@@ -10,8 +10,8 @@ const BUCKETS = STEPS * DOUBLINGS
 const UNITS_MAX = 2 ** (STEP_BITS + DOUBLINGS - 1) - 1
 
 /**
- * Percentiles and maximum of durations over a sliding window, in 2 KiB. Its owner calls `advance` each time a third of the window
- * has passed, so that `record` needs no clock.
+ * A sliding-window latency histogram that provides percentiles and the maximum in 2 KiB. The owner calls `advance` after every third of the
+ * window, so that `record` does not have to read the clock.
  */
 export class DurationWindow {
   readonly #counts = new Uint32Array(SLICES * BUCKETS)
@@ -34,7 +34,7 @@ export class DurationWindow {
     this.#longestMs[this.#slice] = 0
   }
 
-  /** For each of `parts`, such as 0.95: the duration that this part of all operations did not exceed. 0 without any operation. */
+  /** Returns the duration at each of the `quantiles` (such as 0.95) across all `windows`, or 0 if nothing was recorded. */
   static percentilesMs(windows: readonly DurationWindow[], parts: readonly number[]): number[] {
     const counts = new Float64Array(BUCKETS)
     let maxMs = 0
@@ -63,7 +63,7 @@ function percentileMs(counts: Float64Array, rank: number, maxMs: number): number
   return maxMs
 }
 
-/** Short durations have a bucket for each unit. For longer ones, the highest bits select the bucket. */
+/** Returns the bucket for a duration. Buckets are linear for short durations and logarithmic for longer ones. */
 function bucketOf(durationMs: number): number {
   const units = Math.min(durationMs * UNITS_PER_MS, UNITS_MAX) | 0
   const shift = 31 - STEP_BITS - Math.clz32(units | STEPS)

@@ -3,11 +3,11 @@ import { reasonOf } from './kernel-error.js'
 import type { Logger } from './logger.js'
 import { token } from './token.js'
 
-/** Ends the process for a plugin that must not go on, for example because it is uncertain what a disk has stored. */
+/** Lets a plugin terminate the process when it is unsafe to continue, for example when the state of the disk is unknown. */
 export interface Fatal {
   /**
-   * Writes the reason to the log and to standard error, and ends the process with code 99. No plugin is stopped, and no other work
-   * runs meanwhile, so nothing is written or confirmed after this call.
+   * Writes the reason to the log and to standard error, then exits with code 99. Plugins are not stopped and no other code runs, so nothing
+   * is written or acknowledged after this call.
    */
   end(reason: string, error: unknown): never
 }
@@ -18,10 +18,11 @@ const EXIT_CODE = 99
 const WRITE_ATTEMPTS_MAX = 100
 const WRITE_PAUSE_MS = 10
 
+/** Creates the `Fatal` implementation that exits the real process. */
 export function processFatal(log: Logger): Fatal {
   return {
     end(reason, error) {
-      // Log files have the line at once. For a slow console it waits in memory, and would be lost.
+      // Log files are written synchronously, but a slow console buffers the line in memory, where it would be lost on exit.
       log.error({ error }, reason)
       writeBlocking(`${reason} (${reasonOf(error)})\n`)
       process.exit(EXIT_CODE)
@@ -29,7 +30,7 @@ export function processFatal(log: Logger): Fatal {
   }
 }
 
-/** Waits up to a second for a full pipe, without returning to the event loop. */
+/** Writes to standard error without yielding to the event loop. Retries for up to a second if the pipe is full. */
 function writeBlocking(line: string): void {
   let rest = Buffer.from(line)
   for (let attempt = 0; attempt < WRITE_ATTEMPTS_MAX && rest.length > 0; attempt++) {

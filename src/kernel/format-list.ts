@@ -1,6 +1,6 @@
 const NAMES_MAX = 5
 
-/** Formats names for a sentence, as in `a, b and c`. A list of more than six is cut after the fifth. */
+/** Joins names for use in a message, as in `a, b and c`. With more than six names, lists the first five and counts the rest. */
 export function formatList(names: readonly string[], last: 'and' | 'or' = 'and'): string {
   if (names.length > NAMES_MAX + 1) {
     return `${names.slice(0, NAMES_MAX).join(', ')} ${last} ${names.length - NAMES_MAX} more`

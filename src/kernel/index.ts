@@ -1,4 +1,4 @@
-// Only contracts and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
+// Exports only interfaces and small helpers, because every area and test imports this file. To run a kernel, import kernel.ts.
 export {
   ADDRESS_FORMS,
   bareHost,

@@ -3,15 +3,15 @@ import { KERNEL_ERRORS, type KernelErrorCode } from './kernel-error-table.js'
 type Placeholder<Text> = Text extends `${string}{${infer Name}}${infer Rest}`
   ? Word<Name> | Placeholder<Rest>
   : never
-/** Braces around several words are code in a remedy, and no placeholder. */
+/** Braces that contain a space are sample code in a remedy, not a placeholder. */
 type Word<Name> = Name extends `${string} ${string}` ? never : Name
 
-/** The values for the placeholders in the sentence and the remedy of a code. */
+/** The placeholder values that the message and remedy of an error code require. */
 export type KernelErrorValues<Code extends KernelErrorCode> = Readonly<
-  Record<Placeholder<(typeof KERNEL_ERRORS)[Code]['sentence' | 'remedy']>, string>
+  Record<Placeholder<(typeof KERNEL_ERRORS)[Code]['message' | 'remedy']>, string>
 >
 
-/** The server cannot start, or a plugin did not stop well. The message is complete: what, where, what to do. */
+/** A startup or shutdown failure. Its message includes the error code, what happened and the remedy. */
 export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends Error {
   override readonly name = 'KernelError'
 
@@ -20,13 +20,13 @@ export class KernelError<Code extends KernelErrorCode = KernelErrorCode> extends
     values: KernelErrorValues<Code>,
     options?: { cause?: unknown; advice?: string | undefined }
   ) {
-    const sentence = fill(KERNEL_ERRORS[code].sentence, values)
+    const message = fill(KERNEL_ERRORS[code].message, values)
     const remedy = fill(KERNEL_ERRORS[code].remedy, values)
-    super(`[${code}] ${sentence} ${remedy} ${options?.advice ?? ''}`.trimEnd(), options)
+    super(`[${code}] ${message} ${remedy} ${options?.advice ?? ''}`.trimEnd(), options)
   }
 }
 
-/** The message of an error as part of a sentence: only its first line, without the full stop. */
+/** Returns the first line of an error's message without the trailing period, for embedding in another message. */
 export function reasonOf(error: unknown): string {
   const text = error instanceof Error ? error.message || error.name : String(error)
   return text.trim().split('\n', 1)[0]!.replace(/\.$/, '')

@@ -5,20 +5,20 @@ export type KernelPhase = 'starting' | 'ready' | 'stopping'
 export interface PluginInfo {
   readonly name: string
   readonly version: string
-  /** `built-in`, or the directory or file that it was loaded from. */
+  /** Where the plugin was loaded from: `built-in`, a directory or a file. */
   readonly origin: string
 }
 
-/** Facts about the running server. */
+/** Information about the running server. */
 export interface KernelInfo {
   readonly product: string
   readonly version: string
-  /** The Axon Server release whose protocol this server speaks. Clients use it to choose features. */
+  /** The Axon Server release whose protocol this server implements. Clients use it for feature detection. */
   readonly protocolVersion: string
   /** When this process started, in milliseconds since the Unix epoch. */
   readonly startedAtMs: number
   readonly phase: KernelPhase
-  /** In the order of their start. */
+  /** The running plugins, in startup order. */
   readonly plugins: readonly PluginInfo[]
 }
 

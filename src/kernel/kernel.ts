@@ -18,19 +18,20 @@ import { Settings } from './settings.js'
 import type { Token } from './token.js'
 
 export interface KernelOptions extends Surroundings {
-  /** Loaded instead of the plugins that `myelin.plugins` lists. */
+  /** The plugins to load, overriding `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
-  /** Services that exist from the beginning, for programs that embed the kernel. */
+  /** Services to bind before any plugin registers, for programs that embed the kernel. */
   readonly given?: readonly GivenService[]
   readonly clock?: Clock
-  /** Called instead of ending the process. */
+  /** Replaces the default `Fatal`, which exits the process. */
   readonly fatal?: Fatal
-  /** Where log lines go; standard output unless stated. */
+  /** The destination of log lines. Defaults to standard output. */
   readonly output?: LogStream
-  /** Aborting it cancels the start: the plugins that have started are stopped, and `start` fails. */
+  /** Cancels startup when aborted: plugins that have already started are stopped, and `start` rejects. */
   readonly cancel?: AbortSignal
 }
 
+/** An existing instance to bind to a service token. */
 export interface GivenService {
   readonly token: Token<unknown>
   readonly instance: unknown
@@ -38,7 +39,7 @@ export interface GivenService {
 
 const PLUGIN_LOGGER = 'io.axoniq.axonserver.plugin'
 
-/** One running server: configuration, log, and the plugins that do everything else. */
+/** A server instance: its configuration, its logger, and the plugins that provide everything else. */
 export class Kernel {
   readonly log: Logger
   readonly #container = new Container()
@@ -64,7 +65,7 @@ export class Kernel {
     })
   }
 
-  /** Does everything before plugins run: reads the configuration, finds, checks and orders the plugins, and opens the log. */
+  /** Reads the configuration, loads, validates and orders the plugins, and opens the log. Does not register or start any plugin. */
   static async prepare(options: KernelOptions): Promise<Kernel> {
     const timing = new BootTiming()
     const first = await timing.phase('configuration', () => readBeforePlugins(options))
@@ -82,6 +83,7 @@ export class Kernel {
     return new Kernel(options, configuration, selection, timing, logging)
   }
 
+  /** Prepares and starts a kernel. Rejects with a `KernelError` if startup fails. */
   static async start(options: KernelOptions): Promise<Kernel> {
     const kernel = await Kernel.prepare(options)
     await kernel.start()
@@ -100,7 +102,7 @@ export class Kernel {
     return this.#container.get(KernelInfo)
   }
 
-  /** Registers and starts the plugins. If that fails, the plugins that have started are stopped, and the log is closed. */
+  /** Registers and starts the plugins. On failure, stops those that have already started and closes the log. */
   async start(): Promise<void> {
     this.#tellConfiguration()
     const cancel = this.options.cancel ?? new AbortController().signal
@@ -111,7 +113,7 @@ export class Kernel {
       if (cancel.aborted)
         throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugins.at(-1)?.name ?? 'none' })
     } catch (error) {
-      if (cancel.aborted) this.log.info('the start was cancelled')
+      if (cancel.aborted) this.log.info('startup cancelled')
       else this.#logFailure(error)
       await this.stop()
       throw error
@@ -120,13 +122,13 @@ export class Kernel {
     for (const line of this.explain()) this.log.debug(line)
   }
 
-  /** Stops the plugins in reverse order and closes the log. A plugin that fails to stop is reported, and the others are still stopped. */
+  /** Stops the plugins in reverse order and closes the log. Continues past plugins that fail to stop, and resolves with their errors. */
   stop(): Promise<readonly KernelError[]> {
     this.#stopping ??= this.#stop()
     return this.#stopping
   }
 
-  /** The steps of the start, with their durations. */
+  /** Returns the startup phases and their durations, as the lines of a tree. */
   explain(): string[] {
     return this.timing.tree(`${this.info.product} ${this.info.version}`)
   }
@@ -135,22 +137,22 @@ export class Kernel {
     this.#phase = 'stopping'
     const failures: KernelError[] = []
     await this.#runner.stop(failure => {
-      this.log.error({ error: failure }, 'a plugin did not stop as it should')
+      this.log.error({ error: failure }, 'failed to stop plugin')
       failures.push(failure)
     })
     await this.logging.close()
     return failures
   }
 
-  /** A KernelError explains itself, so its stack is logged at DEBUG only. */
+  /** Logs a startup failure. The message of a KernelError is self-explanatory, so its stack trace is logged only at DEBUG. */
   #logFailure(error: unknown): void {
     if (error instanceof KernelError) {
-      this.log.error({ reason: error.message }, 'the start has failed')
-      this.log.debug({ error }, 'where the start has failed')
-    } else this.log.error({ error }, 'the start has failed')
+      this.log.error({ reason: error.message }, 'startup failed')
+      this.log.debug({ error }, 'stack trace of the startup failure')
+    } else this.log.error({ error }, 'startup failed')
   }
 
-  /** Binds the services of the plugins. A tool that works on the data of a stopped node calls this instead of `start`. */
+  /** Binds the services of all plugins. Offline tools that work on the data of a stopped node call this instead of `start`. */
   register(): void {
     registerPlugins(this.selection.plugins, {
       container: this.#container,
@@ -196,8 +198,8 @@ export class Kernel {
     const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.config' })
     for (const warning of [...warnings, ...this.selection.warnings]) log.warn(warning)
     for (const note of notes) log.info(note)
-    if (otherKeys.length > 0) log.debug({ keys: otherKeys }, 'the configuration holds keys of other programs')
+    if (otherKeys.length > 0) log.debug({ keys: otherKeys }, 'ignoring configuration keys of other programs')
     for (const { name } of this.selection.replaced)
-      this.log.info({ plugin: name }, 'a plugin is replaced and not started')
+      this.log.info({ plugin: name }, 'skipping plugin that another plugin replaces')
   }
 }

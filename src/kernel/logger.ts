@@ -5,14 +5,14 @@ export interface LogMethod {
   (message: string): void
 }
 
-/** The log. Messages are constant texts, data goes into the fields. Never log payloads or secrets. */
+/** A structured logger. Use a constant message and put data in the fields. Never log payloads or secrets. */
 export interface Logger {
   readonly trace: LogMethod
   readonly debug: LogMethod
   readonly info: LogMethod
   readonly warn: LogMethod
   readonly error: LogMethod
-  /** `logger` names an area as operators know it (`io.axoniq.axonserver.grpc`); other bindings are fields. */
+  /** Returns a child logger. `logger` sets its name (`io.axoniq.axonserver.grpc`); all other bindings become fields of each record. */
   child(bindings: { readonly logger?: string; readonly [key: string]: unknown }): Logger
 }
 
@@ -20,7 +20,7 @@ export const Logger = token<Logger>('kernel/Logger@1')
 
 const silent: LogMethod = () => {}
 
-/** For tests and tools that log nothing. */
+/** A logger that discards everything, for tests and tools. */
 export const silentLogger: Logger = {
   trace: silent,
   debug: silent,

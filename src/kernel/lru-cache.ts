@@ -3,7 +3,7 @@ import type { Clock } from './clock.js'
 
 export interface CacheExpiry {
   readonly clock: Pick<Clock, 'monotonicMs'>
-  /** An entry expires once it was last set more than this long ago. It counts towards `size` until it is evicted or purged. */
+  /** Time to live since an entry was last set. An expired entry counts towards `size` until it is evicted or purged. */
   readonly ttlMs: number
 }
 
@@ -13,11 +13,11 @@ export function lruCache<Key extends {}, Value extends {}>(
   expiry?: CacheExpiry
 ): LRUCache<Key, Value> {
   return new LRUCache({
-    // The option `max` would allocate all slots in advance.
+    // The `max` option would preallocate every slot.
     maxSize: entriesMax,
     sizeCalculation: () => 1,
     ...(expiry && {
-      // The library takes 0 to mean that entries never expire.
+      // lru-cache treats a TTL of 0 as "never expires".
       ttl: Math.max(1, Math.ceil(expiry.ttlMs)),
       ttlResolution: 0,
       perf: { now: () => expiry.clock.monotonicMs() }

@@ -6,14 +6,14 @@ interface Entry {
   readonly task: () => void
 }
 
-/** A clock that only moves when a test calls `advance`. Timers run in the order in which they are due. */
+/** A fake clock that moves only when a test calls `advance`. Timers fire in order of their due time. */
 export class ManualClock implements Clock {
   readonly #entries = new Set<Entry>()
   #elapsedMs = 0
 
   constructor(private readonly startMs = 1_700_000_000_000) {}
 
-  /** Number of timers that are still to run. */
+  /** Number of pending timers. */
   get pending(): number {
     return this.#entries.size
   }
@@ -34,11 +34,12 @@ export class ManualClock implements Clock {
     return this.#add({ dueMs: this.#elapsedMs + intervalMs, intervalMs, task })
   }
 
-  /** Deferred tasks take no time, so they do not wait for `advance`. */
+  /** Uses the real event loop: deferred tasks have no delay, so they do not wait for `advance`. */
   defer(task: () => void): void {
     setImmediate(task)
   }
 
+  /** Moves the clock forward by `byMs`, running each timer that becomes due. */
   advance(byMs: number): void {
     const endMs = this.#elapsedMs + byMs
     for (;;) {

@@ -4,7 +4,9 @@ import type { RateMeter } from './rate-meter.js'
 
 export type Tags = Readonly<Record<string, string>>
 
+/** Creates a counter measurement. */
 export const counter = figureOf('counter')
+/** Creates a gauge measurement. */
 export const gauge = figureOf('gauge')
 
 function figureOf(kind: 'counter' | 'gauge') {
@@ -17,6 +19,7 @@ function figureOf(kind: 'counter' | 'gauge') {
   ): Measurement => ({ name, kind, description, value, tags, ...(unit && { unit }) })
 }
 
+/** Creates a timer measurement from a `DurationTimer`, converting milliseconds to seconds. */
 export function timer(
   name: string,
   description: string,
@@ -36,7 +39,7 @@ export function timer(
   }
 }
 
-/** Rates per second over the last one, five and fifteen minutes, as `<prefix>.oneMinuteRate` and so on. */
+/** Yields gauges for the per-second rate over the last 1, 5 and 15 minutes, named `<prefix>.oneMinuteRate` and so on. */
 export function* rates(prefix: string, what: string, meter: RateMeter, tags: Tags): Iterable<Measurement> {
   yield gauge(`${prefix}.oneMinuteRate`, `${what} per second, last minute`, meter.rate(1), tags)
   yield gauge(`${prefix}.fiveMinuteRate`, `${what} per second, last five minutes`, meter.rate(5), tags)

@@ -16,23 +16,24 @@ export interface Health {
 
 export const HealthCheck = token<HealthCheck>('kernel/HealthCheck@1')
 
+/** The current value of one metric with one set of tags. */
 export interface Measurement {
-  /** Dotted, as in `axon.commands.active`. */
+  /** The dotted metric name, such as `axon.commands.active`. */
   readonly name: string
   readonly kind: 'counter' | 'gauge' | 'timer'
   readonly description: string
   readonly unit?: 'seconds' | 'bytes' | 'files'
   readonly tags?: Readonly<Record<string, string>>
-  /** Gauge: the value. Counter: the total. Timer: the number of observations. */
+  /** The current value of a gauge, the total of a counter, or the number of observations of a timer. */
   readonly value: number
-  /** Timer only, seconds. */
+  /** The sum of all durations. Timers only. */
   readonly totalSeconds?: number
   readonly maxSeconds?: number
-  /** Timer only: the durations from which percentiles are computed. */
+  /** The histograms from which percentiles are computed. Timers only. */
   readonly durations?: readonly DurationWindow[]
 }
 
-/** Called when metrics are read. Frequently used code only counts in plain fields, which this method turns into measurements. */
+/** Supplies measurements when metrics are scraped. Hot paths only increment plain fields, which `measurements` then reports. */
 export interface MetricsSource {
   measurements(): Iterable<Measurement>
 }

@@ -2,17 +2,18 @@ import type { Logger } from './logger.js'
 import type { MapPrefix, Settings } from './settings.js'
 import type { Token } from './token.js'
 
-/** The bound services. Each token has one instance per kernel, created at the first `get`. */
+/** Looks up services. Each token has one instance per kernel, created on first use. */
 export interface Services {
+  /** Returns the service. Throws KERNEL_SERVICE_UNKNOWN if it is not bound. */
   get<T>(token: Token<T>): T
-  /** The service, or undefined when no plugin provides it (`optional` in the manifest). */
+  /** Returns the service, or undefined if no plugin provides it. Use this for services listed in `optional`. */
   find<T>(token: Token<T>): T | undefined
-  /** All contributions to an extension point, in plugin order. */
+  /** Returns all contributions to an extension point, in plugin order. */
   all<T>(token: Token<T>): readonly T[]
 }
 
 export interface ServiceRegistry {
-  /** Binds a service; a second binding for one token is an error. */
+  /** Binds a service. Throws KERNEL_SERVICE_BOUND_TWICE if the token is already bound. */
   bind<T>(token: Token<T>, factory: (services: Services) => T): void
   /** Adds a contribution to an extension point. */
   add<T>(token: Token<T>, factory: (services: Services) => T): void
@@ -28,11 +29,11 @@ export interface PluginContext<Own extends string = never> {
   readonly services: Services
   readonly settings: Settings<Own>
   readonly log: Logger
-  /** Aborted when the deadline of this step has passed. */
+  /** Aborted when this `start` or `stop` call times out, or when startup is cancelled. */
   readonly signal: AbortSignal
 }
 
-/** The properties that a plugin owns: canonical names, or prefixes that end in a dot (maps). */
+/** The properties that a plugin owns, as canonical names or as prefixes ending in a dot. */
 export type OwnedProperties = readonly string[]
 
 /** A property that a third-party plugin declares. Built-in properties are in `config/property-table.ts`. */
@@ -47,26 +48,26 @@ export interface PropertyDeclaration<Name extends string = string> {
 
 export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
-/** What the `check` of a plugin may ask about the other plugins. */
+/** What a plugin's `check` can find out about the other plugins. */
 export interface CheckContext {
-  /** Whether one of the selected plugins provides the service. */
+  /** Returns whether any selected plugin provides the service. */
   isProvided(service: Token<unknown>): boolean
 }
 
-/** What the `check` of a plugin has found. */
+/** The result of a plugin's `check`. */
 export interface Findings {
-  /** Each of them would make a start fail. */
+  /** Errors that would prevent startup. */
   readonly problems: readonly string[]
   readonly warnings: readonly string[]
   readonly notes: readonly string[]
 }
 
-/** `State` is what `start` returns and `stop` gets. `Own` are the names in `config`. */
+/** A plugin's manifest and lifecycle hooks. `State` is passed from `start` to `stop`; `Own` is the union of the names in `config`. */
 export interface Plugin<State = unknown, Own extends string = never> {
-  /** `rocksdb`, or a package name such as `@acme/audit`. */
+  /** A short name such as `rocksdb`, or a package name such as `@acme/audit`. */
   readonly name: string
   readonly version: string
-  /** Semver range of the kernel that this plugin was built for. */
+  /** The semver range of Myelin versions that this plugin supports. */
   readonly kernel: string
   readonly owns?: OwnedProperties
   readonly config?: readonly PropertyDeclaration[]
@@ -77,21 +78,21 @@ export interface Plugin<State = unknown, Own extends string = never> {
   readonly extends?: readonly Token<unknown>[]
   /** Extension points whose contributors must have started before this plugin starts. */
   readonly collects?: readonly Token<unknown>[]
-  /** Deadline of `start`, 30 s unless stated. */
+  /** Timeout for `start`. Defaults to 30 s. */
   readonly startDeadlineMs?: number
-  /** Deadline of `stop`, 10 s unless stated. */
+  /** Timeout for `stop`. Defaults to 10 s. */
   readonly stopDeadlineMs?: number
-  /** Binds services; synchronous, no input or output. */
+  /** Binds the plugin's services. Must be synchronous and must not perform I/O. */
   register?(context: RegisterContext<Own>): void
-  /** Starts the work of the plugin: opens files, listens on ports. Returns what `stop` needs. */
+  /** Starts the plugin, for example by opening files or listening on ports. The result is passed to `stop`. */
   start?(context: PluginContext<Own>): Promise<State> | State
-  /** Called by `myelin config check`, for example to check the files that properties name. Must not change anything. */
+  /** Validates the configuration for `myelin config check`, such as the files it refers to. Must have no side effects. */
   check?(settings: Settings<Own>, context: CheckContext): Promise<Findings>
-  /** Called in reverse order of start, with a deadline; not for a plugin whose own start failed. */
+  /** Stops the plugin. Plugins stop in reverse startup order. Not called if this plugin's `start` failed. */
   stop?(context: PluginContext<Own>, state: State): Promise<void> | void
 }
 
-/** Lets TypeScript find `State`, and the names that the plugin may read besides the built-in ones. */
+/** Defines a plugin. Returns its argument, and exists so that TypeScript can infer `State` and the plugin's own property names. */
 export function definePlugin<State, Own extends string = never>(
   plugin: Plugin<State, NoInfer<Own | MapPrefix<Own>>> & {
     readonly config?: readonly PropertyDeclaration<Own>[]

@@ -6,18 +6,18 @@ import { fileURLToPath } from 'node:url'
 export interface Product {
   readonly name: string
   readonly version: string
-  /** Top folder of the package, with `package.json` and `dist`. */
+  /** The root directory of the package, which contains `package.json` and `dist`. */
   readonly directory: string
 }
 
-/** The Axon Server release whose protocol this server speaks. Clients ask for it and use it to choose features. */
+/** The Axon Server release whose protocol this server implements. Clients use it for feature detection. */
 export const PROTOCOL_VERSION = '2026.0.0'
 
 const PACKAGE_NAME = 'myelin'
 
 let product: Product | undefined
 
-/** Reads name and version of this product from its own `package.json`. */
+/** Returns Myelin's name, version and root directory, from its `package.json`. */
 export function readProduct(): Product {
   product ??= findProduct(dirname(fileURLToPath(import.meta.url)))
   return product
@@ -30,6 +30,9 @@ function findProduct(start: string): Product {
       ? (JSON.parse(readFileSync(file, 'utf8')) as { name?: string; version?: string })
       : {}
     if (found.name === PACKAGE_NAME) return { name: 'Myelin', version: found.version ?? '0.0.0', directory }
-    assert(directory !== dirname(directory), `no package.json of ${PACKAGE_NAME} above ${start}`)
+    assert(
+      directory !== dirname(directory),
+      `cannot find the package.json of ${PACKAGE_NAME} in ${start} or any parent directory`
+    )
   }
 }

@@ -2,7 +2,7 @@ import type { Clock } from './clock.js'
 
 const WINDOW_SECONDS = 15 * 60
 
-/** Counts events, and computes their rate over up to fifteen minutes, from one bucket per second. */
+/** Counts occurrences in one-second buckets and computes their rate over up to 15 minutes. */
 export class RateMeter {
   readonly #buckets = new Uint32Array(WINDOW_SECONDS)
   readonly #startSecond: number
@@ -23,7 +23,7 @@ export class RateMeter {
     this.#count += count
   }
 
-  /** Whole number per second over the last `minutes` (at most 15), or over the time since the start if that is shorter. */
+  /** Returns the rate per second, rounded down, over the last `minutes` (at most 15) or the lifetime of the meter, whichever is shorter. */
   rate(minutes: number): number {
     this.#advance()
     const seconds = Math.max(1, Math.min(minutes * 60, this.#second - this.#startSecond + 1, WINDOW_SECONDS))

@@ -1,30 +1,30 @@
 import type { PropertyName } from './config/property-table.js'
 import { token } from './token.js'
 
-/** The fixed part of the names of maps: `logging.level` of `logging.level.<logger>`. */
+/** The fixed prefix of a map property, such as `logging.level` for `logging.level.<logger>`. */
 export type MapPrefix<Name> = Name extends `${infer Prefix}.<${string}` ? Prefix : never
 
 /**
- * The validated configuration, read by canonical property name (`axoniq.axonserver.port`). Throws for a name that is not declared,
- * and for a method that does not fit the type of the property: both are bugs of the calling code. In TypeScript, only the names of
- * built-in properties compile, and `Own`: those that a plugin declares in its `config`.
+ * The validated configuration, read by canonical property name (`axoniq.axonserver.port`). Reading an undeclared name, or using a getter
+ * that does not match the property's type, is a programming error and throws. The compiler accepts only built-in names and `Own`, the names
+ * that a plugin declares in `config`.
  */
 export interface Settings<Own extends string = never> {
-  /** Durations are in milliseconds, data sizes in bytes. Throws if the property is not set and has no default. */
+  /** Returns a number, with durations in milliseconds and sizes in bytes. Throws if the property is unset and has no default. */
   number(name: PropertyName | Own): number
-  /** Like `number`, but undefined if the property is not set and has no default. */
+  /** Like `number`, but returns undefined if the property is unset and has no default. */
   optionalNumber(name: PropertyName | Own): number | undefined
-  /** False if the property is not set and has no default. */
+  /** Returns a boolean, which is false if the property is unset and has no default. */
   boolean(name: PropertyName | Own): boolean
-  /** Undefined if the property is not set and has no default. Paths are absolute. */
+  /** Returns a string, or undefined if the property is unset and has no default. Paths are made absolute. */
   string(name: PropertyName | Own): string | undefined
-  /** Empty if the property is not set and has no default. Durations in a list are milliseconds, as decimal text. */
+  /** Returns a list, which is empty if the property is unset and has no default. Durations are decimal strings of milliseconds. */
   list(name: PropertyName | Own): readonly string[]
-  /** All `prefix.<key>` entries as key to value, keys as written; empty when none is set. */
+  /** Returns all `prefix.<key>` entries by key, preserving the spelling of the keys. */
   map(prefix: MapPrefix<PropertyName> | Own): ReadonlyMap<string, string>
-  /** Absolute paths of all files and directories that properties name, also by default, and of the directory `config`. */
+  /** Returns the absolute paths in all path properties, including defaults, plus the `config` directory. */
   paths(): readonly string[]
-  /** True if a source sets the property, false if its default counts. */
+  /** Returns whether the property is set explicitly rather than by its default. */
   isSet(name: PropertyName | Own): boolean
 }
 

@@ -1,17 +1,17 @@
-/** Names a service or an extension point. Equal names are equal tokens, also across copies of this package. */
+/** Identifies a service or an extension point. Tokens with the same name are equal, even across copies of this package. */
 export type Token<T> = symbol & { readonly __service?: T }
 
-/** `name` is `area/Service@major`, for example `storage/KeyValueStore@1`. */
+/** Creates a token. `name` has the form `area/Service@major`, such as `storage/KeyValueStore@1`. */
 export function token<T>(name: string): Token<T> {
   return Symbol.for(`myelin:${name}`) as Token<T>
 }
 
-/** The full name, such as `storage/KeyValueStore@1`. */
+/** Returns the full name of a token, such as `storage/KeyValueStore@1`. */
 export function tokenName(token: Token<unknown>): string {
   return (token.description ?? '').replace(/^myelin:/, '')
 }
 
-/** The short name, such as `KeyValueStore`, which operators use in `myelin.services.KeyValueStore`. */
+/** Returns the short name of a token, such as `KeyValueStore`, as operators write it in `myelin.services.KeyValueStore`. */
 export function serviceName(token: Token<unknown>): string {
   return tokenName(token).replace(/^.*\//, '').replace(/@\d+$/, '')
 }

@@ -22,7 +22,7 @@ t.test('required client certificates without TLS stop the start', async t => {
   const server = ServerProcess.launch({ properties: { [`${PREFIX}.ssl.client-auth`]: 'require' } })
   t.teardown(() => server.remove())
   t.not(await server.exited, 0)
-  t.match(server.output, /requires client certificates, but TLS is off/)
+  t.match(server.output, /requires client certificates, but TLS is disabled/)
 })
 
 t.test('mutual TLS beside open HTTP and internal ports shows in the log, the status and health', async t => {
@@ -39,14 +39,17 @@ t.test('mutual TLS beside open HTTP and internal ports shows in the log, the sta
   })
   t.teardown(() => server.remove())
   const url = `http://localhost:${server.httpPort}`
-  t.match(server.output, /WARN.*The HTTP port is open/)
-  t.match(server.output, /WARN.*The internal port is open/)
+  t.match(server.output, /WARN.*The HTTP port accepts clients without a certificate/)
+  t.match(server.output, /WARN.*The internal port accepts peers without a certificate/)
   const status = await myelin(server.directory, 'status', '-S', url)
   t.match(status, {
     exitCode: 1,
-    printed: /^WARNING - The HTTP port is open.*Set security\.require-ssl=true/s
+    printed: /^WARNING - The HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/s
   })
-  t.match(status.printed, /The internal port is open.*internal-client-auth=require/s)
+  t.match(
+    status.printed,
+    /The internal port accepts peers without a certificate.*internal-client-auth=require/s
+  )
   const health = await fetch(`${url}/actuator/health`)
   t.equal(health.status, 200, 'probes still pass')
   t.match(await health.json(), {
@@ -121,6 +124,6 @@ t.test(
     )
     const body = new URLSearchParams({ username: 'ann', password })
     const login = await fetch(`${url}/login`, { method: 'POST', body, redirect: 'manual' })
-    t.match(login.headers.get('set-cookie'), /^JSESSIONID=.+; Secure$/)
+    t.match(login.headers.get('set-cookie'), /^JSESSIONID=.+; Secure(;|$)/)
   }
 )

@@ -21,7 +21,7 @@ import { ServerProcess } from '../support/server-process.js'
 
 t.setTimeout(300_000)
 
-// Outside the repository, so that Node cannot resolve `myelin` to the files that tsc has written there.
+// Outside the repository, so that Node cannot resolve `myelin` to the repository's tsc output.
 const work = mkdtempSync(join(tmpdir(), 'myelin-bundle-'))
 t.teardown(() => rmSync(work, { recursive: true, force: true }))
 
@@ -42,13 +42,13 @@ async function npmStart(t: Test, properties: Record<string, string> = {}): Promi
   return server
 }
 
-/** npm may end before the server, which removes its process id file last. */
+/** Stops the server and waits for its PID file to disappear, because npm may exit before the server does. */
 async function stop(server: ServerProcess): Promise<void> {
   await server.stop()
   await until('the server has stopped', () => !existsSync(join(clone, 'AxonIQ.pid')))
 }
 
-/** Also proves that the server recognizes the plugin's `ServerError`. */
+/** Calls the greeter plugin. Also verifies that the server recognizes the plugin's `ServerError`. */
 async function greeterAnswers(t: Test, server: ServerProcess): Promise<void> {
   const client = new EventClient(server.address)
   await t.rejects(client.unary('/example.Greeter/Greet', Buffer.alloc(0)), {
@@ -63,28 +63,31 @@ function copyOfGreeter(name: string): string {
   return directory
 }
 
-t.test('without a bundle, the executable says how to make one', async t => {
+t.test('without a bundle, the executable explains how to build one', async t => {
   const { status, stderr } = spawnSync(process.execPath, [join(clone, 'bin/myelin.cjs'), '--version'])
   t.equal(status, 1)
   t.match(String(stderr), 'run "npm ci && npm run bundle"')
 })
 
-t.test('the first npm start needs no output of tsc, even for a plugin without a copy of myelin', async t => {
-  const server = await npmStart(t, { 'myelin.plugins': `+${copyOfGreeter('mounted')}` })
-  t.strictSame(readdirSync(join(clone, 'dist')).sort(), ['bundle', 'engines'])
-  await greeterAnswers(t, server)
-  const client = new EventClient(server.address)
-  await client.append('a', 0, 3)
-  t.equal((await client.read(3)).length, 3)
-  client.close()
-  await server.waitFor(/Started AxonServer.*\n.*Dashboard: .*\n/, 20_000)
-  t.equal(/Dashboard: (.*)/.exec(server.output)?.[1], `${server.url}/`)
-  const page = await fetch(`${server.url}/`, { headers: { accept: 'text/html' } })
-  t.match(await page.text(), '<script')
-})
+t.test(
+  'the first npm start needs no tsc output, even for a plugin without its own copy of myelin',
+  async t => {
+    const server = await npmStart(t, { 'myelin.plugins': `+${copyOfGreeter('mounted')}` })
+    t.strictSame(readdirSync(join(clone, 'dist')).sort(), ['bundle', 'engines'])
+    await greeterAnswers(t, server)
+    const client = new EventClient(server.address)
+    await client.append('a', 0, 3)
+    t.equal((await client.read(3)).length, 3)
+    client.close()
+    await server.waitFor(/Started AxonServer.*\n.*Dashboard: .*\n/, 20_000)
+    t.equal(/Dashboard: (.*)/.exec(server.output)?.[1], `${server.url}/`)
+    const page = await fetch(`${server.url}/`, { headers: { accept: 'text/html' } })
+    t.match(await page.text(), '<script')
+  }
+)
 
 t.test(
-  'a start without changes reuses the bundle, and loads a plugin with its own copy of myelin',
+  'a restart without changes reuses the bundle and loads a plugin that has its own copy of myelin',
   async t => {
     const plugin = copyOfGreeter('installed')
     for (const name of ['package.json', 'dist/bundle'])

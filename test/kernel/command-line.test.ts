@@ -26,7 +26,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     print: text => {
       outcome.printed += text
     },
-    printPieces: () => Promise.reject(new Error('no verb of these tests prints pieces')),
+    printPieces: () => Promise.reject(new Error('no command in these tests streams its output')),
     printError: text => {
       outcome.complaint += text
     },
@@ -52,7 +52,7 @@ t.test('start passes every property to the server, and returns its exit code', a
   })
 })
 
-t.test('an argument that is not a property is refused before the start', async t => {
+t.test('rejects an argument that is not a property before starting', async t => {
   for (const argv of [['foo'], ['--a.b', 'c'], ['-x']]) {
     const { exitCode, complaint, start } = await run('start', ...argv)
     t.equal(exitCode, 2)
@@ -70,7 +70,7 @@ t.test('config check takes a file, properties, or both', async t => {
   t.match(await run('config', 'check', 'a', 'b'), { exitCode: 2, complaint: /means/ })
 })
 
-t.test('an unknown verb or option is a clear error with exit code 2', async t => {
+t.test('an unknown command or option gives a clear error and exit code 2', async t => {
   t.match(await run('strat'), { exitCode: 2, complaint: /unknown command 'strat'\n\(Did you mean start\?\)/ })
   for (const options of [[], ['-h', 'x'], ['--help']]) {
     const { exitCode, printed, complaint } = await run('regsiter-node', ...options)
@@ -82,7 +82,7 @@ t.test('an unknown verb or option is a clear error with exit code 2', async t =>
   t.match(await run('--axoniq.axonserver.port=1'), { exitCode: 2, complaint: /unknown option/ })
 })
 
-t.test('version and help end with exit code 0', async t => {
+t.test('version and help exit with code 0', async t => {
   t.match(await run('--version'), { exitCode: 0, printed: '1.2.3\n' })
   t.match(await run('help'), { exitCode: 0, printed: /start.*\n.*config/ })
   t.match(await run(), { exitCode: 0, printed: /Usage: myelin/ })
@@ -108,12 +108,12 @@ function launch(
   return server
 }
 
-t.test('a start is reported when the server is ready, and a stop removes the process id file', async t => {
+t.test('logs when the server is ready, and removes the PID file on shutdown', async t => {
   const server = launch(t, 'good')
   await server.waitFor(started, 20_000)
   t.match(server.output, /^Myelin \d+\.\d+\.\d+(-[\w.]+)?, .*\n/, 'the banner comes first')
   t.match(server.output, /INFO .* io.axoniq.axonserver.AxonServer +: Started AxonServer/)
-  t.match(server.output, /threads=16/, 'the thread pool has its size before the first use')
+  t.match(server.output, /threads=16/, 'the thread pool is sized before its first use')
   const pidFile = join(server.directory, 'AxonIQ.pid')
   t.equal(readFileSync(pidFile, 'utf8').trim(), `${server.pid}@${hostname()}`)
   t.equal(await server.stop(), 0)
@@ -121,17 +121,20 @@ t.test('a start is reported when the server is ready, and a stop removes the pro
   t.notOk(existsSync(pidFile))
 })
 
-t.test('a plugin ends the process at once, and the reason passes a full console', async t => {
-  const server = launch(t, 'ends-the-process', { 'logging.file.name': 'server.log' })
-  t.equal(await server.exited, 99)
-  await says(t, server, /the moon has fallen \(no orbit\)/)
-  t.notMatch(server.output, /went on|stopping/)
-  const log = readFileSync(join(server.directory, 'server.log'), 'utf8')
-  t.match(log, /ERROR .*the moon has fallen/)
-  t.match(log, /WARN .*myelin.plugins lacks built-in plugins: add grpc,/)
-})
+t.test(
+  'Fatal exits the process immediately and reports the reason even if the console is backed up',
+  async t => {
+    const server = launch(t, 'ends-the-process', { 'logging.file.name': 'server.log' })
+    t.equal(await server.exited, 99)
+    await says(t, server, /the moon has fallen \(no orbit\)/)
+    t.notMatch(server.output, /went on|stopping/)
+    const log = readFileSync(join(server.directory, 'server.log'), 'utf8')
+    t.match(log, /ERROR .*the moon has fallen/)
+    t.match(log, /WARN .*myelin.plugins omits built-in plugins: add grpc,/)
+  }
+)
 
-t.test('the process id file of an unclean stop is replaced with a warning', async t => {
+t.test('replaces a stale PID file and logs a warning', async t => {
   const directory = t.testdir({ run: { 'AxonIQ.pid': '4711@elsewhere' } })
   const server = launch(t, 'good', { 'axoniq.axonserver.pid-file-location': './run' }, directory)
   await server.waitFor(started, 20_000)
@@ -140,10 +143,10 @@ t.test('the process id file of an unclean stop is replaced with a warning', asyn
   t.match(readFileSync(pidFile, 'utf8'), `${server.pid}@`)
   writeFileSync(pidFile, '4712@elsewhere')
   t.equal(await server.stop('SIGINT'), 0)
-  t.ok(existsSync(pidFile), 'the file of another server is not removed')
+  t.ok(existsSync(pidFile), "another server's PID file is not removed")
 })
 
-t.test('the banner can be switched off, and is not printed between JSON records', async t => {
+t.test('the banner can be disabled, and is not printed between JSON records', async t => {
   const off = launch(t, 'good', { 'spring.main.banner-mode': 'off' })
   const json = launch(t, 'good', { 'logging.format': 'json' })
   await Promise.all([off.waitFor(started, 20_000), json.waitFor(started, 20_000)])
@@ -152,26 +155,26 @@ t.test('the banner can be switched off, and is not printed between JSON records'
   for (const line of json.output.trim().split('\n')) t.doesNotThrow(() => JSON.parse(line))
 })
 
-t.test('a failed start ends with exit code 1, a complete message and no process id file', async t => {
+t.test('a failed startup exits with code 1, prints a complete message and leaves no PID file', async t => {
   const server = launch(t, 'fails-in-start')
   t.equal(await server.exited, 1)
   await says(
     t,
     server,
-    /\[KERNEL_START_FAILED\] Plugin process failed in start: the moon is full\. Remove the cause/
+    /\[KERNEL_START_FAILED\] Plugin process failed to start: the moon is full\. Fix the cause/
   )
   t.notMatch(server.output, started)
   t.notOk(existsSync(join(server.directory, 'AxonIQ.pid')))
 })
 
-t.test('a signal during the start cancels it with exit code 0', async t => {
+t.test('a signal during startup cancels it with exit code 0', async t => {
   const server = launch(t, 'starts-forever')
   await server.waitFor(/: starting/, 20_000)
   t.equal(await server.stop(), 0)
-  await says(t, server, /the start was cancelled/)
+  await says(t, server, /startup cancelled/)
 })
 
-t.test('a second signal ends the process at once', async t => {
+t.test('a second signal exits the process immediately', async t => {
   const server = launch(t, 'stops-forever')
   await server.waitFor(started, 20_000)
   const stopping = server.stop('SIGTERM')
@@ -184,10 +187,10 @@ t.test('a plugin that fails to stop is reported in the log and by the exit code'
   const server = launch(t, 'fails-in-stop')
   await server.waitFor(started, 20_000)
   t.equal(await server.stop(), 1)
-  await says(t, server, /ERROR .*a plugin did not stop as it should.*KERNEL_STOP_FAILED.*the disk is gone/s)
+  await says(t, server, /ERROR .*failed to stop plugin.*KERNEL_STOP_FAILED.*the disk is gone/s)
 })
 
-t.test('an uncaught error is reported and ends the process with exit code 70', async t => {
+t.test('an uncaught error is reported and exits the process with code 70', async t => {
   const thrown = launch(t, 'throws-later')
   const rejected = launch(t, 'rejects-later')
   t.same(await Promise.all([thrown.exited, rejected.exited]), [70, 70])
@@ -196,7 +199,7 @@ t.test('an uncaught error is reported and ends the process with exit code 70', a
   await says(t, rejected, /unhandledRejection: Error: nobody waits/)
 })
 
-/** The output of a process may arrive after its end. */
+/** Waits for matching output, which may arrive after the process has exited. */
 async function says(t: Test, server: ServerProcess, pattern: RegExp): Promise<void> {
   const endMs = Date.now() + 5000
   while (!pattern.test(server.output) && Date.now() < endMs)

@@ -9,7 +9,7 @@ const Engine = token<Engine>('test/Engine@1')
 const Wheel = token<string>('test/Wheel@1')
 const Point = token<string>('test/Point@2')
 
-t.test('a service is created at the first get, and only once', async t => {
+t.test('a service is created on first use, and only once', async t => {
   const container = new Container()
   let made = 0
   container.bind(Engine, () => ({ name: `engine ${++made}` }))
@@ -37,7 +37,7 @@ t.test('tokens with equal names are equal, and containers share no services', as
   t.equal(other.find(Wheel), undefined)
 })
 
-t.test('a second binding of a service is refused, with bind and with add', async t => {
+t.test('rejects a second binding of a service, whether by bind or by add', async t => {
   const container = new Container()
   container.bind(Wheel, () => 'round')
   container.add(Point, () => 'a')
@@ -67,7 +67,7 @@ t.test('for an unbound service, get throws and find returns undefined', async t 
   t.equal(container.find(Engine), undefined)
 })
 
-t.test('services that need each other to be created cause an error that shows the circle', async t => {
+t.test('a circular dependency between factories causes an error that shows the cycle', async t => {
   const container = new Container()
   container.bind(Engine, services => ({ name: services.get(Wheel) }))
   container.bind(Wheel, services => services.get(Engine).name)
@@ -77,7 +77,7 @@ t.test('services that need each other to be created cause an error that shows th
   })
 })
 
-t.test('a factory that failed is called again at the next get', async t => {
+t.test('a factory that threw is called again on the next get', async t => {
   const container = new Container()
   let tries = 0
   container.bind(Wheel, () => {
@@ -88,7 +88,7 @@ t.test('a factory that failed is called again at the next get', async t => {
   t.equal(container.get(Wheel), 'round')
 })
 
-t.test('tokens have a short name for operators and a long one for messages', async t => {
+t.test('tokens have a short name for operators and a full name for messages', async t => {
   t.equal(serviceName(Point), 'Point')
   t.equal(tokenName(Point), 'test/Point@2')
 })

@@ -5,7 +5,7 @@ import { DurationWindow } from '../../src/kernel/index.js'
 const percentileMs = (windows: readonly DurationWindow[], part: number) =>
   DurationWindow.percentilesMs(windows, [part])[0]!
 
-t.test('the error of a percentile is less than a fifteenth, from 0.2 ms to a minute', async () => {
+t.test('percentiles are accurate to within 1/15, from 0.2 ms to one minute', async () => {
   const duration = fc.double({ min: 0.2, max: 60_000, noNaN: true })
   fc.assert(
     fc.property(fc.array(duration, { minLength: 1, maxLength: 300 }), durations => {
@@ -22,7 +22,7 @@ t.test('the error of a percentile is less than a fifteenth, from 0.2 ms to a min
   )
 })
 
-t.test('durations older than the window are removed, and newer ones stay', async t => {
+t.test('durations expire when they leave the window', async t => {
   const window = new DurationWindow()
   window.record(1000)
   window.advance()

@@ -42,7 +42,7 @@ async function keysOf(store: KeyValueStore): Promise<string[]> {
   return keys
 }
 
-t.test('the example file store keeps the contract of storage engines', async t => {
+t.test('the example file store conforms to the storage engine contract', async t => {
   const FileStore = await importFileStore()
   testKeyValueStore(t as SuiteTest & Test, async () => {
     const directory = await mkdtemp(join(tmpdir(), 'myelin-file-store-'))
@@ -83,7 +83,7 @@ t.test('the example file store removes a torn record at the end, whatever its le
   await again.close()
 })
 
-t.test('the example file store refuses to open if valid records follow a damaged one', async t => {
+t.test('the example file store refuses to open if valid records follow a corrupt one', async t => {
   const FileStore = await importFileStore()
   const directory = t.testdir()
   const file = join(directory, 'state.log')
@@ -104,7 +104,7 @@ t.test('the example file store refuses to open if valid records follow a damaged
   await truncate(file, 0)
 })
 
-t.test('the example file store removes overwritten values, so that its file stays small', async t => {
+t.test('the example file store compacts overwritten values so that its file stays small', async t => {
   const FileStore = await importFileStore()
   const directory = t.testdir()
   const store = new FileStore(directory)
@@ -148,7 +148,7 @@ t.test('the example file store replaces the built-in engine', async t => {
   await kernel.stop()
 })
 
-t.test('the example greeter answers calls, counts them and reports its health', async t => {
+t.test('the example greeter responds to calls, counts them and reports its health', async t => {
   const kernel = await TestKernel.start({ plugins: [greeter], properties: { 'greeter.phrase': 'Servus' } })
   const [service] = kernel.services.all(GrpcService)
   const method = service?.methods[0] as UnaryMethod

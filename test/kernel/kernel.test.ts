@@ -49,22 +49,22 @@ t.test('a plugin must bind the services that it declares, and no others', async 
     t.rejects(TestKernel.start({ plugins: [recorded('liar', [], plugin)] }), expected)
   await refuses(
     { provides: [Engine], register: ({ services }) => services.bind(Engine, 'x' as never) },
-    { code: 'KERNEL_REGISTER_FAILED', message: /liar.*a function that creates its Engine/ }
+    { code: 'KERNEL_REGISTER_FAILED', message: /liar.*a factory function for Engine/ }
   )
   await refuses(
     { provides: [Engine], register() {} },
-    { code: 'KERNEL_SERVICE_UNBOUND', message: /liar promises the service Engine/ }
+    { code: 'KERNEL_SERVICE_UNBOUND', message: /liar lists the service Engine/ }
   )
   await refuses(
     { register: ({ services }) => services.bind(Engine, () => 'x') },
-    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds Engine, which is not in its provides/ }
+    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds Engine, which is not in its "provides"/ }
   )
   await refuses(
     {
       register: ({ services }) =>
         services.add(HealthCheck, () => ({ name: 'x', check: () => ({ status: 'UP' }) }))
     },
-    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds HealthCheck, which is not in its extends/ }
+    { code: 'KERNEL_SERVICE_UNPROMISED', message: /binds HealthCheck, which is not in its "extends"/ }
   )
   await refuses(
     {
@@ -78,17 +78,17 @@ t.test('a plugin must bind the services that it declares, and no others', async 
   )
 })
 
-t.test('an error in register names the plugin; reading an undeclared option is such an error', async t => {
+t.test('an error in register, such as reading an undeclared property, names the plugin', async t => {
   const plugin = recorded('careless', [], {
     register: ({ settings }) => void settings.string('careless.fiel')
   })
   await t.rejects(TestKernel.start({ plugins: [plugin] }), {
     code: 'KERNEL_REGISTER_FAILED',
-    message: /careless failed in register: no property is declared as careless.fiel/
+    message: /careless failed to register: unknown property careless.fiel/
   })
 })
 
-t.test('an unknown option causes a warning with a suggestion, or an error in strict mode', async t => {
+t.test('an unknown property causes a warning with a suggestion, or an error in strict mode', async t => {
   const properties = { 'myelin.plugin-pth': 'x' }
   const kernel = await TestKernel.start({ plugins: [], properties })
   t.match(kernel.log, [{ level: 'WARN', message: /myelin.plugin-pth .*Did you mean myelin.plugin-path\?/ }])
@@ -112,7 +112,7 @@ t.test('strict mode accepts properties that a plugin declares', async t => {
   await kernel.stop()
 })
 
-t.test('an invalid value stops the start with an explanation, also for a property of a plugin', async t => {
+t.test("an invalid value prevents startup with an explanation, even for a plugin's property", async t => {
   await t.rejects(TestKernel.start({ plugins: [], properties: { 'axoniq.axonserver.port': 'many' } }), {
     code: 'KERNEL_CONFIGURATION',
     message: /axoniq.axonserver.port.*many/s
@@ -134,7 +134,7 @@ t.test('a replaced plugin is neither registered nor started, and this is logged'
   const plugins = [provider('old'), provider('new')]
   const kernel = await TestKernel.start({ plugins, properties: { 'myelin.services.Engine': 'new' } })
   t.equal(kernel.services.get(Engine), 'new')
-  t.match(kernel.log, [{ message: 'a plugin is replaced and not started', plugin: 'old' }])
+  t.match(kernel.log, [{ message: 'skipping plugin that another plugin replaces', plugin: 'old' }])
   await kernel.stop()
   t.same(events, ['start new', 'stop new'])
 })
@@ -171,7 +171,7 @@ t.test('services that the caller passes to the kernel satisfy the requirements o
   await kernel.stop()
 })
 
-t.test('the start can be shown as a tree of plugins with their times', async t => {
+t.test('startup timings can be rendered as a tree of plugins', async t => {
   const kernel = await Kernel.start({ ...quiet, plugins: [recorded('a', []), recorded('b', [])] })
   const names = kernel.explain().map(line => line.replace(/ +[\d.]+ ms$/, ''))
   t.same(names, [

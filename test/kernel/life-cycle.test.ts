@@ -29,7 +29,7 @@ t.test('all plugins are registered, then started in order, and stopped in revers
   ])
 })
 
-t.test('a failed start names the plugin, and stops the started plugins in reverse order', async t => {
+t.test('a startup failure names the plugin and stops the started plugins in reverse order', async t => {
   const events: string[] = []
   const cause = new Error('port 8124 is taken')
   const plugins = [
@@ -44,13 +44,13 @@ t.test('a failed start names the plugin, and stops the started plugins in revers
   ]
   await t.rejects(TestKernel.start({ plugins }), {
     code: 'KERNEL_START_FAILED',
-    message: /Plugin bad failed in start: port 8124 is taken\./,
+    message: /Plugin bad failed to start: port 8124 is taken\./,
     cause
   })
   t.same(events.slice(4), ['start one', 'start two', 'stop two', 'stop one'])
 })
 
-t.test('a plugin that exceeds its start time is aborted, and the other plugins are stopped', async t => {
+t.test('a plugin that exceeds its start timeout is aborted, and the other plugins are stopped', async t => {
   const events: string[] = []
   const clock = new ManualClock()
   let signal: AbortSignal | undefined
@@ -69,13 +69,13 @@ t.test('a plugin that exceeds its start time is aborted, and the other plugins a
   clock.advance(1)
   await t.rejects(starting, {
     code: 'KERNEL_START_TIMEOUT',
-    message: /stuck did not finish its start within 5 seconds/
+    message: /stuck did not start within 5 seconds/
   })
   t.equal(signal?.aborted, true)
   t.same(events.slice(-2), ['start one', 'stop one'])
 })
 
-t.test('a cancelled start aborts the starting plugin and stops the started ones', async t => {
+t.test('cancelling startup aborts the starting plugin and stops the started ones', async t => {
   const events: string[] = []
   const cancel = new AbortController()
   const slow = recorded('slow', events, {
@@ -93,7 +93,7 @@ t.test('a cancelled start aborts the starting plugin and stops the started ones'
 })
 
 t.test(
-  'a plugin that ignores the cancellation has ten seconds, and is stopped if it finishes its start in that time',
+  'a plugin that ignores cancellation gets ten seconds, and is stopped if it starts within that time',
   async t => {
     for (const finishes of [true, false]) {
       const events: string[] = []
@@ -140,8 +140,8 @@ t.test('a plugin that fails to stop is reported, and the others are still stoppe
   await until(() => isStopping)
   clock.advance(2000)
   t.match(await stopping, [
-    { code: 'KERNEL_STOP_TIMEOUT', message: /hangs did not finish its stop within 2 seconds/ },
-    { code: 'KERNEL_STOP_FAILED', message: /throws failed in stop: disk gone/ }
+    { code: 'KERNEL_STOP_TIMEOUT', message: /hangs did not stop within 2 seconds/ },
+    { code: 'KERNEL_STOP_FAILED', message: /throws failed to stop: disk gone/ }
   ])
   t.equal(events.at(-1), 'stop first')
 })

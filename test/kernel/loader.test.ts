@@ -21,7 +21,7 @@ async function names(list: readonly string[], where?: Where): Promise<string[]> 
   return (await load(list, where)).map(({ plugin }) => plugin.name)
 }
 
-t.test('plugins are ES modules or CommonJS, and are loaded in the order of the list', async t => {
+t.test('loads ES modules and CommonJS plugins in list order', async t => {
   t.same(await names(['./cjs', './esm', './compiled-cjs']), ['cjs', 'esm', 'compiled-cjs'])
 })
 
@@ -31,11 +31,11 @@ t.test('a plugin path may be absolute, and may be a file', async t => {
   t.same(await names(['../esm'], { cwd: join(fixtures, 'cjs') }), ['esm'])
 })
 
-t.test('the package.json names the main file, and optional peer dependencies may be missing', async t => {
+t.test('package.json names the entry file, and optional peer dependencies may be missing', async t => {
   t.same(await names(['./own-scope', './optional-peer']), ['own-scope', 'optional-peer'])
 })
 
-t.test('a name without a path is a built-in plugin, or otherwise a package', async t => {
+t.test('a bare name resolves to a built-in plugin first, then to a package', async t => {
   const plugin = (name: string) => ({
     'package.json': '{ "type": "module" }',
     'index.js': `export default { name: '${name}', version: '1.0.0', kernel: '*' }`
@@ -72,7 +72,7 @@ t.test('the origin of a plugin says where it was loaded from', async t => {
   t.equal(folder?.origin, join(root, 'mine'))
 })
 
-t.test('each error in loading has its own code and message', async t => {
+t.test('each load error has its own code and message', async t => {
   const dirs = t.testdir({
     'broken-syntax': {
       'package.json': '{ "type": "module" }',
@@ -89,10 +89,10 @@ t.test('each error in loading has its own code and message', async t => {
     t,
     './nowhere',
     'KERNEL_PLUGIN_NOT_FOUND',
-    /Plugin .\/nowhere was not found. Looked for: .*nowhere/
+    /Plugin .\/nowhere was not found. Searched: .*nowhere/
   )
   await refuses(t, 'rokcsdb', 'KERNEL_PLUGIN_NOT_FOUND', /\/nowhere\/rokcsdb, .*node_modules\/rokcsdb/)
-  await refuses(t, '@acme/../../etc', 'KERNEL_PLUGIN_NOT_FOUND', /neither a path nor the name of a package/)
+  await refuses(t, '@acme/../../etc', 'KERNEL_PLUGIN_NOT_FOUND', /neither a path nor a valid package name/)
   await refuses(
     t,
     './empty-folder',
@@ -112,7 +112,7 @@ t.test('each error in loading has its own code and message', async t => {
     t,
     './missing-peer',
     'KERNEL_PLUGIN_PEER_MISSING',
-    /needs the package no-such-package-anywhere/
+    /requires the package no-such-package-anywhere/
   )
   await refuses(
     t,
@@ -122,12 +122,7 @@ t.test('each error in loading has its own code and message', async t => {
     dirs
   )
   await refuses(t, './broken-link', 'KERNEL_PLUGIN_SYNTAX', /cannot be parsed or linked.*nothing/, dirs)
-  await refuses(
-    t,
-    './throws-on-import',
-    'KERNEL_PLUGIN_IMPORT',
-    /failed while it was loaded.*the moon is full/
-  )
+  await refuses(t, './throws-on-import', 'KERNEL_PLUGIN_IMPORT', /failed to load.*the moon is full/)
   await refuses(t, './missing-import', 'KERNEL_PLUGIN_IMPORT', /no-such-package-anywhere/)
   await refuses(t, './no-default', 'KERNEL_PLUGIN_EXPORT', /has no default export/)
   await refuses(t, './empty-cjs', 'KERNEL_PLUGIN_EXPORT', /module.exports = definePlugin/)
@@ -135,7 +130,7 @@ t.test('each error in loading has its own code and message', async t => {
     t,
     './wrong-range',
     'KERNEL_PLUGIN_VERSION',
-    /built for Myelin >=99, and this is Myelin 0.2.7/
+    /built for Myelin >=99, but this is Myelin 0.2.7/
   )
   await refuses(t, './wrong-peer', 'KERNEL_PLUGIN_VERSION', /built for Myelin \^99.0.0/)
 })
@@ -158,20 +153,20 @@ t.test('a prerelease of Myelin satisfies the same ranges as its release', async 
   }
 })
 
-t.test('the error for an invalid declaration lists all its faults', async t => {
+t.test('the error for an invalid manifest lists all of its problems', async t => {
   const error = await failure(['./bad-manifest'])
   t.match(error, { code: 'KERNEL_PLUGIN_MANIFEST' })
   for (const fault of [
     /name must be a name/,
-    /version must be a text/,
-    /kernel must be a range/,
+    /version must be a non-empty string/,
+    /kernel must be a version range/,
     /provides must be an array of tokens/,
-    /strat is not a field/
+    /strat is not a known field/
   ])
     t.match(error.message, fault)
 })
 
-t.test('a declaration that is not a complete plugin object is refused', async t => {
+t.test('rejects an export that is not a complete plugin object', async t => {
   for (const wrong of [
     7,
     'rest',
@@ -186,11 +181,11 @@ t.test('a declaration that is not a complete plugin object is refused', async t 
     )
 })
 
-t.test('two plugins with the same name are refused, wherever they were loaded from', async t => {
+t.test('rejects two plugins with the same name, wherever they were loaded from', async t => {
   const error = await failure(['./esm', './same-name'])
   t.match(error, {
     code: 'KERNEL_PLUGIN_DUPLICATE',
-    message: /have the name esm: .*fixtures\/esm and .*fixtures\/same-name/
+    message: /are named esm: .*fixtures\/esm and .*fixtures\/same-name/
   })
   t.match(await failure(['./esm', './esm']), { code: 'KERNEL_PLUGIN_DUPLICATE' })
 })
@@ -211,5 +206,5 @@ async function failure(list: readonly string[]): Promise<Error> {
   } catch (error) {
     return error as Error
   }
-  throw new Error('the plugin was not refused')
+  throw new Error('expected the plugin to be rejected')
 }

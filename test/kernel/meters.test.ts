@@ -1,7 +1,7 @@
 import t from 'tap'
 import { DurationTimer, ManualClock, RateMeter } from '../../src/kernel/index.js'
 
-t.test('a rate is the average per second over the window, as a whole number', async t => {
+t.test('a rate is the per-second average over the window, rounded down', async t => {
   const clock = new ManualClock()
   const meter = new RateMeter(clock)
   for (let second = 0; second < 60; second++) {
@@ -18,7 +18,7 @@ t.test('a rate is the average per second over the window, as a whole number', as
   t.equal(meter.count, 420)
 })
 
-t.test('events older than the largest window are not counted again', async t => {
+t.test('occurrences older than the largest window are not counted again', async t => {
   const clock = new ManualClock()
   const meter = new RateMeter(clock)
   for (let mark = 0; mark < 900; mark++) meter.mark()

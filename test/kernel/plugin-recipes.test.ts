@@ -21,7 +21,7 @@ const page = readFileSync(join(repository, 'docs/plugins.md'), 'utf8').replaceAl
 const directory = mkdtempSync(join(tmpdir(), 'myelin-recipes-'))
 t.teardown(() => rmSync(directory, { recursive: true, force: true }))
 
-/** Does what a section of the page says: saves its files, starts its programs, and compares the output of its commands. */
+/** Follows one section of the guide: saves its files, starts its programs, and checks the output of its commands. */
 async function follow(t: Test, title: string): Promise<ServerProcess> {
   const section = save(title)
   const [, script] = /^node (\S+)$/m.exec(section) ?? []
@@ -97,7 +97,7 @@ t.test('the recipe for an authenticator works', async t => {
   const server = await follow(t, 'An authenticator')
   t.same(await storedMetaData(t, server, 'order-2', { 'axoniq-access-token': 'open-sesame' }), {})
 
-  await t.test('its caller is known to the interceptors of a leader on another node', async t => {
+  await t.test('interceptors on a remote leader see the authenticated caller', async t => {
     const nodes = new ClusterProcesses({
       'myelin.plugins': `+${directory}/directory.mjs,+${directory}/stamp.mjs`,
       'myelin.audit.messages': 'true',
@@ -130,7 +130,7 @@ t.test('the recipe for an authenticator works', async t => {
   })
 })
 
-t.test('the recipe for a verb works, and a broken verb affects no other', async t => {
+t.test('the recipe for a command works, and a broken command does not affect the others', async t => {
   await follow(t, 'A verb')
   writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
   t.match(await myelin(directory, 'help'), {

@@ -49,7 +49,7 @@ t.test('a plugin may require a service that it provides itself', async t => {
   t.same(order([plugin('self', { provides: [A], requires: [A] })]), ['self'])
 })
 
-t.test('every provider comes before its users, in any set of plugins without a circle', async t => {
+t.test('every provider comes before its consumers, in any acyclic set of plugins', async t => {
   const edges = fc.array(fc.tuple(fc.nat(9), fc.nat(9)), { maxLength: 25 })
   const property = fc.property(
     edges,
@@ -57,7 +57,7 @@ t.test('every provider comes before its users, in any set of plugins without a c
     (pairs, shuffle) => {
       const tokens = shuffle.map(i => token(`test/T${i}@1`))
       const requires = new Map<number, ReturnType<typeof token>[]>()
-      // Edges lead only from a higher to a lower number, so there is no circle.
+      // Edges lead only from higher to lower numbers, so the graph is acyclic.
       for (const [a, b] of pairs) {
         if (a !== b)
           requires.set(Math.max(a, b), [...(requires.get(Math.max(a, b)) ?? []), tokens[Math.min(a, b)]!])
@@ -77,7 +77,7 @@ t.test('every provider comes before its users, in any set of plugins without a c
   t.doesNotThrow(() => fc.assert(property))
 })
 
-t.test('the error for circular requirements shows the whole circle with its services', async t => {
+t.test('the error for a circular dependency shows the whole cycle and its services', async t => {
   const plugins = [
     plugin('start', { requires: [A] }),
     plugin('a', { provides: [A], requires: [B] }),
@@ -86,14 +86,14 @@ t.test('the error for circular requirements shows the whole circle with its serv
   ]
   t.throws(() => order(plugins), {
     code: 'KERNEL_PLUGIN_CYCLE',
-    message: /circle: a -> b -> c -> a \(a requires B of b, b collects Point of c, c uses A of a\)/
+    message: /circular dependency: a -> b -> c -> a \(a requires B from b, b collects Point from c, c uses A from a\)/
   })
 })
 
 t.test('a required service without a provider is an error, an optional one is not', async t => {
   t.throws(() => order([plugin('lonely', { requires: [C] })]), {
     code: 'KERNEL_SERVICE_MISSING',
-    message: /lonely requires the service C, and no loaded plugin provides it/
+    message: /lonely requires the service C, but no loaded plugin provides it/
   })
   t.same(order([plugin('lonely', { optional: [C] })]), ['lonely'])
 })
@@ -113,7 +113,7 @@ t.test('two providers of one service are an error until a property chooses one',
   ]
   t.throws(() => order(plugins), {
     code: 'KERNEL_SERVICE_AMBIGUOUS',
-    message: /service A is provided by mine and theirs. Name the one to use: myelin.services.A=mine/
+    message: /service A is provided by mine and theirs. Choose one, for example: myelin.services.A=mine/
   })
   t.same(order(plugins, { A: 'theirs' }), ['theirs', 'user'])
   t.same(order(plugins, { a: 'mine' }), ['mine', 'user'], 'environment variables are not case-sensitive')
@@ -132,7 +132,7 @@ t.test('a property that chooses a plugin that does not provide the service is an
   })
 })
 
-t.test('a replaced plugin is left out, unless another plugin needs one of its other services', async t => {
+t.test('a replaced plugin is excluded, unless another plugin needs one of its other services', async t => {
   const both = plugin('both', { provides: [A, B], extends: [Point] })
   const rival = plugin('rival', { provides: [A] })
   const usesA = plugin('uses-a', { requires: [A] })
@@ -141,7 +141,7 @@ t.test('a replaced plugin is left out, unless another plugin needs one of its ot
   t.same(order([both, rival, usesA, usesB], { A: 'rival' }), ['both', 'rival', 'uses-a', 'uses-b'])
 })
 
-t.test('leaving out a replaced plugin can make another plugin unnecessary', async t => {
+t.test('excluding a replaced plugin can make another plugin unnecessary', async t => {
   const plugins = [
     plugin('old-a', { provides: [A, C], requires: [B] }),
     plugin('old-b', { provides: [B, token('test/D@1')] }),
@@ -160,9 +160,9 @@ t.test('two plugins cannot declare the same property', async t => {
     t.throws(() => collectDeclarations(plugins), { code: 'KERNEL_PROPERTY_CLASH', message })
   clash(
     [declare('a', 'x.file-name'), declare('b', 'x.fileName')],
-    /x.fileName of plugin b belongs to a already/
+    /x.fileName of plugin b already belongs to a/
   )
-  clash([declare('a', 'axoniq.axonserver.port')], /axoniq.axonserver.port of plugin a belongs to Myelin/)
+  clash([declare('a', 'axoniq.axonserver.port')], /axoniq.axonserver.port of plugin a already belongs to Myelin/)
   clash([declare('a', 'logging.file')], /belongs to Myelin/)
   clash(
     [plugin('a', { owns: ['server.ssl.'] }), plugin('b', { owns: ['server.ssl.key-store'] })],
@@ -170,16 +170,16 @@ t.test('two plugins cannot declare the same property', async t => {
   )
 })
 
-t.test('a list with signs changes the default list', async t => {
+t.test('a list with + or - prefixes modifies the default list', async t => {
   t.strictSame(readPluginList(['+./a.js', './b.js', '+rest']), {
     entries: [...DEFAULT_PLUGINS, './a.js', './b.js']
   })
   t.strictSame(readPluginList(['-rocksdb']), { entries: DEFAULT_PLUGINS.filter(name => name !== 'rocksdb') })
-  t.throws(() => readPluginList(['-rockdb']), { message: /removes rockdb, which is not among grpc/ })
+  t.throws(() => readPluginList(['-rockdb']), { message: /removes rockdb, which is not one of grpc/ })
 })
 
-t.test('a list without signs is told which built-in plugins it lacks', async t => {
+t.test('a list without prefixes causes a warning that names the omitted built-in plugins', async t => {
   const entries = [...DEFAULT_PLUGINS.filter(name => name !== 'tls'), './a.js']
-  t.match(readPluginList(entries), { entries, advice: 'add tls to it, or write myelin.plugins=+./a.js' })
+  t.match(readPluginList(entries), { entries, advice: 'add tls to it, or set myelin.plugins=+./a.js' })
   t.equal(readPluginList(DEFAULT_PLUGINS).advice, undefined)
 })

@@ -1,16 +1,16 @@
-/** What one test file has reported. */
+/** The results of one test file. */
 export interface Report {
   readonly passed: number
   readonly failed: number
   /** Names of the skipped tests, with the reason. */
   readonly skipped: readonly string[]
-  /** The failed assertions with their diagnostics, or the end of the output if the process failed without one. */
+  /** The failed assertions with their diagnostics, or the tail of the output if the process failed without a failing assertion. */
   readonly details: string
 }
 
 const DETAIL_CHARACTERS_MAX = 12_000
 
-/** Counts the top-level tests in TAP output. A file that did not exit with 0, or ended before its plan, has failed. */
+/** Counts the top-level tests in TAP output. A nonzero exit code or an incomplete plan counts as a failure. */
 export function readReport(output: string, exitCode: number | null): Report {
   const results = output.match(/^(not )?ok \d+.*/gm) ?? []
   const ran = results.filter(line => !/# (SKIP|TODO)/i.test(line))

@@ -9,8 +9,8 @@ import { repository } from '../support/repository.js'
 import { type Report, readReport } from './report.js'
 import { isSlow, RUN_ALONE, runsInBackground } from './slow-files.js'
 
-// `run.js [--all] [--jobs N] [PART_OF_A_PATH…]` runs test files, each in a plain Node process. The command `tap` would add loaders to
-// each process, which take longer than most files do.
+// `run.js [--all] [--jobs N] [PATH_SUBSTRING…]` runs each test file in a plain Node process. The `tap` CLI would add loaders to each
+// process, and those take longer to start than most files take to run.
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
@@ -18,7 +18,7 @@ const { values, positionals } = parseArgs({
     jobs: { type: 'string' }
   }
 })
-// Many quick tests wait for disks and elections, so one more of them runs. The slow ones start several processes each.
+// Fast tests mostly wait for disks and elections, so they get one extra job. Slow tests already start several processes each.
 const jobs = Number(values.jobs ?? availableParallelism() + (values.all ? 0 : 1))
 const TIMEOUT_SECONDS = Number(process.env.TAP_TIMEOUT ?? (process.env.CI_FULL === '1' ? 7200 : 900))
 const BACKGROUND_TIMEOUT_SECONDS = Math.max(TIMEOUT_SECONDS, 3600)
@@ -34,7 +34,7 @@ const chosen = files.filter(file =>
 const background = chosen.filter(runsInBackground)
 const ordinary = chosen.filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))
 const totals = { passed: 0, failed: 0, skipped: 0 }
-/** The beginning of each failure is repeated at the end, because a long log is often shown only in part. */
+/** The start of each failure is repeated at the end, because long logs are often truncated. */
 const failures: string[] = []
 
 const workers = Array.from({ length: jobs }, () => work(ordinary).then(() => work(background)))
@@ -42,7 +42,7 @@ await Promise.all([...workers, work(background)])
 await work(chosen.filter(file => RUN_ALONE.includes(file)))
 for (const failure of failures) console.log(failure)
 if (chosen.length < files.length)
-  console.log(`${chosen.length} of ${files.length} files ran; npm run test:all runs all`)
+  console.log(`Ran ${chosen.length} of ${files.length} files; use npm run test:all to run all of them`)
 console.log(`${totals.passed} passed, ${totals.failed} failed, ${totals.skipped} skipped`)
 process.exitCode = totals.failed > 0 || totals.passed + totals.skipped === 0 ? 1 : 0
 
@@ -70,7 +70,7 @@ async function run(file: string): Promise<Report> {
     env: { ...process.env, TAP_TIMEOUT: String(timeoutSeconds) },
     stdio: ['ignore', 'pipe', 'pipe'],
     detached: true,
-    // Ends a test that is too busy to notice its own timeout.
+    // Kills a test that blocks the event loop and so cannot notice its own timeout.
     timeout: (timeoutSeconds + 30) * 1000,
     killSignal: 'SIGKILL'
   })
@@ -79,7 +79,7 @@ async function run(file: string): Promise<Report> {
   let [output, errors] = ['', '']
   child.stdout.setEncoding('utf8').on('data', text => (output += text))
   child.stderr.setEncoding('utf8').on('data', text => (errors += text))
-  // A process that the test has left behind may keep the pipes open.
+  // A process leaked by the test may keep the pipes open.
   child.once('exit', () => setTimeout(() => child.stdio.map(pipe => pipe?.destroy()), 10_000).unref())
   const [exitCode] = (await once(child, 'close')) as [number | null]
   return readReport(`${output}\n${errors}`, exitCode)
@@ -89,9 +89,9 @@ function lowerPriority(pid: number): void {
   const nice = constants.priority.PRIORITY_LOW
   setPriority(pid, nice)
   try {
-    // Linux may share the processor between sessions first, and a detached process has one of its own: see sched(7).
+    // Linux may divide CPU time between sessions first, and a detached process has its own session. See autogroups in sched(7).
     writeFileSync(`/proc/${pid}/autogroup`, String(nice))
   } catch {
-    // Elsewhere the priority of the process is enough.
+    // Without autogroups, the process priority is sufficient.
   }
 }

@@ -18,27 +18,27 @@ t.test('top-level tests are counted, and failures keep their diagnostics', async
   })
 })
 
-t.test('a file that crashes, is killed or ends early has failed', async t => {
+t.test('a file that crashes, is killed or exits early counts as failed', async t => {
   t.equal(readReport('ok 1 - a\n1..1\n', 0).failed, 0)
   t.match(readReport('SyntaxError', 1), { failed: 1, details: 'SyntaxError' })
   t.equal(readReport('ok 1 - a\n1..1\n', null).failed, 1)
   t.equal(readReport('ok 1 - a\n', 0).failed, 1)
 })
 
-t.test('the lists of files name only what exists', async t => {
+t.test('the file lists contain only paths that exist', async t => {
   t.same(
     [...SLOW_FILES, ...ALWAYS_RUN, ...RUN_ALONE].filter(path => !existsSync(join(repository, path))),
     []
   )
 })
 
-t.test('a guarded process ends when its test is killed', { timeout: 60_000 }, async t => {
+t.test('a guarded process exits when its test is killed', { timeout: 60_000 }, async t => {
   const program = `
     import { spawn } from 'node:child_process'
     import { endWithThisProcess } from ${JSON.stringify(new URL('../support/process-guard.js', import.meta.url))}
     endWithThisProcess(spawn('sleep', ['120'], { detached: true, stdio: 'inherit' }))
     process.kill(process.pid, 'SIGKILL')`
   const test = spawn(process.execPath, ['--input-type=module', '--eval', program])
-  // The pipes close only when `sleep` has ended too.
+  // The pipes close only once `sleep` has exited too.
   t.same(await once(test, 'close'), [null, 'SIGKILL'])
 })

@@ -1,6 +1,6 @@
 /**
- * Beginnings of the paths that `npm test` leaves to `npm run test:all`, so that it ends within five minutes on two cores, the first
- * build included. A file belongs here if it takes more than about five seconds.
+ * Path prefixes that only `npm run test:all` runs, so that `npm test` finishes within five minutes on two cores, including the first build.
+ * Add a file here if it takes more than about five seconds.
  */
 export const SLOW_FILES = [
   'test/access/access-control.test.ts',
@@ -94,14 +94,16 @@ export const SLOW_FILES = [
   'test/wire/scan.test.ts'
 ]
 
-/** These run anyway, so that `npm test` sees a real client, a restart and a cluster of processes. */
+/** Slow files that always run, so that `npm test` covers a real client, a restart and a multi-process cluster. */
 export const ALWAYS_RUN = [
   'test/cluster/processes/any-node.test.ts',
   'test/compat/node-stubs.test.ts',
   'test/durability/restart.test.ts'
 ]
 
-/** These need two cores for themselves, because their clients must react within the server's time limits. They run last, one at a time. */
+/**
+ * Files that need two cores to themselves, because their clients must respond within the server's timeouts. They run last, one at a time.
+ */
 export const RUN_ALONE = [
   'test/cluster/processes/roaming.test.ts',
   'test/compat/axon-framework-5.test.ts',
@@ -109,8 +111,8 @@ export const RUN_ALONE = [
 ]
 
 /**
- * Beginnings of the paths of long tests that run on simulated time. Being slowed down cannot change their result, so they run beside the
- * others at the lowest priority, on the processor time that those leave while they wait.
+ * Path prefixes of long tests that use simulated time. Running slowly cannot change their results, so they run alongside the others at the
+ * lowest priority and use otherwise idle CPU time.
  */
 const RUN_IN_BACKGROUND = ['test/simulation/cluster/', 'test/simulation/simulation.test.ts']
 

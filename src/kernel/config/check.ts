@@ -4,11 +4,11 @@ import { ConfigurationError } from './configuration-error.js'
 
 export interface CheckResult {
   readonly text: string
-  /** 1 when anything is wrong, warnings included. */
+  /** 1 if there are any errors or warnings, otherwise 0. */
   readonly exitCode: number
 }
 
-/** `myelin config check [FILE]`: reads the configuration as a start would, and reports its values and problems. */
+/** Reads the configuration as startup would, and reports its values and problems for `myelin config check [FILE]`. */
 export function checkConfiguration(options: LoadOptions, findings: Findings = NOTHING_FOUND): CheckResult {
   try {
     return describe(readConfiguration(options), findings)
@@ -34,12 +34,12 @@ function describe(reading: Reading, found: Findings): CheckResult {
   const text = [
     section('Errors', problems),
     section('Warnings', warnings),
-    section('Set without effect', reading.notes),
-    section('Set', lines),
-    section('Found', found.notes),
-    `${effective.length - set.length} properties have their defaults, see docs/configuration.md.\n`,
+    section('Properties without effect', reading.notes),
+    section('Properties set', lines),
+    section('Notes', found.notes),
+    `${effective.length - set.length} properties use their defaults; see docs/configuration.md.\n`,
     isGood
-      ? 'The configuration is good.\n'
+      ? 'The configuration is valid.\n'
       : `${counted(problems.length, 'error')}, ${counted(warnings.length, 'warning')}.\n`
   ]
   return { text: text.filter(part => part !== '').join('\n'), exitCode: isGood ? 0 : 1 }

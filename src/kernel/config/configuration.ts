@@ -22,28 +22,29 @@ export interface LoadOptions extends Surroundings {
 
 export interface Configuration extends ConfigurationReport {
   readonly settings: Settings
-  /** For the log at WARN: probable mistakes that do not stop the start. */
+  /** Likely mistakes that do not prevent startup. Logged at WARN. */
   readonly warnings: readonly string[]
-  /** For the log at INFO: properties that are set and have no effect here. */
+  /** Properties that are set but have no effect in Myelin. Logged at INFO. */
   readonly notes: readonly string[]
-  /** For the log at DEBUG: keys of other programs in the same files. */
+  /** Keys in the same files that belong to other programs. Logged at DEBUG. */
   readonly otherKeys: readonly string[]
 }
 
-/** A configuration that may be wrong. */
+/** A configuration together with any errors found while reading it. */
 export interface Reading extends Configuration {
   readonly problems: readonly string[]
-  /** Security settings that would be ignored. They stop the start, unless a plugin turns out to declare them. */
+  /** Security settings that would be ignored. They prevent startup, unless a plugin turns out to declare them. */
   readonly refusals: readonly string[]
-  /** Those of the warnings that are errors in `myelin config check`. */
+  /** The subset of `warnings` that `myelin config check` reports as errors. */
   readonly exposures: readonly string[]
 }
 
+/** Reads and validates the configuration. Throws a `ConfigurationError` if it is invalid. */
 export function loadConfiguration(options: LoadOptions): Configuration {
   return requireUsable(readConfiguration(options))
 }
 
-/** Throws a `ConfigurationError` if a node must not start with this configuration. */
+/** Throws a `ConfigurationError` if the configuration has errors, or has warnings while `myelin.config.strict` is enabled. */
 export function requireUsable(reading: Reading): Configuration {
   const errors = [...reading.problems, ...reading.refusals]
   const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')
@@ -52,7 +53,7 @@ export function requireUsable(reading: Reading): Configuration {
   return reading
 }
 
-/** Settings with these values, and defaults for all others. Reads neither files nor environment. */
+/** Creates settings from the given values and the defaults, without reading any files or environment variables. */
 export function settingsFrom(
   values: Readonly<Record<string, string | number | boolean>>,
   cwd = process.cwd()
@@ -64,14 +65,14 @@ export function settingsFrom(
     where: 'settingsFrom'
   }))
   const source = matchFileEntries(entries, index)
-  const problems = source.unknown.map(({ key }) => `no property is declared as ${key}`)
+  const problems = source.unknown.map(({ key }) => `unknown property ${key}`)
   const reading = interpret([source], index, {}, cwd)
   if (problems.length + reading.problems.length > 0)
     throw new ConfigurationError([...problems, ...reading.problems])
   return reading.settings
 }
 
-/** As `loadConfiguration`, without throwing for values that are wrong. */
+/** Like `loadConfiguration`, but returns invalid values as `problems` instead of throwing. */
 export function readConfiguration(options: LoadOptions): Reading {
   const index = indexWith(options.declarations ?? [])
   const sources = gatherSources(options, index)
@@ -118,7 +119,8 @@ function interpret(
 
 function notesOf({ set }: ResolvedValues, env: NodeJS.ProcessEnv): string[] {
   const notes: string[] = []
-  if (env.AXONIQ_LICENSE !== undefined) notes.push('AXONIQ_LICENSE has no effect. No license is needed.')
+  if (env.AXONIQ_LICENSE !== undefined)
+    notes.push('AXONIQ_LICENSE has no effect. Myelin does not need a license key.')
   for (const { match, where } of set.values()) {
     if (match.property.accepted !== undefined) {
       notes.push(`${match.name} (${where}) has no effect. ${match.property.accepted}`)
@@ -142,7 +144,7 @@ function indexWith(declarations: readonly PropertyDeclaration[]): PropertyIndex 
       ({ name }, i) =>
         builtInIndex().has(name) || declarations.some((other, j) => j < i && other.name === name)
     )
-    .map(({ name }) => `The property ${name} is declared twice; a plugin must use names of its own.`)
+    .map(({ name }) => `The property ${name} is declared twice; plugins must use unique property names.`)
   if (problems.length > 0) throw new ConfigurationError(problems)
   return new PropertyIndex([...PROPERTY_TABLE, ...names.properties])
 }

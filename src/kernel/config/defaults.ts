@@ -2,19 +2,19 @@ import { formatOf, type Value } from './formats.js'
 import { PROPERTY_TABLE, type PropertyName } from './property-table.js'
 
 /**
- * The default of a built-in property, for parts that can be made without `Settings`. Durations are in milliseconds, data sizes in
- * bytes. Throws if the default is no number.
+ * Returns the default of a numeric built-in property, for components that can be created without `Settings`. Durations are in milliseconds
+ * and sizes in bytes. Throws if the default is not a number.
  */
 export function defaultNumber(name: PropertyName): number {
   const value = defaultOf(name)
-  if (typeof value !== 'number') throw new Error(`the default of ${name} is no number`)
+  if (typeof value !== 'number') throw new Error(`the default of ${name} is not a number`)
   return value
 }
 
-/** Like `defaultNumber`, for a property that is on or off. */
+/** Returns the default of a boolean built-in property. Throws if the default is not a boolean. */
 export function defaultBoolean(name: PropertyName): boolean {
   const value = defaultOf(name)
-  if (typeof value !== 'boolean') throw new Error(`the default of ${name} is neither true nor false`)
+  if (typeof value !== 'boolean') throw new Error(`the default of ${name} is not a boolean`)
   return value
 }
 

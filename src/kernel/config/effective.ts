@@ -4,15 +4,15 @@ import type { SetProperty } from './resolved-values.js'
 
 export interface EffectiveProperty {
   readonly name: string
-  /** Secrets are `******`. Undefined: not set, and no default. */
+  /** The value, with secrets masked as `******`. Undefined if the property is unset and has no default. */
   readonly value: string | undefined
   /** Where the value was set, or `default`. */
   readonly source: string
 }
 
-/** The configuration, for operators. */
+/** The effective configuration, as shown to operators. */
 export interface ConfigurationReport {
-  /** All properties with their values, secrets masked, and where each value comes from. */
+  /** Returns every property with its value and source. Secrets are masked. */
   effective(): readonly EffectiveProperty[]
 }
 
@@ -46,7 +46,7 @@ function defaultOf(property: Property, set: readonly EffectiveProperty[]): strin
   return set.find(({ name }) => name === property.inherits)?.value
 }
 
-/** `scheme://user:password@host` */
+/** Masks the password in URLs of the form `scheme://user:password@host`. */
 function withoutPassword(text: string): string {
   return text.replace(/(:\/\/[^/@\s:]*:)[^/\s]*@/g, `$1${MASK}@`)
 }

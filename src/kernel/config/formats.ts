@@ -2,14 +2,14 @@ import type { DurationUnit, Property } from './property.js'
 
 export type Value = string | number | boolean | readonly string[]
 
-/** How the text of a property becomes a value. `parse` never throws: it returns undefined for text that it cannot read. */
+/** Parses and validates the values of one property type. `parse` returns undefined for invalid text and never throws. */
 export interface ValueFormat {
-  /** Formats with the same name are the same. */
+  /** Uniquely identifies the format, including its unit, choices and bounds. */
   readonly name: string
   parse(text: string): Value | undefined
-  /** Whether a parsed value has the right type and is within the bounds. */
+  /** Returns whether a parsed value has the right type and is within bounds. */
   accepts(value: unknown): boolean
-  /** Completes "expected ...". */
+  /** Describes the valid values, to follow the word "expected" in an error message. */
   readonly expected: string
 }
 
@@ -32,7 +32,7 @@ function createFormat(property: Property): Omit<ValueFormat, 'name'> {
   switch (property.type) {
     case 'string':
     case 'path':
-      return { parse: text => text, accepts: isString, expected: 'a text' }
+      return { parse: text => text, accepts: isString, expected: 'a string' }
     case 'boolean':
       return { parse: parseBoolean, accepts: isBoolean, expected: 'true or false (yes, no, on, off, 1, 0)' }
     case 'switch':
@@ -44,19 +44,19 @@ function createFormat(property: Property): Omit<ValueFormat, 'name'> {
     case 'choice':
       return choiceFormat(property.choices ?? [])
     case 'list':
-      return { parse: parseList, accepts: Array.isArray, expected: 'a list with commas' }
+      return { parse: parseList, accepts: Array.isArray, expected: 'a comma-separated list' }
     case 'durationList':
       return {
         parse: parseDurationList,
         accepts: Array.isArray,
-        expected: 'durations with commas, such as 7d,30d'
+        expected: 'comma-separated durations, such as 7d,30d'
       }
     case 'int':
-      return bounded(property, parseInteger, Number.isSafeInteger, 'a whole number')
+      return bounded(property, parseInteger, Number.isSafeInteger, 'an integer')
     case 'float':
       return bounded(property, parseFloatStrictly, Number.isFinite, 'a number such as 0.03')
     case 'dataSize':
-      return bounded(property, parseDataSize, Number.isSafeInteger, 'a size such as 512, 64KB or 256MB')
+      return bounded(property, parseDataSize, Number.isSafeInteger, 'a size such as 512, 64KB or 256MB', ' bytes')
     case 'duration':
       return durationFormat(property)
   }
@@ -66,14 +66,15 @@ function bounded(
   { min = -Infinity, max = Infinity }: Property,
   parse: (text: string) => number | undefined,
   accepts: (value: unknown) => boolean,
-  kind: string
+  kind: string,
+  unit = ''
 ): Omit<ValueFormat, 'name'> {
   const range =
     min === -Infinity && max === Infinity
       ? ''
       : max === Infinity
-        ? `, ${min} or more`
-        : ` from ${min === -Infinity ? 'any' : min} to ${max}`
+        ? `, ${min}${unit} or more`
+        : ` from ${min === -Infinity ? 'any' : min} to ${max}${unit}`
   return {
     parse,
     accepts: value => accepts(value) && (value as number) >= min && (value as number) <= max,
@@ -83,12 +84,13 @@ function bounded(
 
 function durationFormat(property: Property): Omit<ValueFormat, 'name'> {
   const unit = property.unit ?? 'ms'
-  const words = { ms: 'milliseconds', s: 'seconds', h: 'hours' }[unit]
+  const unitName = { ms: 'milliseconds', s: 'seconds', h: 'hours' }[unit]
   return bounded(
     { ...property, min: property.min ?? 0 },
     text => parseDuration(text, unit),
     Number.isFinite,
-    `a duration: a number (${words}), or with a unit such as 500ms, 30s, 15m, 7d, or PT30S`
+    `a duration such as 500ms, 30s, 15m, 7d or PT30S (default unit: ${unitName})`,
+    ' ms'
   )
 }
 
@@ -105,12 +107,14 @@ const relaxed = (text: string) => text.toLowerCase().replace(/[-_]/g, '')
 const isString = (value: unknown) => typeof value === 'string'
 const isBoolean = (value: unknown) => typeof value === 'boolean'
 
+/** Parses true, yes, on or 1 and false, no, off or 0, ignoring case. Returns undefined for anything else. */
 export function parseBoolean(text: string): boolean | undefined {
   if (/^(true|yes|on|1)$/i.test(text)) return true
   if (/^(false|no|off|0)$/i.test(text)) return false
   return undefined
 }
 
+/** Splits a comma-separated list, trimming the items and omitting empty ones. */
 export function parseList(text: string): readonly string[] {
   return text
     .split(',')
@@ -134,6 +138,7 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   tb: 2 ** 40
 }
 
+/** Parses a size such as `512` or `64KB` into bytes, using powers of 1024. Returns undefined if the text is invalid. */
 export function parseDataSize(text: string): number | undefined {
   const match = /^([+-]?\d+)\s*([kmgt]?b)?$/i.exec(text)
   return match === null ? undefined : Number(match[1]) * SIZE_UNITS[match[2]?.toLowerCase() ?? 'b']!
@@ -151,7 +156,7 @@ const DURATION_UNITS: Readonly<Record<string, number>> = {
 
 const ISO_DURATION = /^([+-])?P(?:(\d+)D)?(?:T(?=\d)(?:(\d+)H)?(?:(\d+)M)?(?:(\d+(?:\.\d+)?)S)?)?$/i
 
-/** In milliseconds, rounded to whole ones. */
+/** Parses `30s`, `PT30S` or a plain number of `unit` into whole milliseconds. Returns undefined if the text is invalid. */
 export function parseDuration(text: string, unit: DurationUnit): number | undefined {
   const simple = /^([+-]?\d+)(ns|us|ms|s|m|h|d)?$/i.exec(text)
   if (simple !== null)

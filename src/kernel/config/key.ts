@@ -1,19 +1,19 @@
-/** Makes all spellings of a property name equal: ignores case, `-` and `_`. */
+/** Normalizes a property name for comparison by lowercasing it and removing `-` and `_`. */
 export function normaliseKey(key: string): string {
   return key.toLowerCase().replaceAll('-', '').replaceAll('_', '')
 }
 
-/** Makes all spellings of an environment variable equal: also ignores dots. */
+/** Normalizes an environment variable name for comparison. Like `normalizeKey`, but also removes dots. */
 export function normaliseEnvironmentName(name: string): string {
   return normaliseKey(name).replaceAll('.', '')
 }
 
-/** The documented form: dots and dashes become underscores. */
+/** Returns the documented environment variable for a property: uppercase, with underscores for dots and dashes. */
 export function environmentName(name: string): string {
   return name.replace(/[.-]/g, '_').toUpperCase()
 }
 
-/** `a.b[c.d].e` is `a`, `b`, `[c.d]`, `e`. */
+/** Splits a key into its elements: `a.b[c.d].e` becomes `a`, `b`, `[c.d]`, `e`. */
 export function splitKey(key: string): string[] {
   const elements: string[] = []
   let start = 0

@@ -2,13 +2,14 @@ import { isIP } from 'node:net'
 import { bareHost, isSameHost } from '../address.js'
 import type { Settings } from '../settings.js'
 
+/** The name of a node and the hosts that it advertises. */
 export interface NodeIdentity {
   readonly name: string
-  /** The address that clients are told to connect to: host, or host.domain. */
+  /** The host advertised to clients, including the domain if there is one. */
   readonly advertisedHost: string
-  /** The address that other nodes are told. */
+  /** The host advertised to other nodes. */
   readonly internalAdvertisedHost: string
-  /** For the log. */
+  /** Warnings to log at startup. */
   readonly warnings: readonly string[]
 }
 
@@ -19,7 +20,7 @@ interface Host {
 
 const PREFIX = 'axoniq.axonserver'
 
-/** Works out the names of this node from what is configured and from the host name of the operating system. */
+/** Derives the node's name and advertised hosts from the configuration and the operating system's host name. */
 export function nodeIdentity(settings: Settings, osHostname: string): NodeIdentity {
   const warnings: string[] = []
   const external = externalHost(settings, osHostname, warnings)
@@ -51,14 +52,14 @@ function internalHost(settings: Settings, external: Host, warnings: string[]): H
   const domain = internalDomain(settings)
   const hostname = configured(settings, 'internal-hostname')
   if (hostname === undefined) return { hostname: external.hostname, domain: domain ?? external.domain }
-  // The domain of the operating system belongs to its host name, never to one that is configured.
+  // The operating system's domain applies only to its own host name, never to a configured one.
   const isOfSystem =
     configured(settings, 'hostname') === undefined && configured(settings, 'domain') === undefined
   const otherDomain = isOfSystem ? '' : external.domain
   return split(bareHost(hostname), domain, otherDomain, `${PREFIX}.internal-hostname`, warnings)
 }
 
-/** An empty internal domain counts as unset, unless `experimental.allow-empty-domain` lets it mean "no domain". */
+/** Returns the internal domain. An empty value means unset, or "no domain" if `experimental.allow-empty-domain` is enabled. */
 function internalDomain(settings: Settings): string | undefined {
   const allowEmpty = settings.boolean(`${PREFIX}.experimental.allow-empty-domain`)
   const isEmpty = settings.string(`${PREFIX}.internal-domain`) === ''
@@ -74,20 +75,20 @@ function split(
 ): Host {
   if (isAddress(configuredHost)) {
     warnings.push(
-      `${property} is ${configuredHost} and is taken as an IP address. Names survive a change of address.`
+      `${property} is ${configuredHost}, which is treated as an IP address. Prefer a host name, which stays valid if the address changes.`
     )
     return { hostname: configuredHost, domain: domain ?? '' }
   }
   const rest = afterFirstDot(configuredHost)
   if (rest !== '' && domain !== undefined && !isSameHost(domain, rest)) {
     warnings.push(
-      `${property} is ${configuredHost}; .${rest} is dropped, because the domain is set to ${domain}.`
+      `${property} is ${configuredHost}; .${rest} is ignored because the domain is set to ${domain}.`
     )
   }
   return { hostname: firstLabel(configuredHost), domain: domain ?? (rest === '' ? otherDomain : rest) }
 }
 
-/** A host that begins with a digit counts as an IPv4 address and is never split. */
+/** A host that starts with a digit is treated as an IPv4 address and is never split into host name and domain. */
 function isAddress(host: string): boolean {
   return /^\d/.test(host) || isIP(host) !== 0
 }
@@ -109,7 +110,7 @@ function afterFirstDot(host: string): string {
 function warnAboutTemplate(domain: string, warnings: string[]): void {
   if (!/__\w+__|\$\{|\{\{|</.test(domain)) return
   warnings.push(
-    `The domain ${domain} looks like a placeholder that nothing replaced; clients will not find this node.`
+    `The domain ${domain} looks like an unresolved placeholder; clients will not be able to reach this node.`
   )
 }
 

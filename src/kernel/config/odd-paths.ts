@@ -1,12 +1,12 @@
 import type { SetProperty } from './resolved-values.js'
 
 const CONTROL_CHARACTER = /\p{Cc}/u
-/** `C:data`: nobody writes that on purpose, so the backslash after the colon has been lost. */
+/** Matches paths such as `C:data`, which almost certainly lost the backslash after the colon. */
 const DRIVE_WITHOUT_SEPARATOR = /^[A-Za-z]:[^\\/]/
 
 /**
- * Warnings for paths that have lost their backslashes. A property file reads `\n` as a line break and `\d` as a d, so that `C:\new`
- * and `C:\data` name the wrong directories.
+ * Yields warnings for Windows paths whose backslashes were parsed as escapes. A properties file reads `\n` as a line break and `\d` as
+ * `d`, so `C:\new` and `C:\data` end up as the wrong directories.
  */
 export function* oddPaths(set: Iterable<SetProperty>): Generator<string> {
   for (const { match, value, where, secret } of set) {
@@ -14,7 +14,7 @@ export function* oddPaths(set: Iterable<SetProperty>): Generator<string> {
     if (type !== 'path' || accepted !== undefined) continue
     const text = [value].flat().join(',')
     if (!CONTROL_CHARACTER.test(text) && !DRIVE_WITHOUT_SEPARATOR.test(text)) continue
-    const shown = secret ? 'a value that is not shown' : JSON.stringify(text)
-    yield `${match.name} is ${shown} (${where}), which is probably not the intended path. Write / instead of every \\ in a path.`
+    const shown = secret ? 'a hidden value' : JSON.stringify(text)
+    yield `${match.name} is ${shown} (${where}), which is probably not the intended path. Use / instead of \\ in paths.`
   }
 }

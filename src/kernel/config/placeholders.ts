@@ -1,19 +1,19 @@
 /** The text that replaces a `${name}`. */
 export interface Replacement {
   readonly text: string
-  /** True: the text must not be shown. */
+  /** Whether the text is secret and must not appear in messages. */
   readonly secret: boolean
 }
 
 export interface Resolver {
-  /** The value that a source sets. `chain` has the names that are being expanded, outermost first. */
+  /** Returns the explicitly set value of `name`, if any. `chain` holds the names being expanded, outermost first. */
   set(name: string, chain: readonly string[]): Replacement | undefined
-  /** The default of the property, for a placeholder without a default of its own when no source sets the property. */
+  /** Returns the property's default, which is used if the property is unset and the placeholder has no default of its own. */
   builtIn(name: string): string | undefined
 }
 
 export interface Expansion extends Replacement {
-  /** Names without a value; their placeholders stay as they are written. */
+  /** Names that have no value. Their placeholders are left unchanged. */
   readonly unresolved: readonly string[]
 }
 
@@ -24,7 +24,7 @@ export class PlaceholderError extends Error {
 const DEPTH_MAX = 32
 const LENGTH_MAX = 64 * 1024
 
-/** Replaces `${name}` and `${name:default}`; both parts may hold placeholders themselves. */
+/** Expands `${name}` and `${name:default}`. The name and the default may themselves contain placeholders. */
 export function expandPlaceholders(
   value: string,
   resolver: Resolver,
@@ -49,7 +49,8 @@ class Expander {
 
   #replaceAll(value: string, depth: number): string {
     if (!value.includes('${')) return value
-    if (depth > DEPTH_MAX) throw new PlaceholderError(`placeholders are nested more than ${DEPTH_MAX} deep`)
+    if (depth > DEPTH_MAX)
+      throw new PlaceholderError(`placeholders are nested more than ${DEPTH_MAX} levels deep`)
     let text = ''
     let position = 0
     for (;;) {
@@ -58,7 +59,7 @@ class Expander {
       if (end < 0) break
       text += value.slice(position, start) + this.#replaceOne(value.slice(start + 2, end), depth + 1)
       if (text.length > LENGTH_MAX)
-        throw new PlaceholderError(`placeholders give more than ${LENGTH_MAX} characters`)
+        throw new PlaceholderError(`placeholders expand to more than ${LENGTH_MAX} characters`)
       position = end + 1
     }
     return text + value.slice(position)
@@ -89,7 +90,7 @@ function closingBrace(value: string, from: number): number {
   return -1
 }
 
-/** The first colon outside of inner placeholders. */
+/** Returns the index of the first colon outside nested placeholders, or -1. */
 function separator(inside: string): number {
   let depth = 0
   for (let i = 0; i < inside.length; i++) {

@@ -1,17 +1,17 @@
 import { normaliseEnvironmentName, normaliseKey, splitKey, withoutBrackets } from './key.js'
 import { mapPrefix, type Property } from './property.js'
 
-/** The property that a written key means. */
+/** The property that a key refers to. */
 export interface Match {
   readonly property: Property
-  /** The canonical name; for a map with the key in place of `<...>`. */
+  /** The canonical name. For a map entry, `<...>` is replaced by the entry's key. */
   readonly name: string
-  /** Equal for every spelling of the same property. */
+  /** An identifier that is the same for every spelling of the key. */
   readonly id: string
   readonly viaAlias: boolean
-  /** For a map: the part of the key after the prefix. */
+  /** For a map entry, the remainder of the key after the prefix. */
   readonly mapKey?: string
-  /** Position in a list, from `name[0]` or `NAME_0_`. */
+  /** The list index, from `name[0]` or `NAME_0_`. */
   readonly index?: number
 }
 
@@ -23,11 +23,11 @@ interface Plain {
 interface MapProperty {
   readonly property: Property
   readonly prefix: string
-  /** The part after the free element: `client-id` in `registration.<provider>.client-id`. */
+  /** What follows the variable element, such as `client-id` in `registration.<provider>.client-id`. */
   readonly suffix: string
 }
 
-/** Finds the property that a key, or an environment variable, names. */
+/** Looks up properties by key or environment variable, in any supported spelling. */
 export class PropertyIndex {
   readonly #byName = new Map<string, Property>()
   readonly #plain = new Map<string, Plain>()
@@ -39,12 +39,12 @@ export class PropertyIndex {
     for (const property of properties) this.#add(property)
   }
 
-  /** By canonical name, exactly. */
+  /** Returns the property with exactly this canonical name. */
   get(name: string): Property | undefined {
     return this.#byName.get(name)
   }
 
-  /** True when this name, or another spelling of it, is taken. */
+  /** Returns whether this name is already in use, in any spelling. */
   has(name: string): boolean {
     return this.#plain.has(normaliseKey(name))
   }
@@ -135,7 +135,7 @@ function plainMatch({ property, viaAlias }: Plain, index?: number): Match {
 
 function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): Match {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
-  // Environment variables do not preserve dots, dashes and case, so entries whose keys differ only in these are the same entry.
+  // Environment variables do not preserve dots, dashes or case, so keys that differ only in those identify the same entry.
   const id = `${property.name} ${normaliseEnvironmentName(key)}`
   return {
     property,

@@ -4,29 +4,29 @@ export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'
 
-/** One row of the property table, which drives the schemas, docs/configuration.md and the tests. */
+/** The definition of one property. The table of these drives validation, docs/configuration.md and the tests. */
 export interface Property<Name extends string = string> {
-  /** Canonical kebab-case name. `<...>` stands for one free element (or, at the end, several): a map. */
+  /** The canonical kebab-case name. In a map property, `<...>` stands for one variable element, or for several at the end of the name. */
   readonly name: Name
   readonly group: string
   readonly type: ValueType
-  /** In the form in which a file would set it; null: no default. */
+  /** The default as it would be written in a file, or null if there is none. */
   readonly default: string | null
   readonly doc: string
-  /** Describes the default when it is a rule and no fixed value. */
+  /** Describes a default that is computed rather than fixed. */
   readonly defaultText?: string
-  /** Property whose value counts while this one is not set. */
+  /** The property whose value applies if this one is unset. */
   readonly inherits?: string
-  /** Other names, without the spellings that `normaliseKey` makes equal. */
+  /** Alternative names, other than the spellings that `normalizeKey` already treats as equal. */
   readonly aliases?: readonly string[]
   readonly sensitive?: boolean
-  /** Unit of a duration that is a plain number; milliseconds unless stated. */
+  /** The unit of a duration given as a plain number. Defaults to milliseconds. */
   readonly unit?: DurationUnit
   readonly choices?: readonly string[]
-  /** Bounds of an int, duration (milliseconds) or dataSize (bytes). */
+  /** Inclusive bounds of an int, a duration (in milliseconds) or a dataSize (in bytes). */
   readonly min?: number
   readonly max?: number
-  /** Present: the property is accepted without effect, for this reason. */
+  /** Why the property has no effect in Myelin. Present only on properties that are accepted just for compatibility. */
   readonly accepted?: string
 }
 
@@ -51,7 +51,7 @@ const row =
 
 export const text = row('string')
 export const flag = row('boolean')
-/** Every value except `false` (also written no, off or 0) turns it on. */
+/** Defines a lenient boolean: any value other than false, no, off or 0 enables it. */
 export const onUnlessFalse = row('switch')
 export const int = row('int')
 export const float = row('float')
@@ -73,7 +73,7 @@ type Completed<Prefix extends string, Name extends string> = Name extends `.${st
   ? `${Prefix}${Name}`
   : Name
 
-/** Names that start with a dot are completed with the prefix. */
+/** Assigns properties to a section of the reference, and prepends `prefix` to names that start with a dot. */
 export function group<Prefix extends string, R extends Row<string>>(
   name: string,
   prefix: Prefix,
@@ -89,7 +89,7 @@ export function group<Prefix extends string, R extends Row<string>>(
   }))
 }
 
-/** The fixed part of a map's name, before `.<...>`. */
+/** Returns the prefix of a map property (the text before `.<...>`), or undefined for any other property. */
 export function mapPrefix(name: string): string | undefined {
   const start = name.indexOf('.<')
   return start < 0 ? undefined : name.slice(0, start)

@@ -4,9 +4,9 @@ import { expandPlaceholders, PlaceholderError, type Replacement, type Resolver }
 import type { PropertyIndex } from './property-index.js'
 import type { MatchedEntry, RawEntry, Source } from './sources/source.js'
 
-/** A property that a source sets, with its placeholders replaced. */
+/** An explicitly set property, with its placeholders expanded. */
 export interface SetProperty extends MatchedEntry {
-  /** The value is secret, or contains a secret through a placeholder. */
+  /** Whether the value is secret, or includes a secret through a placeholder. */
   readonly secret: boolean
 }
 
@@ -14,23 +14,24 @@ export interface ResolvedValues {
   readonly set: ReadonlyMap<string, SetProperty>
   readonly problems: readonly string[]
   readonly warnings: readonly string[]
-  /** The value of a key that is no property, with its placeholders replaced as far as possible. A flag without a value is `true`. */
+  /** Returns the value of an unknown key, with placeholders expanded where possible. A flag without a value yields `true`. */
   textOf(entry: RawEntry): string
 }
 
-/** Later sources win, key by key. */
+/** Merges the sources key by key. Later sources take precedence. */
 export function mergeSources(sources: readonly Source[]): Map<string, MatchedEntry> {
   const merged = new Map<string, MatchedEntry>()
   for (const { matched } of sources) {
     for (const entry of matched) {
       const before = merged.get(entry.match.id)
-      // Keys of maps keep the spelling of the first source: keys from environment variables are always in lower case.
+      // Map keys retain their spelling from the first source, because keys from environment variables are always lowercase.
       merged.set(entry.match.id, before === undefined ? entry : { ...entry, match: before.match })
     }
   }
   return merged
 }
 
+/** Merges the sources and expands the placeholders in their values. */
 export function resolveValues(
   sources: readonly Source[],
   index: PropertyIndex,
@@ -40,7 +41,7 @@ export function resolveValues(
   return resolution.run()
 }
 
-/** The items of one list, before the whole configuration is known. `entry`: counts instead of the one that the sources set. */
+/** Resolves one list property before the whole configuration has been read. If given, `entry` overrides the value from `sources`. */
 export function listSetting(
   sources: readonly Source[],
   name: string,
@@ -56,7 +57,7 @@ export function itemsOf(value: string | readonly string[]): readonly string[] {
   return typeof value === 'string' ? parseList(value) : value
 }
 
-/** Keys that are no property. Placeholders may refer to them. */
+/** Returns the entries with unknown keys, which placeholders may still refer to. */
 function freeKeys(sources: readonly Source[]): Map<string, RawEntry> {
   const keys = new Map<string, RawEntry>()
   for (const source of sources) {
@@ -149,21 +150,19 @@ class Resolution implements Resolver {
 
   #warnUnresolved(key: string, where: string, name: string): void {
     this.#warnings.push(
-      `${key} (${where}): \${${name}} names neither a property nor an environment variable, and is taken literally.`
+      `${key} (${where}): \${${name}} matches no property or environment variable, so it is used literally.`
     )
   }
 }
 
 function enter(chain: readonly string[], name: string): readonly string[] {
   if (chain.includes(name)) {
-    throw new PlaceholderError(
-      `its placeholders refer to each other in a circle, ${[...chain, name].join(' -> ')}`
-    )
+    throw new PlaceholderError(`circular placeholder reference: ${[...chain, name].join(' -> ')}`)
   }
   return [...chain, name]
 }
 
-/** `name=` without a value leaves the property unset, except for lists and for texts that are not secret: these are set to empty. */
+/** `name=` without a value leaves the property unset, except for lists and non-secret strings, which it sets to empty. */
 function isMeant({ match }: MatchedEntry, value: string | readonly string[]): boolean {
   const { type, sensitive = false } = match.property
   return value !== '' || type === 'list' || (type === 'string' && !sensitive)

@@ -4,12 +4,12 @@ import { mapPrefix, type Property } from './property.js'
 import type { SetProperty } from './resolved-values.js'
 
 export interface Validation {
-  /** By canonical name: all properties, and all set entries of maps. Null: neither set nor a default. */
+  /** The values of all properties and map entries, by canonical name. Null if a property is unset and has no default. */
   readonly values: ReadonlyMap<string, Value | null>
   readonly problems: readonly string[]
 }
 
-/** Validates the set values with convict. Its keys are the canonical names with `/` instead of `.`, because it splits keys at dots. */
+/** Parses and validates the values with convict. Its keys use `/` instead of `.`, because convict treats dots as nesting. */
 export function validate(properties: readonly Property[], set: Iterable<SetProperty>): Validation {
   const entries = [...set]
   const schema: Record<string, convict.SchemaObj<Value | null>> = {}
@@ -61,7 +61,7 @@ function registered(property: Property): string {
     registeredFormats.add(format.name)
     convict.addFormat({
       name: format.name,
-      // Unreadable text is passed on as it is and fails in `validate`: an error here would leave convict before it validates.
+      // Pass invalid text through so that it fails in `validate`. Throwing here would abort convict's `load` before validation.
       coerce: (value: string) => format.parse(value) ?? value,
       validate: (value: unknown) => {
         if (!format.accepts(value)) throw new Error(`expected ${format.expected}`)
@@ -71,12 +71,12 @@ function registered(property: Property): string {
   return format.name
 }
 
-/** Only lists are given to convict as items. For any other type, the items are joined with commas. */
+/** Passes lists to convict as arrays. For every other type, multiple items are joined with commas. */
 function textOrItems({ type }: Property, value: string | readonly string[]): string | readonly string[] {
   return typeof value === 'string' || type === 'list' ? value : value.join(',')
 }
 
-/** Messages for what convict has refused: unlike its own, they name the source and show no secrets. */
+/** Describes the values that convict rejected. Unlike convict's own messages, these include the source and hide secrets. */
 function explain(entries: readonly SetProperty[], error: unknown): string[] {
   const problems: string[] = []
   for (const { match, value, where, secret } of entries) {
@@ -84,7 +84,7 @@ function explain(entries: readonly SetProperty[], error: unknown): string[] {
     const text = [value].flat().join(',')
     const parsed = format.parse(text)
     if (parsed !== undefined && format.accepts(parsed)) continue
-    const shown = secret ? 'a value that is not shown' : JSON.stringify(text)
+    const shown = secret ? 'a hidden value' : JSON.stringify(text)
     problems.push(`${match.name} is ${shown} (${where}); expected ${format.expected}.`)
   }
   if (problems.length === 0) throw error

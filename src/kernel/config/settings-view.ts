@@ -9,13 +9,13 @@ export interface SettingsContents {
   readonly index: PropertyIndex
   readonly values: ReadonlyMap<string, Value | null>
   readonly set: ReadonlyMap<string, SetProperty>
-  /** Relative paths start here. */
+  /** The base directory for relative paths. */
   readonly cwd: string
 }
 
 const NO_ENTRIES: ReadonlyMap<string, string> = new Map()
 
-/** The validated configuration, for the rest of the server. */
+/** Implements `Settings` on top of the validated values. */
 export class SettingsView implements Settings {
   readonly #maps = new Map<string, Map<string, string>>()
 
@@ -55,7 +55,7 @@ export class SettingsView implements Settings {
 
   map(prefix: string): ReadonlyMap<string, string> {
     const map = this.#maps.get(prefix)
-    if (map === undefined) throw new Error(`no map of properties is declared as ${prefix}`)
+    if (map === undefined) throw new Error(`unknown map property ${prefix}`)
     return map.size === 0 ? NO_ENTRIES : map
   }
 
@@ -76,7 +76,7 @@ export class SettingsView implements Settings {
   #read(name: string, types: readonly ValueType[]): Value | undefined {
     const property = this.#property(name)
     if (!types.includes(property.type))
-      throw new Error(`${name} is of type ${property.type}; use another reader`)
+      throw new Error(`${name} is of type ${property.type}; use the matching getter`)
     const value = this.contents.values.get(name) ?? undefined
     return value === undefined && property.inherits !== undefined
       ? this.#read(property.inherits, types)
@@ -85,7 +85,7 @@ export class SettingsView implements Settings {
 
   #property(name: string): Property {
     const property = this.contents.index.get(name)
-    if (property === undefined) throw new Error(`no property is declared as ${name}`)
+    if (property === undefined) throw new Error(`unknown property ${name}`)
     return property
   }
 

@@ -3,7 +3,9 @@ import { normaliseKey } from './key.js'
 
 const LENGTH_MAX = 120
 
-/** The known name that was probably meant, or undefined when none is near. `editsMax`: by default more for a longer key. */
+/**
+ * Returns the name with the smallest edit distance to `key`, or undefined if none is within `editsMax` (by default, more for longer keys).
+ */
 export function nearestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
   if (key.length > LENGTH_MAX) return undefined
   const wanted = comparable(key)
@@ -21,7 +23,7 @@ export function nearestName(key: string, names: Iterable<string>, editsMax?: num
   return best
 }
 
-/** Leaves out the common prefix of the names: otherwise all names would look similar. */
+/** Normalizes a name and strips the common prefix, which would otherwise make all names look similar. */
 function comparable(name: string): string {
   return normaliseKey(name)
     .replaceAll('.', '')

@@ -8,10 +8,10 @@ export interface UnknownKeys {
   readonly others: readonly string[]
 }
 
-/** Most suggestions in one start: finding one takes a millisecond or two. */
+/** Maximum number of suggestions per startup, because each takes a millisecond or two to compute. */
 const SUGGESTIONS_MAX = 20
 
-/** Keys that are no property. Only those below `axoniq` and `myelin` get a warning: files also hold keys of other programs. */
+/** Finds unknown keys. Only those under `axoniq` or `myelin` cause a warning, because the files may be shared with other programs. */
 export function unknownKeys(sources: readonly Source[], index: PropertyIndex): UnknownKeys {
   const warnings: string[] = []
   const others: string[] = []
@@ -25,7 +25,7 @@ export function unknownKeys(sources: readonly Source[], index: PropertyIndex): U
 function describe({ key, where }: RawEntry, index: PropertyIndex | undefined): string {
   const near = index && nearestName(key, names(index))
   const question = near === undefined ? '' : ` Did you mean ${near}?`
-  return `${key} (${where}) is not a property that this server knows, and has no effect.${question}`
+  return `${key} (${where}) is not a known property and has no effect.${question}`
 }
 
 function* names(index: PropertyIndex): Iterable<string> {

@@ -4,11 +4,11 @@ interface Step {
   readonly elapsedMs: number
 }
 
-/** Records how long each phase of the start took, and each plugin in it. */
+/** Records the duration of each startup phase, and of each plugin within a phase. */
 export class BootTiming {
   readonly #steps: Step[] = []
 
-  /** Times a whole phase. */
+  /** Runs `work` and records its duration as a phase. */
   async phase<T>(phase: string, work: () => T | Promise<T>): Promise<T> {
     const startMs = performance.now()
     const result = await work()
@@ -20,7 +20,7 @@ export class BootTiming {
     this.#steps.push({ phase, plugin, elapsedMs })
   }
 
-  /** One line per step, with the plugins below their phase. */
+  /** Renders the timings as a tree, one line per step, with the plugins nested under their phase. */
   tree(total: string): string[] {
     const phases = this.#steps.filter(({ plugin }) => plugin === undefined)
     const width = Math.max(...this.#steps.map(({ phase, plugin = phase }) => plugin.length)) + 6

@@ -19,17 +19,17 @@ export interface RunnerOptions {
 
 interface StartedPlugin {
   readonly plugin: Plugin
-  /** What its `start` has returned. */
+  /** The value that the plugin's `start` returned. */
   readonly state: unknown
 }
 
-/** Starts plugins in order, and stops in reverse order those that have started. */
+/** Starts plugins in order and stops them in reverse order, with a timeout for each call. */
 export class PluginRunner {
   readonly #started: StartedPlugin[] = []
 
   constructor(private readonly options: RunnerOptions) {}
 
-  /** Fails at the first plugin that fails, or when `cancel` is aborted. Then `stop` must be called for the plugins that have started. */
+  /** Starts the plugins. Rejects on the first failure or when `cancel` is aborted, in which case the caller must still call `stop`. */
   async start(plugins: readonly Plugin[], cancel: AbortSignal): Promise<void> {
     for (const plugin of plugins) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: plugin.name })
@@ -39,7 +39,7 @@ export class PluginRunner {
     }
   }
 
-  /** Stops all plugins that have started, also when one of them fails to stop. */
+  /** Stops every started plugin, even if some of them fail. Each failure is passed to `onFailure`. */
   async stop(onFailure: (failure: KernelError) => void): Promise<void> {
     for (const started of this.#started.splice(0).reverse()) {
       const failure = await this.#stop(started)

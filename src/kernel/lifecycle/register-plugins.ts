@@ -8,12 +8,12 @@ import { serviceName, type Token } from '../token.js'
 export interface Registration {
   readonly container: Container
   readonly settings: Settings
-  /** The chosen provider of each service. When another plugin binds the service, that binding is ignored. */
+  /** The selected provider of each service. Bindings of that service by other plugins are ignored. */
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
   logOf(plugin: Plugin): Logger
 }
 
-/** Lets every plugin bind its services, and checks that it binds all that it declares in `provides`. */
+/** Calls each plugin's `register`, then verifies that it bound every service listed in its `provides`. */
 export function registerPlugins(plugins: readonly Plugin[], registration: Registration): void {
   for (const plugin of plugins) registerPlugin(plugin, registration)
   for (const plugin of plugins) checkPromises(plugin, registration)
@@ -42,7 +42,7 @@ function checkPromises(plugin: Plugin, { container, providers }: Registration): 
   }
 }
 
-/** The registry as one plugin sees it. */
+/** A view of the registry that restricts one plugin to the tokens in its manifest. */
 class PluginRegistry implements ServiceRegistry {
   constructor(
     private readonly plugin: Plugin,
@@ -72,8 +72,8 @@ class PluginRegistry implements ServiceRegistry {
   }
 }
 
-/** Without this check, the plugin that first uses the service would get the blame. */
+/** Validates the factory early. Otherwise the error would be attributed to the first plugin that uses the service. */
 function checkFactory(token: Token<unknown>, factory: unknown): void {
   if (typeof factory !== 'function')
-    throw new TypeError(`it must give a function that creates its ${serviceName(token)}: () => ({ ... })`)
+    throw new TypeError(`expected a factory function for ${serviceName(token)}, such as () => ({ ... })`)
 }

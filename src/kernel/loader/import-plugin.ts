@@ -2,7 +2,7 @@ import { pathToFileURL } from 'node:url'
 import { KernelError, reasonOf } from '../kernel-error.js'
 import type { LocatedPlugin } from './located-plugin.js'
 
-/** Imports the file of the plugin and returns its default export, or the `module.exports` of a CommonJS file. */
+/** Imports a plugin's entry file and returns its default export, or `module.exports` for a CommonJS file. */
 export async function importPlugin(located: LocatedPlugin): Promise<unknown> {
   const namespace = await importFile(located)
   const exported = withoutInterop(namespace.default)
@@ -24,7 +24,7 @@ async function importFile({ written: plugin, file }: LocatedPlugin): Promise<{ r
   }
 }
 
-/** A file that was compiled from an ES module to CommonJS has its default export in the field `default`. */
+/** Unwraps the `default` export of an ES module that was transpiled to CommonJS. */
 function withoutInterop(exported: unknown): unknown {
   const isInterop =
     typeof exported === 'object' && exported !== null && '__esModule' in exported && 'default' in exported

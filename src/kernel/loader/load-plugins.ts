@@ -7,12 +7,12 @@ import type { LoadedPlugin, LocatedPlugin } from './located-plugin.js'
 import { checkManifest } from './manifest-check.js'
 import { checkPeers, checkVersion } from './peer-check.js'
 
-/** Called with the time that loading the code of each plugin took. */
+/** Receives the time it took to load each plugin. */
 export type LoadTimer = (plugin: string, elapsedMs: number) => void
 
 /**
- * Finds, checks and imports the listed plugins, in this order. Fails at the first plugin that fails: none is skipped. A program that
- * embeds the kernel may also put plugin objects into the list.
+ * Locates, validates and imports the listed plugins, in order. Throws on the first failure; a plugin is never skipped. Programs that embed
+ * the kernel may also pass plugin objects in the list.
  */
 export async function loadPlugins(
   list: readonly (string | Plugin)[],

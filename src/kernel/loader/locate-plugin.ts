@@ -4,17 +4,18 @@ import { KernelError } from '../kernel-error.js'
 import type { LocatedPlugin } from './located-plugin.js'
 import { readPackageFile } from './package-file.js'
 
+/** The directories in which plugins are searched for. */
 export interface Places {
-  /** Folder of the plugins that come with the product. */
+  /** The directory of the built-in plugins. */
   readonly builtIn: string
   readonly cwd: string
-  /** `myelin.plugin-path` */
+  /** The directories in `myelin.plugin-path`. */
   readonly path: readonly string[]
 }
 
 /**
- * Finds the plugin of an entry of `myelin.plugins`: a path (`./folder`, `/folder/file.js`), a plugin that comes with the product,
- * or a package.
+ * Locates the plugin for an entry in `myelin.plugins`: a path (`./directory`, `/directory/file.js`), a built-in plugin or a package. Throws
+ * KERNEL_PLUGIN_NOT_FOUND or KERNEL_PLUGIN_EMPTY.
  */
 export function locatePlugin(written: string, places: Places): LocatedPlugin {
   if (isPath(written)) return locatePath(written, places.cwd)
@@ -41,7 +42,8 @@ function locateBuiltIn(written: string, builtIn: string): LocatedPlugin | undefi
 }
 
 function locatePackage(written: string, { builtIn, cwd, path }: Places): LocatedPlugin {
-  if (!isPackageName(written)) throw notFound(written, ['it is neither a path nor the name of a package'])
+  if (!isPackageName(written))
+    throw notFound(written, ['nowhere, because it is neither a path nor a valid package name'])
   const candidates = [
     ...upwards(cwd).map(directory => join(directory, 'node_modules', written)),
     ...path.flatMap(place =>
@@ -67,7 +69,7 @@ function inDirectory(written: string, directory: string): LocatedPlugin {
   return { written, origin: directory, directory, file, isBuiltIn: false }
 }
 
-/** `name` or `@scope/name`, as npm permits them. Refuses `..`, which would lead out of the directory. */
+/** Accepts `name` and `@scope/name`, as npm does. Rejects `..` to prevent path traversal. */
 function isPackageName(written: string): boolean {
   return /^(@[\w.~-]+\/)?[\w~-][\w.~-]*$/.test(written) && !written.split('/').includes('..')
 }
@@ -80,5 +82,5 @@ function upwards(start: string): string[] {
 }
 
 function notFound(plugin: string, places: readonly string[]): KernelError {
-  return new KernelError('KERNEL_PLUGIN_NOT_FOUND', { plugin, places: places.join(', ') })
+  return new KernelError('KERNEL_PLUGIN_NOT_FOUND', { plugin, locations: places.join(', ') })
 }

@@ -11,7 +11,7 @@ export interface LocatedPlugin {
   readonly isBuiltIn: boolean
 }
 
-/** A plugin whose declaration has been read and checked. */
+/** A plugin that has been imported and whose manifest is valid. */
 export interface LoadedPlugin {
   readonly plugin: Plugin
   readonly origin: string

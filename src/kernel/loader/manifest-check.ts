@@ -5,14 +5,15 @@ import type { LocatedPlugin } from './located-plugin.js'
 
 type Check = (value: unknown) => string | undefined
 
-const text: Check = value => (typeof value === 'string' && value !== '' ? undefined : 'must be a text')
+const text: Check = value =>
+  typeof value === 'string' && value !== '' ? undefined : 'must be a non-empty string'
 const fn: Check = value => (typeof value === 'function' ? undefined : 'must be a function')
 const tokens = arrayOf(
   'tokens',
   item => typeof item === 'symbol' && item.description?.startsWith('myelin:') === true
 )
 const deadline: Check = value =>
-  typeof value === 'number' && value > 0 ? undefined : 'must be a number of milliseconds above 0'
+  typeof value === 'number' && value > 0 ? undefined : 'must be a positive number of milliseconds'
 
 const REQUIRED: Readonly<Record<string, Check>> = {
   name: value =>
@@ -20,7 +21,7 @@ const REQUIRED: Readonly<Record<string, Check>> = {
   version: text,
   kernel: value =>
     text(value) ??
-    (validRange(value as string) === null ? 'must be a range of versions such as ^1.0.0' : undefined)
+    (validRange(value as string) === null ? 'must be a version range such as ^1.0.0' : undefined)
 }
 
 const OPTIONAL: Readonly<Record<string, Check>> = {
@@ -39,19 +40,19 @@ const OPTIONAL: Readonly<Record<string, Check>> = {
   check: fn
 }
 
-/** Checks every field of the exported object, because third-party plugins may be written without type checks. */
+/** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
 export function checkManifest(
   exported: unknown,
   { written: plugin, file }: Pick<LocatedPlugin, 'written' | 'file'>
 ): Plugin {
   const faults = faultsOf(exported)
   if (faults.length > 0)
-    throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, faults: faults.join('; ') })
+    throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: faults.join('; ') })
   return exported as Plugin
 }
 
 function faultsOf(exported: unknown): string[] {
-  if (typeof exported !== 'object' || exported === null) return ['it must be an object']
+  if (typeof exported !== 'object' || exported === null) return ['the export must be an object']
   const fields = exported as Readonly<Record<string, unknown>>
   const faults: string[] = []
   for (const [name, check] of Object.entries(REQUIRED)) note(name, check(fields[name]))
@@ -59,7 +60,7 @@ function faultsOf(exported: unknown): string[] {
     if (fields[name] !== undefined) note(name, check(fields[name]))
   }
   for (const name of Object.keys(fields)) {
-    if (!(name in REQUIRED) && !(name in OPTIONAL)) note(name, 'is not a field that a plugin has')
+    if (!(name in REQUIRED) && !(name in OPTIONAL)) note(name, 'is not a known field')
   }
   return faults
 

@@ -3,7 +3,7 @@ import { isOwn, resolveInOwn } from './own-package.js'
 
 let ownDirectory = ''
 
-/** Node 20 calls this in its own thread for module resolution. */
+/** Receives the package directory. Node 20 runs these hooks on a separate module-loader thread. */
 export const initialize: InitializeHook<{ readonly directory: string }> = ({ directory }) => {
   ownDirectory = directory
 }

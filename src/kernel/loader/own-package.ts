@@ -11,14 +11,14 @@ type Resolve = (
   next: (specifier: string, context: object) => unknown
 ) => unknown
 
-/** Exists since Node 22.15, and there also works for `require`. */
+/** `module.registerHooks`, available since Node 22.15. Unlike `module.register`, it also applies to `require`. */
 type RegisterHooks = (hooks: { readonly resolve: Resolve }) => void
 
 let isOffered = false
 
 /**
- * Lets plugins import `myelin/plugin` from places where Node finds no copy of this package, such as a folder mounted into a
- * container. If Node finds a copy, that copy is used.
+ * Installs a resolve hook so that plugins can import `myelin/plugin` from locations where Node cannot find this package, such as a
+ * directory mounted into a container. A copy that Node can find takes precedence.
  */
 export function offerOwnPackage({ directory }: Product): void {
   if (isOffered) return
@@ -44,7 +44,7 @@ export function isOwn(specifier: string): boolean {
   return specifier === OWN_PACKAGE_NAME || specifier.startsWith(`${OWN_PACKAGE_NAME}/`)
 }
 
-/** Resolves from within this package, because a package may import itself by name. */
+/** Resolves a specifier against the running package, relying on a package's ability to import itself by name. */
 export function resolveInOwn(specifier: string, directory: string) {
   const file = createRequire(join(directory, 'package.json')).resolve(specifier)
   return { url: pathToFileURL(file).href, shortCircuit: true }

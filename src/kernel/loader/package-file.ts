@@ -2,11 +2,11 @@ import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { KernelError, reasonOf } from '../kernel-error.js'
 
-/** The parts of a plugin's `package.json` that the loader uses. */
+/** The fields of a plugin's `package.json` that the loader uses. */
 export interface PackageFile {
-  /** The code of the plugin, relative to the directory. */
+  /** The plugin's entry file, relative to its directory. */
   readonly entry: string | undefined
-  /** The file of each verb for the command line, relative to the directory. */
+  /** The file that implements each CLI command, relative to the plugin's directory. */
   readonly commands: ReadonlyMap<string, string>
   readonly peers: ReadonlyMap<string, string>
 }
@@ -20,7 +20,7 @@ interface Written {
   readonly peerDependenciesMeta?: Readonly<Record<string, { readonly optional?: boolean }>>
 }
 
-/** Reads `package.json` if it exists; a folder with only `index.js` is a plugin too. */
+/** Reads a plugin's `package.json`. The file is optional: a directory with only an `index.js` is also a valid plugin. */
 export function readPackageFile(directory: string, plugin: string): PackageFile {
   const file = join(directory, 'package.json')
   if (!existsSync(file)) return WITHOUT_PACKAGE
@@ -43,7 +43,7 @@ function interpret({ main, myelin, peerDependencies = {}, peerDependenciesMeta =
   const commands = Object.entries(myelin?.commands ?? {})
   if (!commands.every(([name, file]) => /^[a-z][a-z0-9-]*$/.test(name) && typeof file === 'string'))
     throw new Error(
-      'myelin.commands must map verbs in lower case to files, as in { "moon": "./moon-command.js" }'
+      'myelin.commands must map lowercase command names to files, as in { "moon": "./moon-command.js" }'
     )
   return { entry, commands: new Map(commands), peers: new Map(peers) }
 }

@@ -8,7 +8,7 @@ import type { LocatedPlugin } from './located-plugin.js'
 import { OWN_PACKAGE_NAME, offerOwnPackage } from './own-package.js'
 import { readPackageFile } from './package-file.js'
 
-/** Checks the `peerDependencies` of a plugin before its code runs. */
+/** Checks a plugin's `peerDependencies` before any of its code runs. */
 export function checkPeers(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
   const { peers } = readPackageFile(located.directory, located.written)
@@ -41,7 +41,7 @@ function canFindOwnPackage(file: string): boolean {
   }
 }
 
-/** Looks for the folder of the package: resolving its name fails for a package without a main export. */
+/** Searches for the package's directory, because resolving the name fails for packages without a main export. */
 function canFind(name: string, file: string): boolean {
   const places = createRequire(file).resolve.paths(name) ?? []
   return places.some(place => existsSync(join(place, name, 'package.json')))

@@ -8,22 +8,22 @@ import { checkPeers } from './peer-check.js'
 import { readPluginList } from './plugin-list.js'
 import { placesOf } from './select-plugins.js'
 
-/** An entry of `myelin.commands` in the `package.json` of a plugin. */
+/** An entry of `myelin.commands` in a plugin's `package.json`. */
 export interface CommandFile {
   readonly name: string
   /** The entry in `myelin.plugins`. */
   readonly plugin: string
-  /** Imports the file, and resolves with its default export. */
+  /** Imports the file and resolves with its default export. */
   load(): Promise<unknown>
 }
 
-/** The commands of the packages and folders in `myelin.plugins`. Runs no code of a plugin. */
+/** Lists the CLI commands declared by the packages and directories in `myelin.plugins`, without running any plugin code. */
 export function findCommandFiles(surroundings: Surroundings): CommandFile[] {
   const { settings } = readBeforePlugins(surroundings)
   const places = placesOf(settings, surroundings.cwd)
   return readPluginList(settings.list('myelin.plugins')).entries.flatMap(plugin => {
     const located = locatePlugin(plugin, places)
-    // A package.json beside a single file belongs to something else.
+    // A package.json next to a single-file plugin belongs to some other project.
     if (located.origin !== located.directory) return []
     return [...readPackageFile(located.directory, plugin).commands].map(([name, file]) => ({
       name,

@@ -2,15 +2,15 @@ import { DEFAULT_PLUGINS } from '../config/properties/own.js'
 import { KernelError } from '../kernel-error.js'
 
 export interface PluginList {
-  /** Names and paths, without signs. */
+  /** Plugin names and paths, without `+` or `-` prefixes. */
   readonly entries: readonly string[]
-  /** Says which built-in plugins a complete list lacks, and what to do. */
+  /** A warning that lists the built-in plugins missing from an explicit list, and how to add them. */
   readonly advice?: string
 }
 
 /**
- * Reads `myelin.plugins`. A list in which an entry has a sign changes the default list: `-name` removes, all other entries add. A list
- * without signs is complete, so it does not get the built-in plugins of a newer version by itself.
+ * Parses `myelin.plugins`. If any entry has a `+` or `-` prefix, the list modifies the defaults: `-name` removes a plugin and every other
+ * entry adds one. Otherwise the list replaces the defaults, so it does not pick up built-in plugins added in newer versions.
  */
 export function readPluginList(written: readonly string[]): PluginList {
   if (!written.some(entry => /^[+-]/.test(entry))) return completeList(written)
@@ -19,7 +19,7 @@ export function readPluginList(written: readonly string[]): PluginList {
     const name = entry.replace(/^[+-]\s*/, '')
     if (!entry.startsWith('-')) entries.add(name)
     else if (!entries.delete(name)) {
-      const problems = `myelin.plugins removes ${name}, which is not among ${[...entries].join(', ')}.`
+      const problems = `myelin.plugins removes ${name}, which is not one of ${[...entries].join(', ')}.`
       throw new KernelError('KERNEL_CONFIGURATION', { problems })
     }
   }
@@ -30,9 +30,9 @@ function completeList(entries: readonly string[]): PluginList {
   const lacking = DEFAULT_PLUGINS.filter(name => !entries.includes(name))
   if (lacking.length === 0) return { entries }
   const added = entries.filter(name => !DEFAULT_PLUGINS.includes(name)).map(name => `+${name}`)
-  const alternative = added.length === 0 ? 'remove the property' : `write myelin.plugins=${added.join(',')}`
+  const alternative = added.length === 0 ? 'remove the property' : `set myelin.plugins=${added.join(',')}`
   return {
     entries,
-    advice: `myelin.plugins lacks built-in plugins: add ${lacking.join(',')} to it, or ${alternative} to get all of them. To leave one out on purpose, write it as -${lacking[0]}.`
+    advice: `myelin.plugins omits built-in plugins: add ${lacking.join(',')} to it, or ${alternative} to load all of them. To omit one on purpose, list it as -${lacking[0]}.`
   }
 }

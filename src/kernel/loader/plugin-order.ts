@@ -9,8 +9,9 @@ interface Need {
 }
 
 /**
- * Puts providers before the plugins that need their services, and contributors before the plugins that collect contributions.
- * Otherwise keeps the order of `myelin.plugins`. `kernelServices` need no provider. `advice` is added to the error about a missing service.
+ * Sorts plugins topologically: providers before the plugins that use their services, and contributors before the plugins that collect their
+ * contributions. Otherwise the order of `myelin.plugins` is preserved. `kernelServices` need no provider. `advice` is appended to a
+ * KERNEL_SERVICE_MISSING error.
  */
 export function orderPlugins(
   choice: ServiceChoice,
@@ -49,7 +50,7 @@ export function orderPlugins(
 function needsOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Need[] {
   const needs: Need[] = []
   const need = (on: Plugin, token: Token<unknown>, verb: string) => {
-    if (on !== plugin) needs.push({ on, why: `${plugin.name} ${verb} ${serviceName(token)} of ${on.name}` })
+    if (on !== plugin) needs.push({ on, why: `${plugin.name} ${verb} ${serviceName(token)} from ${on.name}` })
   }
   for (const token of plugin.requires ?? []) {
     const provider = providers.get(token)

@@ -8,7 +8,7 @@ interface Claim {
   readonly owner: string
 }
 
-/** The properties that plugins declare. Refuses a property that Myelin or another plugin already has. */
+/** Collects the properties that plugins declare. Throws KERNEL_PROPERTY_CLASH if Myelin or another plugin already owns a name. */
 export function collectDeclarations(plugins: readonly Plugin[]): PropertyDeclaration[] {
   refuseSharedOwnership(plugins)
   if (plugins.every(({ config = [] }) => config.length === 0)) return []
@@ -27,7 +27,7 @@ function ownNames(): string[] {
   return PROPERTY_TABLE.flatMap(({ name, aliases = [] }) => [name, ...aliases])
 }
 
-/** `owns` lists properties of the table, or prefixes that end in a dot. Two plugins cannot own the same property. */
+/** Throws if the `owns` lists of two plugins overlap. An entry is a built-in property name or a prefix ending in a dot. */
 function refuseSharedOwnership(plugins: readonly Plugin[]): void {
   const claims: Claim[] = []
   for (const { name: owner, owns = [] } of plugins) {

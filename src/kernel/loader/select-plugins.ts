@@ -16,9 +16,9 @@ import { orderPlugins } from './plugin-order.js'
 import { collectDeclarations } from './property-claims.js'
 import { chooseServices } from './service-choice.js'
 
-/** The plugins that will run. All checks that are possible before `register` have passed. */
+/** The plugins that will run. They have passed every check that is possible before `register`. */
 export interface Selection {
-  /** In the order of their start. */
+  /** The plugins in startup order. */
   readonly plugins: readonly Plugin[]
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
   readonly replaced: readonly Plugin[]
@@ -30,9 +30,9 @@ export interface Selection {
 export interface SelectionOptions {
   readonly cwd: string
   readonly product: Product
-  /** Instead of `myelin.plugins`. */
+  /** Overrides `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
-  /** Services that exist in addition to those of the kernel, and need no provider. */
+  /** Services supplied by the embedding program, which therefore need no provider. */
   readonly givenServices?: readonly Token<unknown>[]
   readonly onLoaded?: LoadTimer
 }
@@ -40,7 +40,7 @@ export interface SelectionOptions {
 const KERNEL_SERVICES = [Settings, ConfigurationReport, Logger, LoggerControl, Clock, KernelInfo, Fatal]
 const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
-/** Loads the plugins that the properties name, chooses a provider for each service, and orders the plugins. */
+/** Loads the configured plugins, selects a provider for each service, and determines the startup order. */
 export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<Selection> {
   const places = placesOf(settings, options.cwd)
   const { entries, advice } = options.plugins

@@ -3,17 +3,17 @@ import type { Plugin } from '../plugin.js'
 import { serviceName, type Token, tokenName } from '../token.js'
 
 export interface ServiceChoice {
-  /** The plugins that run, in their given order. */
+  /** The plugins that will run, in their original order. */
   readonly plugins: readonly Plugin[]
-  /** The chosen provider of each service. */
+  /** The selected provider of each service. */
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
-  /** Plugins that were loaded but do not run, because other plugins provide their services. */
+  /** Plugins that were loaded but will not run, because other plugins provide their services. */
   readonly replaced: readonly Plugin[]
 }
 
 /**
- * Chooses a provider for each service. Several candidates are an error unless `myelin.services.<service>` names one of them. The
- * others are left out, unless a plugin needs another one of their services.
+ * Selects a provider for each service. Multiple candidates are an error unless `myelin.services.<service>` picks one. The remaining
+ * candidates are excluded, unless they provide another service that some plugin needs.
  */
 export function chooseServices(
   plugins: readonly Plugin[],
@@ -58,7 +58,7 @@ function choose(
   })
 }
 
-/** Refuses a `myelin.services.*` property that names no provider of its service: otherwise the mistake would go unnoticed. */
+/** Rejects a `myelin.services.*` property whose value is not a provider of that service, so that a typo does not go unnoticed. */
 function checkNames(
   named: ReadonlyMap<string, string>,
   candidates: ReadonlyMap<Token<unknown>, readonly Plugin[]>
@@ -76,13 +76,13 @@ function checkNames(
   }
 }
 
-/** Operators write `KeyValueStore`, or `storage/KeyValueStore@1` if two areas have that name. Ignores case, for environment variables. */
+/** Matches `KeyValueStore`, or `storage/KeyValueStore@1` where the short name is ambiguous. Ignores case, for environment variables. */
 function means(written: string, token: Token<unknown>): boolean {
   const name = written.toLowerCase()
   return name === serviceName(token).toLowerCase() || name === tokenName(token).toLowerCase()
 }
 
-/** Leaves out the losers that no other plugin needs. Repeats the search, because leaving one out may make another one unnecessary. */
+/** Returns the unselected providers that no other plugin needs. Iterates, because excluding one may make another unnecessary. */
 function leaveOut(
   plugins: readonly Plugin[],
   providers: ReadonlyMap<Token<unknown>, Plugin>,

@@ -11,11 +11,11 @@ export interface LoggerCore {
 
 type PinoMethod = 'trace' | 'debug' | 'info' | 'warn' | 'error'
 
-/** A logger with these bindings. It looks its level up again only when some level has changed. */
+/** Creates a logger with the given bindings. It caches its level until any level in the table changes. */
 export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
   const name = safeText(String(bindings.logger))
   const { logger: _, ...fields } = bindings
-  // Always a child of the root: pino would write a field twice if both parent and child have it.
+  // Always derive from the root logger: pino writes a field twice if both parent and child define it.
   const target = core.pino.child({ logger: name, ...safeFields(fields) })
   const { levels } = core
   levels.note(name)

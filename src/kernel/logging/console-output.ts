@@ -1,4 +1,4 @@
-/** The part of `process.stdout` that is used here. */
+/** The subset of `process.stdout` that the logger uses. */
 export interface LogStream {
   write(text: string, done?: () => void): boolean
   readonly writableLength?: number
@@ -11,14 +11,14 @@ const CLOSE_DEADLINE_MS = 1000
 const broken = new WeakSet<LogStream>()
 const guarded = new WeakSet<LogStream>()
 
-/** Writes to standard output. Drops records when its reader is gone or too slow, so that the server never waits for it. */
+/** Writes records to standard output. Drops them if the reader has gone away or is too slow, so that logging never blocks the server. */
 export class ConsoleOutput {
   droppedRecords = 0
 
   constructor(private readonly stream: LogStream) {
     if (guarded.has(stream)) return
     guarded.add(stream)
-    // Without a listener a closed pipe (EPIPE) would end the process.
+    // Without a listener, a closed pipe (EPIPE) would crash the process.
     stream.on?.('error', error => {
       if ((error as NodeJS.ErrnoException).code === 'EPIPE') broken.add(stream)
     })
@@ -30,7 +30,7 @@ export class ConsoleOutput {
     else this.stream.write(line)
   }
 
-  /** Resolves when everything is written, or after a second. */
+  /** Waits up to one second for buffered output to be flushed. */
   close(): Promise<void> {
     if (broken.has(this.stream)) return Promise.resolve()
     return new Promise(resolve => {

@@ -13,6 +13,7 @@ import { type LogRecord, textLine } from './text-layout.js'
 const DEFAULT_NAME = 'io.axoniq.axonserver'
 const OWN_NAME = 'io.axoniq.axonserver.logging'
 
+/** Creates the root logger, which writes to `output` and to the configured log files, and returns the handle that controls it. */
 export function createLogger(
   settings: Settings,
   output: LogStream = process.stdout,
@@ -48,7 +49,7 @@ function* configuredLevels(settings: Settings): Iterable<readonly [string, Level
   }
 }
 
-/** Formats and writes each record, which it gets as JSON. */
+/** Returns a function that takes a record as JSON, formats it, and writes it to the console and the log files. */
 function writer(
   settings: Settings,
   console: ConsoleOutput,
@@ -59,14 +60,14 @@ function writer(
   return json => {
     const record = JSON.parse(json) as LogRecord
     records.set(record.level, (records.get(record.level) ?? 0) + 1)
-    // Serialised again, because pino writes a name twice that is both a binding and a field.
+    // Serialize again, because pino writes a key twice if it is both a binding and a field.
     const line = isJson ? `${JSON.stringify(record)}\n` : textLine(record, pid)
     console.write(line)
     files.write(line, /^audit(\.|$)/i.test(record.logger))
   }
 }
 
-/** pino turns records into JSON, each record at once. */
+/** Creates a pino logger that synchronously passes each record to `write` as JSON. */
 function createPino(write: (json: string) => void): PinoLogger {
   return pino(
     {

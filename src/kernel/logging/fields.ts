@@ -1,10 +1,10 @@
 const VALUE_LENGTH_MAX = 8192
 const SECRET_NAMES = /^(password|secret|credentials|authorization|(access|admin|internal|system)-?token)$/i
 
-/** Names that the record itself uses. */
+/** Field names reserved for the record itself. */
 const RESERVED = new Set(['timestamp', 'level', 'thread', 'logger', 'message', 'exception'])
 
-/** Makes fields safe to write: one line each, bounded, no secrets, no payloads; an error becomes `exception`. */
+/** Sanitizes log fields: strings become one bounded line, secrets are masked, buffers are omitted, and an error becomes `exception`. */
 export function safeFields(fields: object): Record<string, unknown> {
   const safe: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(fields)) {
@@ -24,16 +24,16 @@ function safeValue(value: unknown): unknown {
   return value
 }
 
-/** Values may come from requests: replaces characters that could end or forge a line with `_`. */
+/** Replaces control characters with `_` and truncates long text, so that values from requests cannot forge log lines. */
 export function safeText(text: string): string {
-  // biome-ignore lint/suspicious/noControlCharactersInRegex: they are what is looked for
+  // biome-ignore lint/suspicious/noControlCharactersInRegex: matching control characters is the point
   const line = text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, '_')
   return line.length > VALUE_LENGTH_MAX ? `${line.slice(0, VALUE_LENGTH_MAX)}...` : line
 }
 
 const CAUSES_MAX = 5
 
-/** Name, code and message, then the stack, as Java prints it. */
+/** Formats an error like a Java stack trace: name, code and message, then the frames, then the causes. */
 function describeError(error: Error): string {
   const lines: string[] = []
   let current: unknown = error

@@ -1,7 +1,7 @@
 import { type Level, rankOf } from './level.js'
 
 export interface LoggerLevel {
-  /** Undefined: the logger has the level of the logger above it. */
+  /** The level set on this logger, or undefined if it inherits its parent's level. */
   readonly configured: Level | undefined
   readonly effective: Level
 }
@@ -14,7 +14,7 @@ interface Entry {
 export const ROOT_NAME = 'ROOT'
 const ROOT_KEY = keyOf(ROOT_NAME)
 
-/** As in Axon Server: WARN for all loggers except some, of which this server uses these. */
+/** The defaults of Axon Server: WARN at the root, with exceptions. Only the exceptions that apply to Myelin are listed. */
 const DEFAULTS: readonly Entry[] = [
   { name: ROOT_NAME, level: 'WARN' },
   { name: 'io.axoniq.axonserver', level: 'INFO' },
@@ -23,9 +23,9 @@ const DEFAULTS: readonly Entry[] = [
 
 const NAMES_MAX = 1000
 
-/** Levels by logger name. A logger without a level has that of its nearest parent (`a.b` for `a.b.c`). Ignores case. */
+/** Log levels by case-insensitive logger name. A logger without a level inherits from its nearest ancestor (`a.b` for `a.b.c`). */
 export class LevelTable {
-  /** Increased at every change of a level, so that loggers can cache their own level until then. */
+  /** Incremented on every level change, so that loggers know when to refresh their cached level. */
   version = 0
   readonly #configured = new Map<string, Entry>()
   readonly #names = new Map<string, string>()
@@ -34,7 +34,7 @@ export class LevelTable {
     for (const [name, level] of configured) this.set(name, level)
   }
 
-  /** False: the table is full, and the level was not set. */
+  /** Sets a logger's level, or clears it if `level` is undefined. Returns false, and changes nothing, if the table is full. */
   set(name: string, level: Level | undefined): boolean {
     const key = keyOf(name)
     if (level === undefined) this.#configured.delete(key)
@@ -44,7 +44,7 @@ export class LevelTable {
     return true
   }
 
-  /** Adds a logger to `entries`. */
+  /** Registers a logger so that it appears in `entries`. */
   note(name: string): void {
     if (this.#names.size < NAMES_MAX) this.#names.set(keyOf(name), name)
   }
@@ -76,7 +76,7 @@ export class LevelTable {
     return this.#configured.get(key)?.level ?? this.#defaultAt(key)
   }
 
-  /** A default does not count if a parent logger has a configured level, or if the root logs more than the default would. */
+  /** Returns a logger's default level, unless an ancestor has a configured level or the root is configured to be more verbose. */
   #defaultAt(key: string): Level | undefined {
     const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
     if (entry === undefined || key === ROOT_KEY) return entry?.level
@@ -91,7 +91,7 @@ function keyOf(name: string): string {
   return name === '' ? 'root' : name.toLowerCase()
 }
 
-/** `a.b.c`, `a.b`, `a` */
+/** Returns the key and its ancestors: `a.b.c`, `a.b`, `a`. */
 function upwards(key: string): string[] {
   const keys = [key]
   for (let dot = key.lastIndexOf('.'); dot > 0; dot = key.lastIndexOf('.', dot - 1))

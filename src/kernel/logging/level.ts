@@ -2,7 +2,7 @@ export const LEVELS = ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'
 
 export type Level = (typeof LEVELS)[number]
 
-/** Position in `levels`. A record is written if its rank is at least that of its logger. */
+/** Returns the index of a level in `LEVELS`. A record is written if its rank is at least that of its logger. */
 export function rankOf(level: Level): number {
   return LEVELS.indexOf(level)
 }

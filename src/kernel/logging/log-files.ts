@@ -4,7 +4,7 @@ import { type LogbackFiles, logbackFiles } from './logback.js'
 import { RotatingFile } from './rotating-file.js'
 
 export interface LogFiles {
-  /** `isAudit`: the record comes from a logger below AUDIT. */
+  /** Writes a line to the main log, and also to the audit log if `isAudit` is true. */
   write(line: string, isAudit: boolean): void
   droppedRecords(): number
   close(): void
@@ -12,7 +12,7 @@ export interface LogFiles {
 
 export type Report = (fields: object, message: string) => void
 
-/** Opens the configured log files: one for all records, and possibly another one for the audit log. */
+/** Opens the configured log files: the main log, which receives all records, and optionally a separate audit log. */
 export function openLogFiles(settings: Settings, cwd: string, report: Report): LogFiles {
   const logback = findLogbackFiles(settings, cwd, report)
   const mainPath = configuredPath(settings) ?? logback?.main
@@ -41,7 +41,7 @@ function findLogbackFiles(settings: Settings, cwd: string, report: Report): Logb
   if (location === undefined) return undefined
   const files = logbackFiles(location, cwd)
   const instead =
-    'logging.config names a Logback file, which is not interpreted; use logging.file.name and logging.format'
+    'Logback configuration in logging.config is not supported, except for file names; use logging.file.name and logging.format'
   report({ config: location, mainFile: files?.main, auditFile: files?.audit }, instead)
   return files
 }
@@ -54,7 +54,7 @@ function openFile(settings: Settings, path: string, report: Report): RotatingFil
     onFailure: error =>
       report(
         { file: path, directory: dirname(path), err: error },
-        'the log file cannot be written; records are lost'
+        'failed to write log file; dropping records'
       )
   })
 }

@@ -2,17 +2,17 @@ import { readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 
 export interface LogbackFiles {
-  /** For all records. */
+  /** The file that receives all records. */
   readonly main: string
-  /** For loggers below AUDIT. */
+  /** The file that receives the records of AUDIT and its child loggers. */
   readonly audit: string | undefined
 }
 
 const FILE_BYTES_MAX = 1024 * 1024
 
 /**
- * The log files that a Logback configuration probably writes: one for all records, and one for the audit log. Names that contain
- * variables are replaced by the usual names. Undefined if the configuration file does not exist or cannot be read.
+ * Extracts the likely paths of the main log and the audit log from a Logback configuration. Paths that contain variables fall back to the
+ * conventional names. Returns undefined if the file is missing or unreadable.
  */
 export function logbackFiles(path: string, cwd: string): LogbackFiles | undefined {
   const xml = readXml(path)

@@ -3,21 +3,21 @@ import { token } from '../token.js'
 import type { Level } from './level.js'
 import type { LoggerLevel } from './level-table.js'
 
-/** Lets operators change levels and see counts while the server runs. */
+/** Lets operators change log levels and read logging statistics at runtime. */
 export interface LoggerControl {
   readonly logger: Logger
   /**
-   * Changes the level of a logger, which also counts for loggers below it without a level of their own. Undefined removes the level.
-   * False: refused, because too many loggers have a level.
+   * Sets the level of a logger and of descendants that have no level of their own, or clears it if `level` is undefined. Returns false if
+   * too many loggers already have a level.
    */
   setLevel(name: string, level: Level | undefined): boolean
-  /** Configured and known loggers by name, `ROOT` first. */
+  /** Returns the levels of all configured and known loggers by name, `ROOT` first. */
   levels(): ReadonlyMap<string, LoggerLevel>
-  /** Records written since the start. */
+  /** Returns the number of records logged since startup, by level. */
   records(): ReadonlyMap<Level, number>
-  /** Records that were lost because standard output or a file could not be written. */
+  /** Returns the number of records dropped because standard output or a file could not be written. */
   droppedRecords(): number
-  /** Writes the waiting records and closes the files. */
+  /** Flushes buffered records and closes the files. */
   close(): Promise<void>
 }
 

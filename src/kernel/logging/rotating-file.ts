@@ -3,19 +3,19 @@ import { dirname } from 'node:path'
 
 export interface RotatingFileOptions {
   readonly path: string
-  /** The file is full at this size. */
+  /** The size at which the file is rotated. */
   readonly bytesMax: number
-  /** Full files that are kept, as `path.1` (the newest) to `path.n`. */
+  /** Number of rotated files to retain, as `path.1` (the newest) to `path.n`. */
   readonly historyMax: number
-  /** Called when writing fails, and again only after it has worked in between. */
+  /** Called on the first failure, and not again until a write has succeeded. */
   readonly onFailure: (error: Error) => void
 }
 
 const RETRY_MS = 10_000
 
 /**
- * Appends lines to a file and starts a new one when it is full. Drops records when the disk is full or read-only. Writes are synchronous,
- * so the last lines survive `process.exit`; a stream such as `rotating-file-stream` loses them, and closes for good on ENOSPC.
+ * A log file with size-based rotation. Drops records while the disk is full or read-only. Writes are synchronous, so the last lines survive
+ * `process.exit`; a stream such as `rotating-file-stream` would lose them, and closes permanently on ENOSPC.
  */
 export class RotatingFile {
   droppedRecords = 0

@@ -15,12 +15,12 @@ export interface LogRecord {
 const LOGGER_WIDTH = 40
 const LOGGER_LENGTH_MAX = 39
 
-/** `2022-08-01 10:11:12.123  INFO 1 --- [main] i.a.a.AxonServer : message key=value` */
+/** Formats a record in Spring Boot's layout: `2022-08-01 10:11:12.123  INFO 1 --- [main] i.a.a.AxonServer : message key=value`. */
 export function textLine(record: LogRecord, pid: number): string {
   const { timestamp, level, thread, logger, message, exception, ...fields } = record
   const name = shortName(logger).padEnd(LOGGER_WIDTH)
   const head = `${localTime(timestamp)} ${level.padStart(5)} ${pid} --- [${thread}] ${name} :`
-  // Only the first line of a record begins without a tab, so that no text in an exception can look like a record.
+  // Indent every continuation line with a tab, so that text in an exception cannot pass for a record.
   const stack = exception === undefined ? '' : `\n${exception}`.replaceAll('\n', '\n\t')
   return `${head} ${safeText(message)}${fieldText(fields)}${stack}\n`
 }
@@ -36,7 +36,7 @@ function valueText(value: unknown): string {
   return /^[^\s"=]+$/.test(value) ? value : JSON.stringify(value)
 }
 
-/** Shortens the elements of a long name from the left, as far as needed: `i.a.axonserver.grpc.Gateway`. */
+/** Abbreviates a long logger name from the left until it fits, as in `i.a.axonserver.grpc.Gateway`. */
 export function shortName(logger: string): string {
   const elements = logger.split('.')
   let length = logger.length

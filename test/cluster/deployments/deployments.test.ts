@@ -279,7 +279,7 @@ else {
       place(machines)
       await Promise.all(names.map((name, i) => start(name, machines[i]!)))
       await formed(nodes, names)
-      t.match(nodes.server('axonserver-1').output, /__PUBLIC_DOMAIN__ looks like a placeholder/)
+      t.match(nodes.server('axonserver-1').output, /__PUBLIC_DOMAIN__ looks like an unresolved placeholder/)
       const told = await nodes.quicktest(machines[0]!, ...names.map(name => `${name}.${internal}`))
       for (const address of told) t.match(address, /^axonserver-[123]\.__PUBLIC_DOMAIN__:8124$/)
 

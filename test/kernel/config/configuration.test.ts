@@ -1,4 +1,4 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders of property files
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders in properties files
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import t from 'tap'
@@ -26,28 +26,28 @@ t.test('all invalid values are reported together, with key, value, location and 
       cwd,
       env: { LOGGING_LEVEL_ROOT: 'LOUD' }
     })
-    t.fail('the start was not refused')
+    t.fail('expected a ConfigurationError')
   } catch (error) {
     t.ok(error instanceof ConfigurationError)
     t.match([...(error as ConfigurationError).problems].sort(), [
-      /^axoniq\.axonserver\.name \(argument --axoniq\.axonserver\.name\): a value is missing/,
+      /^axoniq\.axonserver\.name \(argument --axoniq\.axonserver\.name\): missing value/,
       /^axoniq\.axonserver\.query\.timeout is "5 s" \(axonserver\.properties:3\); expected a duration/,
       /^axoniq\.axonserver\.standalone is "banana" \(argument --axoniq\.axonserver\.standalone\); expected true or false/,
       /^logging\.level\.root is "LOUD" \(environment variable LOGGING_LEVEL_ROOT\); expected one of TRACE, DEBUG/,
-      /^server\.port is "http" \(axonserver\.properties:2\); expected a whole number from 0 to 65535/
+      /^server\.port is "http" \(axonserver\.properties:2\); expected an integer from 0 to 65535/
     ])
-    t.match((error as Error).message, /5 problems:\n {2}- /)
+    t.match((error as Error).message, /\(5 problems\):\n {2}- /)
   }
 })
 
-t.test('an unknown key with our prefix causes a warning with the most similar name', async t => {
+t.test('an unknown key with our prefix causes a warning that suggests the closest name', async t => {
   const cwd = t.testdir({
     'axonserver.properties': 'axoniq.axonserver.prot=1\nmanagement.foo=1\nmyelin.journal.dir=x\n'
   })
   const env = { AXONIQ_AXONSERVER_SSL_CERTCHAINFIL: 'x', PATH: '/bin', MANAGEMENT_X: '1' }
   const { warnings, otherKeys, notes } = load(['--axoniq.zzzzzzzzzzzz=1'], { cwd, env })
   t.match(warnings, [
-    'axoniq.axonserver.prot (axonserver.properties:1) is not a property that this server knows, and has no effect. Did you mean axoniq.axonserver.port?',
+    'axoniq.axonserver.prot (axonserver.properties:1) is not a known property and has no effect. Did you mean axoniq.axonserver.port?',
     /^myelin\.journal\.dir \(axonserver\.properties:3\)/,
     /^AXONIQ_AXONSERVER_SSL_CERTCHAINFIL .* Did you mean axoniq\.axonserver\.ssl\.cert-chain-file\?$/,
     /^axoniq\.zzzzzzzzzzzz .* and has no effect\.$/
@@ -56,14 +56,14 @@ t.test('an unknown key with our prefix causes a warning with the most similar na
   t.same(notes, [])
 })
 
-t.test('all unknown keys are reported, but only the first ones with a similar name', async t => {
+t.test('reports all unknown keys, but suggests names only for the first few', async t => {
   const argv = Array.from({ length: 500 }, (_, i) => `--axoniq.axonserver.prot${i}=1`)
   const { warnings } = load(argv)
   t.equal(warnings.length, 500)
   t.equal(warnings.filter(warning => warning.includes('Did you mean')).length <= 20, true)
 })
 
-t.test('in strict mode a warning stops the start, but a note does not', async t => {
+t.test('in strict mode a warning prevents startup, but a note does not', async t => {
   const strict = '--myelin.config.strict=true'
   t.throws(() => load([strict, '--axoniq.axonserver.prot=1']), { message: /prot .* Did you mean/ })
   t.throws(() => load([strict, '--axoniq.axonserver.name=${NONE}']), ConfigurationError)
@@ -76,11 +76,11 @@ t.test('a property without effect is reported once, and only if it is set', asyn
   })
   t.match(notes, [
     /^AXONIQ_LICENSE has no effect/,
-    /^axoniq\.axonserver\.data-fetcher-threads \(argument .*\) has no effect\. There are no thread pools/
+    /^axoniq\.axonserver\.data-fetcher-threads \(argument .*\) has no effect\. Myelin does not use this thread pool/
   ])
 })
 
-t.test('an empty value counts as not set, except for texts and lists', async t => {
+t.test('an empty value is treated as unset, except for strings and lists', async t => {
   const { settings } = load([
     '--axoniq.axonserver.port=',
     '--axoniq.axonserver.ssl.cert-chain-file=',
@@ -94,7 +94,7 @@ t.test('an empty value counts as not set, except for texts and lists', async t =
   t.same(settings.list('management.endpoints.web.exposure.include'), [])
 })
 
-t.test('values are converted to the units of the server', async t => {
+t.test('values are converted to milliseconds and bytes', async t => {
   const settings = settingsFrom(
     {
       'axoniq.axonserver.instruction.result.timeout': 7,
@@ -114,31 +114,31 @@ t.test('values are converted to the units of the server', async t => {
   t.equal(settings.isSet('axoniq.axonserver.event.storage'), true)
 })
 
-t.test('a file size that is too large to read at the next start is refused', async t => {
+t.test('rejects a segment size that would be too large to read after a restart', async t => {
   for (const name of ['axoniq.axonserver.event.segment-size', 'myelin.journal.segment-size'])
     t.throws(() => settingsFrom({ [name]: '2GB' }), ConfigurationError, name)
 })
 
-t.test('reading a property with the wrong name or type is an error of the caller', async t => {
+t.test('reading a property with the wrong name or type throws', async t => {
   const settings = settingsFrom({})
   // @ts-expect-error
-  t.throws(() => settings.number('axoniq.axonserver.prot'), /no property is declared/)
+  t.throws(() => settings.number('axoniq.axonserver.prot'), /unknown property/)
   t.throws(() => settings.number('axoniq.axonserver.name'), /of type string/)
   t.throws(
     // @ts-expect-error
     () => settings.string('logging.file'),
-    /no property is declared/,
+    /unknown property/,
     'an alias is accepted only in files'
   )
   // @ts-expect-error
-  t.throws(() => settings.map('axoniq.axonserver'), /no map/)
+  t.throws(() => settings.map('axoniq.axonserver'), /unknown map/)
   t.throws(() => settings.number('axoniq.axonserver.event.global-index-segments-check'), /optionalNumber/)
   t.equal(settings.optionalNumber('axoniq.axonserver.event.global-index-segments-check'), undefined)
-  t.throws(() => settingsFrom({ 'axoniq.axonserver.prot': 1 }), /no property is declared/)
+  t.throws(() => settingsFrom({ 'axoniq.axonserver.prot': 1 }), /unknown property/)
   t.throws(() => settingsFrom({ 'server.port': 'x' }), ConfigurationError)
 })
 
-t.test('a plugin can declare its own properties, but not those of others', async t => {
+t.test('a plugin can declare its own properties, but cannot redeclare existing ones', async t => {
   const file = { name: 'acme.audit.log-file', type: 'path', default: './audit', doc: 'Where.' } as const
   const token = {
     name: 'acme.audit.token',
@@ -189,14 +189,14 @@ t.test('secrets do not appear in any output', async t => {
   const options = { argv: ['--axoniq.axonserver.tokennn=geheim'], env, cwd }
   const check = checkConfiguration(options)
   t.equal(check.exitCode, 1)
-  t.match(check.text, /server\.port is a value that is not shown/)
-  t.match(check.text, /logging\.level\.root is a value that is not shown/)
+  t.match(check.text, /server\.port is a hidden value/)
+  t.match(check.text, /logging\.level\.root is a hidden value/)
   t.match(check.text, /accesscontrol\.internal-token +=? ?\*{6}/)
   t.notMatch(check.text, /geheim/)
 
   try {
     loadConfiguration(options)
-    t.fail('the start was not refused')
+    t.fail('expected a ConfigurationError')
   } catch (error) {
     t.notMatch(`${error} ${JSON.stringify(error)}`, /geheim/)
   }
@@ -208,7 +208,7 @@ t.test('secrets do not appear in any output', async t => {
   t.equal(settings.map('axoniq.axonserver.tags').get('second'), 'geheim')
 })
 
-t.test('config check shows set properties with their source, and also fails for a warning', async t => {
+t.test('config check lists the set properties with their sources, and fails on a warning', async t => {
   const cwd = t.testdir({
     'axonserver.properties': 'server.port=9000\naxoniq.axonserver.event.flags=1\n',
     'other.yml': 'axoniq.axonserver:\n  prot: 1\n'
@@ -217,18 +217,18 @@ t.test('config check shows set properties with their source, and also fails for 
   t.equal(good.exitCode, 0)
   t.match(good.text, /axoniq\.axonserver\.name +=? ?n {3}\(environment variable AXONIQ_AXONSERVER_NAME\)/)
   t.match(good.text, /server\.port +=? ?9000 {3}\(axonserver\.properties:1\)/)
-  t.match(good.text, /Set without effect:\n {2}axoniq\.axonserver\.event\.flags/)
-  t.match(good.text, /The configuration is good/)
+  t.match(good.text, /Properties without effect:\n {2}axoniq\.axonserver\.event\.flags/)
+  t.match(good.text, /The configuration is valid/)
   const other = checkConfiguration({ argv: [], env: {}, cwd, file: 'other.yml' })
   t.equal(other.exitCode, 1)
   t.match(other.text, /Warnings:\n {2}axoniq\.axonserver\.prot \(other\.yml:2\)/)
   t.notMatch(other.text, /9000/)
   const missing = checkConfiguration({ argv: [], env: {}, cwd, file: 'none.properties' })
   t.equal(missing.exitCode, 1)
-  t.equal(missing.text, 'Errors:\n  There is no file none.properties.\n')
+  t.equal(missing.text, 'Errors:\n  The file none.properties does not exist.\n')
 })
 
-t.test('effective lists every property once, including defaults', async t => {
+t.test('the effective configuration lists every property once, including defaults', async t => {
   const effective = load(['--server.port=9000']).effective()
   const names = effective.map(({ name }) => name)
   t.equal(new Set(names).size, names.length)
@@ -242,7 +242,7 @@ t.test('effective lists every property once, including defaults', async t => {
   )
 })
 
-t.test('a similar name is suggested only if it differs in few characters', async t => {
+t.test('suggests a name only if its edit distance is small', async t => {
   const names = ['axoniq.axonserver.port', 'axoniq.axonserver.internal-port', 'server.port']
   t.equal(nearestName('axoniq.axonserver.prt', names), 'axoniq.axonserver.port')
   t.equal(nearestName('axoniq.axonserver.internalports', names), 'axoniq.axonserver.internal-port')

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import t from 'tap'
 import { type Configuration, loadConfiguration, nodeIdentity } from '../../../src/kernel/config/index.js'
 
-/** Settings of published examples, which must work unchanged. `_.` is short for `axoniq.axonserver.`. */
+/** Settings from published examples, which must work unchanged. `_.` is short for `axoniq.axonserver.`. */
 interface Deployment {
   readonly files?: Readonly<Record<string, string>>
   readonly env?: NodeJS.ProcessEnv
@@ -125,7 +125,7 @@ _.ssl.internal-trust-manager-file=../rootCA.crt
       t.equal(identity.internalAdvertisedHost, 'axonserver-2.rakis.nl')
     }
   },
-  'container image with the file of a user': {
+  'container image with a user-supplied file': {
     files: {
       'axonserver.properties': `_.event.storage=./events
 _.snapshot.storage=./events
@@ -196,13 +196,13 @@ ${internalAccess}`
       t.equal(identity.internalAdvertisedHost, settings.string('axoniq.axonserver.autocluster.first'))
     }
   },
-  'stateful set per node, with a domain that nothing replaced': {
+  'stateful set per node, with an unresolved domain placeholder': {
     files: { 'config/axonserver.properties': kubernetes },
     env: { AXONIQ_AXONSERVER_NAME: 'axonserver-1', AXONIQ_AXONSERVER_HOSTNAME: 'axonserver-1' },
     hostname: 'axonserver-1-0',
     expect({ settings }, identity) {
       t.equal(identity.internalAdvertisedHost, settings.string('axoniq.axonserver.autocluster.first'))
-      t.match(identity.warnings, [/__PUBLIC_DOMAIN__ looks like a placeholder/])
+      t.match(identity.warnings, [/__PUBLIC_DOMAIN__ looks like an unresolved placeholder/])
     }
   },
   'stateful set per node with TLS': {
@@ -279,7 +279,7 @@ for (const [name, { files = {}, env = {}, hostname = 'host', expect }] of Object
   })
 }
 
-t.test('the sample file sets no property, and is valid without its comment marks', async t => {
+t.test('the sample file sets no properties, and is valid when they are uncommented', async t => {
   const sample = readFileSync('axonserver.properties', 'utf8')
   const start = (content: string) => {
     const cwd = t.testdir({ 'axonserver.properties': content })

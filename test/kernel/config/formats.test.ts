@@ -109,14 +109,14 @@ const cases: Readonly<Record<string, Case>> = {
 }
 
 for (const [name, { property, good, bad }] of Object.entries(cases)) {
-  t.test(`${name}: valid texts are converted, invalid ones are refused`, async t => {
+  t.test(`${name}: parses valid values and rejects invalid ones`, async t => {
     for (const [text, expected] of Object.entries(good))
       t.same(readValue(property, text), expected, `"${text}"`)
     for (const text of bad) t.equal(readValue(property, text), undefined, `"${text}"`)
   })
 }
 
-t.test('no text causes a format to throw', async () => {
+t.test('parsing never throws, whatever the input', async () => {
   const types = Object.values(cases).map(({ property }) => property)
   fc.assert(
     fc.property(fc.constantFrom(...types), fc.string({ unit: 'binary' }), (property, text) => {
@@ -126,7 +126,7 @@ t.test('no text causes a format to throw', async () => {
   )
 })
 
-t.test('a duration with its own unit ignores the unit of the property', async () => {
+t.test('an explicit unit overrides the default unit of a duration property', async () => {
   fc.assert(
     fc.property(fc.nat(1_000_000), fc.constantFrom('ms', 's', 'm', 'h', 'd'), (amount, unit) => {
       const text = `${amount}${unit}`

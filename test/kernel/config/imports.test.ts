@@ -12,7 +12,10 @@ type Row<Expected> = readonly [title: string, files: Files, env?: NodeJS.Process
 const importing = (what: string) => `spring.config.import=${what}\n${OTHER}`
 
 const READ: readonly Row<never>[] = [
-  ['an import overrides its file', { [MAIN]: importing('file:a.properties'), 'a.properties': WANTED }],
+  [
+    'an import overrides the importing file',
+    { [MAIN]: importing('file:a.properties'), 'a.properties': WANTED }
+  ],
   [
     'the last import wins',
     { [MAIN]: importing('a.properties,b.properties'), 'a.properties': OTHER, 'b.properties': WANTED }
@@ -22,22 +25,25 @@ const READ: readonly Row<never>[] = [
     { [MAIN]: importing('a.properties'), 'a.properties': OTHER, config: { [MAIN]: WANTED } }
   ],
   [
-    'a plain path starts beside its file',
+    'a plain path is relative to the importing file',
     { config: { [MAIN]: importing('a.properties'), 'a.properties': WANTED } }
   ],
   [
-    'file: starts in the working directory',
+    'a file: path is relative to the working directory',
     { config: { [MAIN]: importing('file:a.properties') }, 'a.properties': WANTED }
   ],
   [
-    'imports nest, and a cycle ends',
+    'imports can be nested, and cycles terminate',
     {
       [MAIN]: importing('a.properties'),
       'a.properties': importing('b.properties'),
       'b.properties': `spring.config.import=a.properties,${MAIN}\n${WANTED}`
     }
   ],
-  ['a hint names the format', { [MAIN]: importing('secrets[.yaml]'), secrets: `${NAME}: wanted\n` }],
+  [
+    'an extension hint selects the format',
+    { [MAIN]: importing('secrets[.yaml]'), secrets: `${NAME}: wanted\n` }
+  ],
   ['a directory', { [MAIN]: importing('more/'), more: { [MAIN]: WANTED } }],
   [
     'a wildcard',
@@ -50,7 +56,7 @@ const READ: readonly Row<never>[] = [
     { SPRING_CONFIG_IMPORT: 'a.properties' }
   ],
   [
-    'optional places that do not exist',
+    'optional locations that do not exist',
     { [MAIN]: `spring.config.import=optional:a.yml,optional:configtree:none/\n${WANTED}` }
   ],
   [
@@ -67,7 +73,7 @@ const READ: readonly Row<never>[] = [
     }
   ],
   [
-    'a profile imports',
+    'an import in a profile-specific file',
     { 'axonserver-prod.properties': importing('a.properties'), 'a.properties': WANTED },
     { SPRING_PROFILES_ACTIVE: 'prod' }
   ],
@@ -76,7 +82,7 @@ const READ: readonly Row<never>[] = [
     { [MAIN]: `${WANTED}#---\nspring.config.activate.onProfile[0]=dev\n${importing('none.yml')}` }
   ],
   [
-    'included profiles add up',
+    'included profiles accumulate',
     { [MAIN]: 'spring.profiles.include=tls', 'axonserver-tls.properties': WANTED },
     { SPRING_PROFILES_INCLUDE: 'eu' }
   ],
@@ -85,9 +91,9 @@ const READ: readonly Row<never>[] = [
     { [MAIN]: 'spring.profiles.group.prod=tls,prod', 'axonserver-tls.properties': WANTED },
     { SPRING_PROFILES_ACTIVE: 'prod' }
   ],
-  ['the profile default', { 'axonserver-default.properties': WANTED }],
+  ['the default profile', { 'axonserver-default.properties': WANTED }],
   ['another default profile', { [MAIN]: 'spring.profiles.default=tls', 'axonserver-tls.properties': WANTED }],
-  ['another name without files', { [MAIN]: WANTED }, { SPRING_CONFIG_NAME: 'application' }]
+  ['a different base name without matching files', { [MAIN]: WANTED }, { SPRING_CONFIG_NAME: 'application' }]
 ]
 
 const REFUSED: readonly Row<RegExp>[] = [
@@ -95,22 +101,22 @@ const REFUSED: readonly Row<RegExp>[] = [
     'a missing import',
     { [MAIN]: importing('a.properties') },
     {},
-    /import \(axonserver\.properties:1\) names a\.properties, which does not exist/
+    /import \(axonserver\.properties:1\) refers to a\.properties, which does not exist/
   ],
   [
     'a configuration server',
     { [MAIN]: importing('optional:configserver:https://example.com') },
     {},
-    /kind configserver:/
+    /a configserver: location/
   ],
   [
     'a configuration tree',
     { [MAIN]: importing('optional:configtree:secrets/'), secrets: {} },
     {},
-    /kind configtree:/
+    /a configtree: location/
   ],
-  ['the class path', {}, { SPRING_CONFIG_LOCATION: 'classpath:secure.properties' }, /kind classpath:/],
-  ['an unset placeholder', { [MAIN]: importing(`optional:\${FILE}`) }, {}, /placeholder without a value/],
+  ['the classpath', {}, { SPRING_CONFIG_LOCATION: 'classpath:secure.properties' }, /a classpath: location/],
+  ['an unset placeholder', { [MAIN]: importing(`optional:\${FILE}`) }, {}, /unresolved placeholder/],
   [
     'a location inside a file',
     { [MAIN]: 'spring.config.additional-location=more/' },
@@ -118,21 +124,21 @@ const REFUSED: readonly Row<RegExp>[] = [
     /Use spring\.config\.import/
   ],
   [
-    'another name with files',
+    'a different base name with matching files',
     { 'other.yml': 'a: b' },
     { SPRING_CONFIG_NAME: 'other' },
     /only on the command line/
   ],
   [
-    'a profile that a profile activates',
+    'a profile activated by another profile',
     { 'axonserver-prod.properties': 'spring.profiles.include=tls' },
     { SPRING_PROFILES_ACTIVE: 'prod' },
-    /The profile tls is activated by/
+    /The profile tls is activated from/
   ]
 ]
 
 for (const [title, files, env = {}] of READ) {
-  t.test(`read: ${title}`, async t => {
+  t.test(`accepted: ${title}`, async t => {
     const { settings, warnings } = loadConfiguration({ argv: [], env, cwd: t.testdir(files) })
     t.equal(settings.string(NAME), 'wanted')
     t.strictSame(warnings, [])
@@ -140,7 +146,7 @@ for (const [title, files, env = {}] of READ) {
 }
 
 for (const [title, files, env = {}, expected] of REFUSED) {
-  t.test(`refused: ${title}`, async t => {
+  t.test(`rejected: ${title}`, async t => {
     const cwd = t.testdir(files)
     t.throws(() => loadConfiguration({ argv: [], env, cwd }), expected!)
   })

@@ -5,7 +5,7 @@ const PREFIX = 'axoniq.axonserver'
 const check = (t: Test, line: string) =>
   checkConfiguration({ argv: [], env: {}, cwd: t.testdir({ 'axonserver.properties': line }) })
 
-t.test('a property that has run into the value before it is named', async t => {
+t.test('detects a property that is on the same line as the previous value', async t => {
   for (const [name, value, lost] of [
     ['autocluster.first', `node-1:8224${PREFIX}.autocluster.contexts=a,b`, `${PREFIX}.autocluster.contexts`],
     ['autocluster.contexts', 'a,b server.port = 1', 'server.port'],
@@ -14,12 +14,12 @@ t.test('a property that has run into the value before it is named', async t => {
   ]) {
     const { text, exitCode } = check(t, `${PREFIX}.${name}=${value}`)
     t.equal(exitCode, 1)
-    t.match(text, `${lost} has run into the value of ${PREFIX}.${name} (axonserver.properties:1)`)
+    t.match(text, `The value of ${PREFIX}.${name} (axonserver.properties:1) contains the property ${lost}.`)
     t.notMatch(text, 'hidden')
   }
 })
 
-t.test('other values may contain equal signs', async t => {
+t.test('other values may contain equals signs', async t => {
   for (const line of [
     `${PREFIX}.accesscontrol.enabled=true\n${PREFIX}.accesscontrol.token=a.b_c==`,
     'info.app.description=with server.port=1'
@@ -27,7 +27,7 @@ t.test('other values may contain equal signs', async t => {
     t.equal(check(t, line).exitCode, 0, line)
 })
 
-t.test('the first node of a cluster must be an address', async t => {
+t.test('autocluster.first must be a valid address', async t => {
   t.match(check(t, `${PREFIX}.autocluster.first=host:port`), {
     exitCode: 1,
     text: /expected host, host:port/

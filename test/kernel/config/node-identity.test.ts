@@ -11,32 +11,32 @@ interface Case {
 }
 
 const cases: readonly Case[] = [
-  { claim: 'without settings the host name of the system is used', os: 'n1', expected: ['n1', 'n1', 'n1'] },
+  { claim: 'the system host name is used by default', os: 'n1', expected: ['n1', 'n1', 'n1'] },
   {
-    claim: 'the host name of the system may contain a domain',
+    claim: 'the system host name may contain a domain',
     os: 'n1.a.b',
     expected: ['n1', 'n1.a.b', 'n1.a.b']
   },
   {
-    claim: 'the domain is removed from the host name of the system',
+    claim: 'the configured domain is stripped from the system host name',
     os: 'n.1.a.b',
     set: { domain: 'a.b' },
     expected: ['n', 'n.1.a.b', 'n.1.a.b']
   },
   {
-    claim: 'another domain replaces the domain of the system',
+    claim: 'a configured domain replaces the system domain',
     os: 'n1.a.b',
     set: { domain: 'c' },
     expected: ['n1', 'n1.c', 'n1.c']
   },
   {
-    claim: 'a configured host name never gets the domain of the system',
+    claim: 'a configured host name never gets the system domain',
     os: 'n1.a.b',
     set: { hostname: 'h' },
     expected: ['n1', 'h', 'h']
   },
   {
-    claim: 'a configured internal host name never gets the domain of the system',
+    claim: 'a configured internal host name never gets the system domain',
     os: 'n1.a.b',
     set: { 'internal-hostname': 'i' },
     expected: ['i', 'n1.a.b', 'i']
@@ -58,7 +58,7 @@ const cases: readonly Case[] = [
     os: 'n1',
     set: { hostname: 'h.c.d', domain: 'e' },
     expected: ['n1', 'h.e', 'h.e'],
-    warnings: [/hostname is h\.c\.d; \.c\.d is dropped/]
+    warnings: [/hostname is h\.c\.d; \.c\.d is ignored/]
   },
   {
     claim: 'the same domain in both settings causes no warning',
@@ -71,21 +71,21 @@ const cases: readonly Case[] = [
     os: 'n1.a.b',
     set: { hostname: '10.0.0.1', domain: 'c' },
     expected: ['n1', '10.0.0.1', '10.0.0.1'],
-    warnings: [/taken as an IP address/]
+    warnings: [/treated as an IP address/]
   },
   {
     claim: 'an IPv6 address is never split and gets no domain',
     os: 'n1.a.b',
     set: { hostname: 'fe80::1' },
     expected: ['n1', 'fe80::1', 'fe80::1'],
-    warnings: [/taken as an IP address/]
+    warnings: [/treated as an IP address/]
   },
   {
-    claim: 'a host name that begins with a digit is not split',
+    claim: 'a host name that starts with a digit is not split',
     os: 'n1',
     set: { hostname: '1st.c', domain: 'd' },
     expected: ['n1', '1st.c.d', '1st.c.d'],
-    warnings: [/taken as an IP address/]
+    warnings: [/treated as an IP address/]
   },
   {
     claim: 'the host name may be a container id',
@@ -117,13 +117,13 @@ const cases: readonly Case[] = [
     expected: ['me', 'n1', 'i']
   },
   {
-    claim: 'an empty internal domain counts as not set',
+    claim: 'an empty internal domain is treated as unset',
     os: 'n1',
     set: { domain: 'c', 'internal-domain': '' },
     expected: ['n1', 'n1.c', 'n1.c']
   },
   {
-    claim: 'an empty internal domain is used if that is allowed',
+    claim: 'an empty internal domain is used if allow-empty-domain is enabled',
     os: 'n1',
     set: { domain: 'c', 'internal-domain': '', 'experimental.allow-empty-domain': true },
     expected: ['n1', 'n1.c', 'n1']
@@ -133,7 +133,7 @@ const cases: readonly Case[] = [
     os: 'n1',
     set: { domain: '__PUBLIC_DOMAIN__' },
     expected: ['n1', 'n1.__PUBLIC_DOMAIN__', 'n1.__PUBLIC_DOMAIN__'],
-    warnings: [/looks like a placeholder/]
+    warnings: [/looks like an unresolved placeholder/]
   }
 ]
 

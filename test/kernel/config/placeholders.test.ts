@@ -1,4 +1,4 @@
-// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders of property files
+// biome-ignore-all lint/suspicious/noTemplateCurlyInString: these are placeholders in properties files
 import fc from 'fast-check'
 import t from 'tap'
 import { ConfigurationError, loadConfiguration } from '../../../src/kernel/config/index.js'
@@ -31,13 +31,13 @@ t.test('a default follows the colon, and may contain placeholders', async t => {
   t.equal(expand('${${WHICH:HOST}}'), 'h1')
 })
 
-t.test('a placeholder without a value stays in the text and causes a warning', async t => {
+t.test('an unresolved placeholder is left in place and causes a warning', async t => {
   const configuration = load({ [name]: 'a${NONE}b' })
   t.equal(configuration.settings.string(name), 'a${NONE}b')
   t.match(configuration.warnings, [/axoniq\.axonserver\.name .*\$\{NONE\}/])
 })
 
-t.test('a circular placeholder stops the start, and the error shows the circle', async t => {
+t.test('a circular placeholder prevents startup, and the error shows the cycle', async t => {
   const domain = 'axoniq.axonserver.domain'
   t.throws(() => load({ [name]: `\${${domain}}`, [domain]: `x\${${name}}` }), {
     name: 'ConfigurationError',
@@ -47,15 +47,15 @@ t.test('a circular placeholder stops the start, and the error shows the circle',
   t.throws(() => load({ 'my.a': '${my.b}', 'my.b': '${my.a}', [name]: '${my.a}' }), ConfigurationError)
 })
 
-t.test('placeholders that expand to a very long text are refused', async t => {
+t.test('rejects placeholders that expand to an excessive length', async t => {
   const values: Record<string, string> = { 'k.k0': 'x'.repeat(10) }
   for (let i = 1; i < 30; i++) values[`k.k${i}`] = `\${k.k${i - 1}}\${k.k${i - 1}}`
   t.throws(() => load({ ...values, [name]: '${k.k29}' }), /more than 65536 characters/)
   const nested = `${'${a:'.repeat(100)}x${'}'.repeat(100)}`
-  t.throws(() => load({ [name]: nested }), /nested more than 32 deep/)
+  t.throws(() => load({ [name]: nested }), /nested more than 32 levels deep/)
 })
 
-t.test('every text is either expanded or refused with a configuration error', async () => {
+t.test('every value is either expanded or rejected with a configuration error', async () => {
   const resolver = { set: () => ({ text: 'v', secret: false }), builtIn: () => undefined }
   const parts = fc.array(fc.constantFrom('${', '}', ':', 'a', '$', '{'), { maxLength: 40 })
   fc.assert(

@@ -2,14 +2,14 @@ import t from 'tap'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { defaultBoolean, defaultNumber, definePlugin } from '../../../src/kernel/index.js'
 
-// The compiler checks this file, too: one row of the table whose name is any string would let every name through.
-t.test('a misspelt name does not compile, and throws in JavaScript', async t => {
+// This file is also a compile-time test: a single property whose name is typed as `string` would make every name compile.
+t.test('a misspelled name does not compile, and throws at runtime', async t => {
   const settings = settingsFrom({})
   t.equal(settings.number('axoniq.axonserver.port'), 8124)
   // @ts-expect-error
-  t.throws(() => settings.number('axoniq.axonserver.prot'), /no property is declared/)
+  t.throws(() => settings.number('axoniq.axonserver.prot'), /unknown property/)
   // @ts-expect-error
-  t.throws(() => settings.map('logging.levels'), /no map of properties/)
+  t.throws(() => settings.map('logging.levels'), /unknown map property/)
 })
 
 definePlugin({
@@ -29,6 +29,6 @@ t.test('defaults come from the table, in milliseconds and bytes', async t => {
   t.equal(defaultNumber('axoniq.axonserver.metrics-interval'), 15 * 60_000)
   t.equal(defaultNumber('axoniq.axonserver.max-message-size'), 4 * 1024 * 1024)
   t.equal(defaultBoolean('axoniq.axonserver.cluster.auto-balancing'), true)
-  t.throws(() => defaultNumber('axoniq.axonserver.name'), /is no number/)
-  t.throws(() => defaultBoolean('server.port'), /neither true nor false/)
+  t.throws(() => defaultNumber('axoniq.axonserver.name'), /is not a number/)
+  t.throws(() => defaultBoolean('server.port'), /is not a boolean/)
 })

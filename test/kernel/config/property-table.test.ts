@@ -20,7 +20,7 @@ t.test('the table contains every name that existing files may use', async t => {
 t.test('names are unique in every spelling, and every property has a description', async t => {
   const spelled = new Map<string, string>()
   for (const { name, aliases = [], doc, accepted } of PROPERTY_TABLE) {
-    t.match(doc, /^\S.*\.$/, `${name} is described in a sentence`)
+    t.match(doc, /^\S.*\.$/, `${name} has a description`)
     if (accepted !== undefined) t.match(accepted, /^\S.*\.$/, `the table says why ${name} has no effect`)
     for (const written of [name, ...aliases]) {
       const id = written.toLowerCase().replace(/[-_.]/g, '')
@@ -98,7 +98,7 @@ t.test('environment variables are accepted with any case and separators', async 
   )
 })
 
-t.test('properties that are maps keep the key of each entry', async t => {
+t.test('map properties preserve the key of each entry', async t => {
   const file = (key: string) => index.find(key)
   t.match(file('axoniq.axonserver.tags.Region'), { name: 'axoniq.axonserver.tags.Region', mapKey: 'Region' })
   t.match(file('Axoniq.AxonServer.TAGS[some/key.x]'), { mapKey: 'some/key.x' })

@@ -4,7 +4,7 @@ import { checkConfiguration, environmentName, loadConfiguration } from '../../..
 
 type Verdict = 'refused' | 'exposed' | 'warned' | 'accepted'
 
-/** `_` stands for `axoniq.axonserver`. The first property of a row is the one that is judged. */
+/** `_` stands for `axoniq.axonserver`. The first property in each row is the one under test. */
 const TLS = '_.ssl.enabled=true'
 const HTTPS = 'security.require-ssl=true'
 const ACCESS = '_.accesscontrol.enabled=true'
@@ -172,12 +172,12 @@ for (const [expected, rows] of Object.entries(ROWS)) {
       const { text } = results[0]!
       t.notMatch(text, 'hunter2', 'no value is shown')
       if (expected === 'refused')
-        t.match(text, `${pairs[0]![0]} (argument`, 'the message names key and place')
+        t.match(text, `${pairs[0]![0]} (argument`, 'the message includes the key and its source')
     }
   })
 }
 
-t.test('options of the Java runtime are refused while they would restrict TLS', async t => {
+t.test('rejects JVM options that would restrict TLS', async t => {
   const verdict = (option: string, row = TLS) =>
     judged({ ...SPELLINGS.arguments!(pairsOf(row)), env: { JDK_JAVA_OPTIONS: `-D${option}` } }).verdict
   t.equal(verdict('jdk.tls.server.protocols=TLSv1.3'), 'refused')
@@ -188,7 +188,7 @@ t.test('options of the Java runtime are refused while they would restrict TLS', 
 })
 
 t.test(
-  'the strongest source decides, also for an unknown key, and a blank cannot switch protection off',
+  'the highest-priority source wins, even for an unknown key, and a blank value cannot disable a protection',
   async t => {
     const yaml =
       'management:\n  server:\n    ssl:\n      enabled: true\naxoniq.axonserver.accesscontrol.enabled: true\n'
@@ -198,34 +198,40 @@ t.test(
     t.equal(judged({ env }, cwd).verdict, 'accepted')
     const access = (value: string) =>
       judged({ env: { ...env, AXONIQ_AXONSERVER_ACCESSCONTROL_ENABLED: value } }, cwd)
-    t.match(access(''), { verdict: 'refused', text: /is empty, which would switch off/ })
+    t.match(access(''), { verdict: 'refused', text: /is empty, which would disable/ })
     t.equal(access('false').verdict, 'accepted')
   }
 )
 
-t.test('YAML in a property file is refused if it holds security settings', async t => {
+t.test('rejects YAML in a properties file if it contains security settings', async t => {
   const cwd = t.testdir({
     'axonserver.properties': 'axoniq:\n  axonserver:\n    accesscontrol:\n      enabled: true\n'
   })
   t.match(judged({}, cwd), { verdict: 'refused', text: /looks like YAML/ })
 })
 
-t.test('a refusal stops the start, an exposure does not, and both are errors in config check', async t => {
-  const options = (row: string) => ({ argv: SPELLINGS.arguments!(pairsOf(row)).argv!, env: {}, cwd: empty })
-  t.throws(
-    () => loadConfiguration(options('_.ssl.client-auth=require')),
-    /TLS is off.*Set axoniq\.axonserver\.ssl\.enabled=true/
-  )
-  t.match(
-    loadConfiguration(options(MUTUAL)).warnings.join(),
-    /HTTP port is open.*Set security\.require-ssl=true/
-  )
-  t.throws(() => loadConfiguration(options(`${MUTUAL} myelin.config.strict=true`)), /HTTP port is open/)
-  for (const row of ['_.ssl.client-auth=require', MUTUAL])
-    t.match(checkConfiguration(options(row)), { exitCode: 1, text: /^1 error, 0 warnings\.$/m }, row)
-})
+t.test(
+  'a rejected setting prevents startup, an exposure does not, and both are errors in config check',
+  async t => {
+    const options = (row: string) => ({ argv: SPELLINGS.arguments!(pairsOf(row)).argv!, env: {}, cwd: empty })
+    t.throws(
+      () => loadConfiguration(options('_.ssl.client-auth=require')),
+      /TLS is disabled.*Set axoniq\.axonserver\.ssl\.enabled=true/
+    )
+    t.match(
+      loadConfiguration(options(MUTUAL)).warnings.join(),
+      /HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/
+    )
+    t.throws(
+      () => loadConfiguration(options(`${MUTUAL} myelin.config.strict=true`)),
+      /HTTP port accepts clients without a certificate/
+    )
+    for (const row of ['_.ssl.client-auth=require', MUTUAL])
+      t.match(checkConfiguration(options(row)), { exitCode: 1, text: /^1 error, 0 warnings\.$/m }, row)
+  }
+)
 
-t.test('a key that a plugin declares is not refused', async t => {
+t.test('accepts a key that a plugin declares', async t => {
   const name = 'spring.security.user.name'
   const declarations = [{ name, type: 'string', default: null, doc: 'A user.' }] as const
   t.doesNotThrow(() => loadConfiguration({ argv: [`--${name}=ann`], env: {}, cwd: empty, declarations }))

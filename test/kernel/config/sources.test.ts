@@ -27,7 +27,7 @@ function loader(t: { testdir(): string }) {
   }
 }
 
-t.test('each source overrides the one before', async t => {
+t.test('each source overrides the previous one', async t => {
   const load = loader(t)
   const properties = (value: string) => `${key}=${value}\n`
   const yaml = (value: string) => `axoniq:\n  axonserver:\n    name: ${value}\n`
@@ -95,7 +95,7 @@ t.test('sources are merged key by key', async t => {
   )
 })
 
-t.test('all features of the property file format are supported', async t => {
+t.test('supports every feature of the properties file format', async t => {
   const { settings, effective } = loader(t)({
     files: {
       'axonserver.properties': [
@@ -124,7 +124,7 @@ t.test('all features of the property file format are supported', async t => {
   t.equal(line('server.port'), 'axonserver.properties:10')
 })
 
-t.test('a secret with an empty value counts as not set', async t => {
+t.test('a secret with an empty value is treated as unset', async t => {
   const name = 'axoniq.axonserver.accesscontrol.internal-token'
   const load = loader(t)
   const given = { files: { 'axonserver.properties': `${name}=\${COMMON_TOKEN:}\n` } }
@@ -187,7 +187,7 @@ server.port: 2
   t.equal(token?.source, 'axonserver.yml:3')
 })
 
-t.test('a list may use commas or indexes, and comes completely from the strongest source', async t => {
+t.test('a list may use commas or indexes, and comes entirely from the highest-priority source', async t => {
   const load = loader(t)
   const contexts = (given: Given) => load(given).settings.list('axoniq.axonserver.autocluster.contexts')
   const file = 'axoniq.axonserver.autocluster.contexts[1]=b\naxoniq.axonserver.autocluster.contexts[0]=a,x\n'
@@ -197,7 +197,7 @@ t.test('a list may use commas or indexes, and comes completely from the stronges
   t.same(contexts({ env: { AXONIQ_AXONSERVER_AUTOCLUSTER_CONTEXTS: ' d , e' } }), ['d', 'e'])
 })
 
-t.test('an environment variable overrides a map entry whose key has another case', async t => {
+t.test('an environment variable overrides a map entry whose key differs in case', async t => {
   const { settings } = loader(t)({
     files: {
       'axonserver.properties': 'axoniq.axonserver.tags.Region=north\naxoniq.axonserver.tags[a/b]=c\n'
@@ -211,7 +211,7 @@ t.test('an environment variable overrides a map entry whose key has another case
   })
 })
 
-t.test('in one source the canonical name overrides its alias, in any order', async t => {
+t.test('within one source, the canonical name overrides its alias regardless of order', async t => {
   const load = loader(t)
   const history = (content: string) =>
     load({ files: { 'axonserver.properties': content } }).settings.string('logging.file.name')
@@ -233,7 +233,7 @@ t.test('a file can activate profiles, and the last profile wins', async t => {
   t.equal(settings.number('server.port'), 2)
 })
 
-t.test('configuration locations can be replaced, added and optional', async t => {
+t.test('configuration locations can be replaced, extended or optional', async t => {
   const load = loader(t)
   const files = {
     'axonserver.properties': `${key}=usual\nserver.port=1\n`,
@@ -252,12 +252,12 @@ t.test('configuration locations can be replaced, added and optional', async t =>
   t.equal(name([], { SPRING_CONFIG_ADDITIONAL_LOCATION: 'optional:file:./none/,./other/' }), 'other 1')
   t.equal(name(['--spring.config.location=config/*/']), 'below 8024')
   t.equal(name(['--spring.config.name=named']), 'named 8024')
-  t.throws(() => name([], { SPRING_CONFIG_NAME: 'named' }), /has an effect only on the command line/)
+  t.throws(() => name([], { SPRING_CONFIG_NAME: 'named' }), /works only on the command line/)
   t.throws(() => name(['--spring.config.location=./none/']), { message: /\.\/none\/, which does not exist/ })
 })
 
 t.test(
-  'mounted configuration is read through links, and the internal directories of Kubernetes are not read twice',
+  'follows symlinks to mounted configuration, and skips the internal directories of Kubernetes',
   async t => {
     const cwd = t.testdir({
       config: { '..2026': { 'axonserver.properties': `${key}=mounted\n` }, '..gone': {} }
@@ -289,7 +289,7 @@ t.test('the variables that Kubernetes sets for services are ignored', async t =>
   t.same(warnings, [])
 })
 
-t.test('the command line accepts switches and values that contain =, and ignores other words', async t => {
+t.test('the command line accepts flags and values that contain =, and ignores other arguments', async t => {
   const { settings } = loader(t)({
     argv: [
       'start',
@@ -305,12 +305,15 @@ t.test('the command line accepts switches and values that contain =, and ignores
   t.equal(settings.string(key), 'a=b')
 })
 
-t.test('an unreadable source stops the start, and the error does not show its content', async t => {
+t.test('an unparsable source prevents startup, and the error does not reveal its content', async t => {
   const load = loader(t)
   const json = (text: string) => () => load({ env: { SPRING_APPLICATION_JSON: text } })
   const secret = /geheim/
   for (const broken of [json('{"a": geheim'), json('["geheim"]'), json('7')]) {
-    t.throws(broken, { name: 'ConfigurationError', message: /SPRING_APPLICATION_JSON: expected an object/ })
+    t.throws(broken, {
+      name: 'ConfigurationError',
+      message: /SPRING_APPLICATION_JSON: expected a JSON object/
+    })
   }
   const yaml = (text: string) => () => load({ files: { 'axonserver.yml': text } })
   const bad = ['a: [geheim\nb: 1', 'a: 1\na: geheim', 'a: *geheim', 'a: @geheim', 'a: "geheim', '\ta: geheim']
@@ -320,21 +323,21 @@ t.test('an unreadable source stops the start, and the error does not show its co
     t.match(error.message, /axonserver\.yml/)
     t.notMatch(error.message, secret)
   }
-  t.match(thrown(yaml('a: 1\nb: [x\nc: 1')).message, /axonserver\.yml:3: this is not valid YAML, column 1/)
+  t.match(thrown(yaml('a: 1\nb: [x\nc: 1')).message, /axonserver\.yml:3: invalid YAML at column 1/)
   t.throws(yaml(`a:\n${'  - {b: 1}\n'.repeat(10_001)}`), /more than 10000 keys/)
   t.throws(
     () => load({ files: { 'axonserver.properties/x': '' } }),
-    /axonserver\.properties: expected a file/
+    /axonserver\.properties: not a regular file/
   )
   t.throws(() => load({ files: { 'axonserver.properties': '#'.repeat(5_000_000) } }), /larger than/)
 })
 
-t.test('a file without permission stops the start', async t => {
+t.test('an unreadable file prevents startup', async t => {
   const cwd = unprivilegedDirectory(t)
   writeFileSync(join(cwd, 'axonserver.properties'), 'a=b', { mode: 0 })
   await t.rejects(
     unprivileged(cwd, () => loadConfiguration({ argv: [], env: {}, cwd })),
-    /axonserver\.properties.*cannot be read \(EACCES\)/
+    /axonserver\.properties: cannot read the file \(EACCES\)/
   )
 })
 

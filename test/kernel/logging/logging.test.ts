@@ -51,7 +51,7 @@ t.test('a child logger adds to the fields of its parent and overrides them', asy
   t.match(last(), / io\.axoniq\.axonserver\.cluster +: moved group=h context=b\n$/)
 })
 
-t.test('values from requests cannot create new lines or control a terminal', async t => {
+t.test('values from requests cannot inject line breaks or terminal control codes', async t => {
   const { logger, lines } = started()
   logger
     .child({ clientId: 'x\r\ny' })
@@ -62,7 +62,7 @@ t.test('values from requests cannot create new lines or control a terminal', asy
   fc.assert(fc.property(fc.string({ unit: 'binary' }), text => !/[\p{Cc}\u2028\u2029]/u.test(safeText(text))))
 })
 
-t.test('long values are cut, payloads are replaced by their size, and secrets are masked', async t => {
+t.test('long values are truncated, payloads are replaced by their size, and secrets are masked', async t => {
   const { logger, last } = started()
   logger.info(
     {
@@ -111,7 +111,7 @@ t.test('JSON records have one object per line, with each documented field once',
   })
 })
 
-t.test('our loggers and the audit log begin at INFO, all others at WARN', async t => {
+t.test("Myelin's loggers and the audit log default to INFO, all others to WARN", async t => {
   const { logger, lines } = started()
   for (const name of ['io.axoniq.axonserver.grpc', 'AUDIT.x', 'acme.audit', 'io.axoniq.other']) {
     const log = logger.child({ logger: name })
@@ -130,7 +130,7 @@ t.test('our loggers and the audit log begin at INFO, all others at WARN', async 
   ])
 })
 
-t.test('a level applies to all loggers below its name, and overrides the default', async t => {
+t.test('a level applies to all descendant loggers and overrides the default', async t => {
   const level = (configured: Readonly<Record<string, string>>, name: string) => {
     const table = new LevelTable(Object.entries(configured) as [string, 'INFO'][])
     table.note(name)
@@ -141,8 +141,8 @@ t.test('a level applies to all loggers below its name, and overrides the default
   t.equal(level({ 'io.axoniq.axonserver': 'DEBUG' }, ours), 'DEBUG')
   t.equal(level({ 'io.axoniq': 'DEBUG' }, ours), 'DEBUG')
   t.equal(level({ 'io.axoniq': 'ERROR' }, ours), 'ERROR')
-  t.equal(level({ root: 'DEBUG' }, ours), 'DEBUG', 'a more detailed root level applies')
-  t.equal(level({ root: 'ERROR' }, ours), 'INFO', 'a less detailed root level does not apply')
+  t.equal(level({ root: 'DEBUG' }, ours), 'DEBUG', 'a more verbose root level applies')
+  t.equal(level({ root: 'ERROR' }, ours), 'INFO', 'a less verbose root level does not apply')
   t.equal(level({ root: 'ERROR' }, 'acme'), 'ERROR')
   t.equal(level({ 'io.axoniq': 'DEBUG', 'io.axoniq.axonserver.grpc': 'WARN' }, ours), 'WARN')
   t.equal(level({ audit: 'OFF' }, 'AUDIT.users'), 'OFF', 'environment variables have lower-case names')
@@ -207,11 +207,11 @@ t.test('an unwritable log file is reported once, and logging to the console cont
   logger.info('two')
   await close()
   t.equal(lines.length, 3)
-  t.match(lines[0], / WARN .*the log file cannot be written; records are lost file=.+plain\/a\.log/)
+  t.match(lines[0], / WARN .*failed to write log file; dropping records file=.+plain\/a\.log/)
   t.equal(droppedRecords(), 3)
 })
 
-t.test('a Logback file causes one warning, and the log files that it probably names are written', async t => {
+t.test('a Logback file causes one warning, and the log files named in it are written', async t => {
   const usual = `<configuration><file>app.log</file><file>\${LOGS}/app-AUDIT.log</file></configuration>`
   const cwd = t.testdir({
     'logback-spring.xml': usual,
@@ -223,7 +223,7 @@ t.test('a Logback file causes one warning, and the log files that it probably na
     logger.child({ logger: 'AUDIT.users' }).info('[admin] made a user')
     logger.info('hello')
     await close()
-    t.match(lines[0], / WARN .* logging\.config names a Logback file, which is not interpreted/)
+    t.match(lines[0], / WARN .* Logback configuration in logging\.config is not supported/)
     t.equal(lines.length, 3)
   }
   const linesOf = (file: string) => readFileSync(join(cwd, file), 'utf8').trim().split('\n').length
@@ -237,7 +237,7 @@ t.test('a Logback file causes one warning, and the log files that it probably na
   t.equal(linesOf('axonserver.log'), 3)
 })
 
-t.test('if nobody reads standard output, records are dropped above a limit', async t => {
+t.test('drops records once too much unread standard output is buffered', async t => {
   const stalled = new Writable({ highWaterMark: 1, write: () => {} })
   const { logger, droppedRecords } = createLogger(settingsFrom({}), stalled, '/nowhere')
   for (let i = 0; i < 3000; i++) logger.info({ text: 'x'.repeat(1000) }, 'm')
@@ -245,7 +245,7 @@ t.test('if nobody reads standard output, records are dropped above a limit', asy
   t.ok(droppedRecords() > 1000)
 })
 
-t.test('the process continues when its output pipe is closed', async t => {
+t.test('the process keeps running when its output pipe is closed', async t => {
   const program = join(t.testdir(), 'program.mjs')
   const base = new URL('../../../src/kernel/', import.meta.url).href
   writeFileSync(

@@ -21,7 +21,7 @@ function open(directory: string, bytesMax: number, historyMax: number) {
 
 const read = (directory: string, name: string) => readFileSync(join(directory, name), 'utf8')
 
-t.test('a full file is renamed, and a limited number of old files is kept', async t => {
+t.test('rotates a full file and retains a limited number of old files', async t => {
   const directory = t.testdir()
   const { file, failures } = open(directory, 10, 2)
   for (let i = 0; i < 9; i++) file.write(`line${i}\n`)
@@ -33,7 +33,7 @@ t.test('a full file is renamed, and a limited number of old files is kept', asyn
   t.same(failures, [])
 })
 
-t.test('an existing file is continued, and its size counts', async t => {
+t.test('appends to an existing file and takes its size into account', async t => {
   const directory = t.testdir({ 'a.log': '12345678' })
   const { file } = open(directory, 10, 1)
   file.write('9\n')
@@ -44,7 +44,7 @@ t.test('an existing file is continued, and its size counts', async t => {
   file.close()
 })
 
-t.test('without history a full file is overwritten', async t => {
+t.test('overwrites a full file if no history is retained', async t => {
   const directory = t.testdir()
   const { file } = open(directory, 4, 0)
   for (const line of ['abc\n', 'def\n']) file.write(line)
@@ -61,7 +61,7 @@ t.test('a line that exceeds the size limit is written completely', async t => {
   t.equal(read(directory, 'a.log'), 'äöü and more\n')
 })
 
-t.test('a failure is reported once, and writing is tried again later', async t => {
+t.test('reports a failure once and retries later', async t => {
   const parent = t.testdir()
   const directory = join(parent, 'logs')
   writeFileSync(directory, 'in the way')
@@ -76,7 +76,7 @@ t.test('a failure is reported once, and writing is tried again later', async t =
   rmSync(directory)
   mkdirSync(directory)
   file.write('4\n')
-  t.equal(file.droppedRecords, 4, 'writing is not tried again yet')
+  t.equal(file.droppedRecords, 4, 'it is too early to retry')
   advance(10_001)
   file.write('5\n')
   t.equal(read(directory, 'a.log'), '5\n')

@@ -1,6 +1,6 @@
 import { definePlugin, type Plugin } from '../../../src/kernel/index.js'
 
-/** A plugin that records its calls. */
+/** Creates a plugin that records its lifecycle calls. */
 export function recorded(
   name: string,
   events: string[],
@@ -18,7 +18,7 @@ export function recorded(
   })
 }
 
-/** Options of a kernel that reads no files and writes no log. */
+/** Options for a kernel that reads no files and writes no log. */
 export const quiet = {
   argv: ['--spring.config.location=optional:none/'],
   env: {},

@@ -31,6 +31,6 @@ t.test('a node without a dashboard names no URL', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
   t.teardown(() => server.remove())
   await server.stop()
-  await server.waitFor(/the server stops/, 20_000)
+  await server.waitFor(/shutting down/, 20_000)
   t.notMatch(server.output, 'Dashboard: ')
 })

@@ -1,73 +1,81 @@
 import { dataSize, duration, flag, group, int, list, text } from '../property.js'
 
-const THREADS = { accepted: 'Messages between nodes are sent without threads of their own.' }
+const THREADS = { accepted: 'Myelin does not use dedicated threads for messages between nodes.' }
 
 export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   text(
     '.autocluster.first',
     null,
-    'Internal host[:port] of the node that forms the cluster, the same on all nodes. It must be what that node has as internal-hostname (unless set: hostname) and internal-port. Every other empty node joins the cluster through it.'
+    "Internal `host[:port]` of the node that bootstraps the cluster. Use the same value on all nodes. It must match that node's `internal-hostname` (or `hostname`, if that is unset) and `internal-port`. Every other node that starts without data joins the cluster through it."
   ),
   list(
     '.autocluster.contexts',
     null,
-    'Contexts that the first node creates and the other nodes join. With _admin in the list, they join _admin too.'
+    'Contexts that the first node creates and the other nodes join. Include `_admin` to make them admin nodes as well.'
   ),
   list(
     '.autocluster.dcb',
     null,
-    'Which of these contexts are created as DCB contexts: true for all, or their names.'
+    'Which of the `autocluster.contexts` to create as DCB contexts: a list of names, or `true` for all.'
   ),
-  flag('.cluster.enabled', false, 'Old switch for clustering.', {
-    accepted: 'Every node can be part of a cluster.'
+  flag('.cluster.enabled', false, 'Legacy flag that enables clustering.', {
+    accepted: 'Clustering is always available.'
   }),
-  duration('.cluster.connection-check-delay', 1000, 'Pause before connections to nodes are first checked.'),
-  duration('.cluster.connection-check-interval', 1000, 'How often connections to nodes are checked.'),
-  duration('.cluster.connection-wait-time', 3000, 'How long connecting to a node may take.'),
+  duration(
+    '.cluster.connection-check-delay',
+    1000,
+    'Delay after startup before the first check of the connections to other nodes.'
+  ),
+  duration(
+    '.cluster.connection-check-interval',
+    1000,
+    'Interval between checks of the connections to other nodes.'
+  ),
+  duration('.cluster.connection-wait-time', 3000, 'Timeout for connecting to another node.'),
   duration(
     '.cluster.metrics-distribute-delay',
     1000,
-    'Delay after the start before nodes first exchange their load.'
+    'Delay after startup before nodes first exchange load metrics.'
   ),
-  duration('.cluster.metrics-distribute-interval', 1000, 'How often nodes exchange their load.'),
+  duration('.cluster.metrics-distribute-interval', 1000, 'Interval at which nodes exchange load metrics.'),
   duration(
     '.cluster.rebalance-delay',
     7,
-    'Delay after the start before a node first checks whether to move clients to other nodes.',
+    'Delay after startup before a node first checks whether to rebalance clients across nodes.',
     { unit: 's' }
   ),
   duration(
     '.cluster.rebalance-interval',
     15,
-    'How often a node checks whether to move clients to other nodes.',
+    'Interval at which a node checks whether to rebalance clients across nodes.',
     { unit: 's' }
   ),
   flag(
     '.cluster.auto-balancing',
     true,
-    'Move clients to nodes that have fewer clients or whose tags fit them better.'
+    'Rebalance clients automatically, by moving them to nodes that have fewer clients or better matching tags.'
   ),
   duration(
     '.cluster.balancing-rate',
     15_000,
-    'Shortest time between two rounds in which a node moves clients.'
+    'Minimum time between two rounds of client rebalancing on a node.'
   ),
-  int('.cluster.query-threads', 1, 'Threads that forward queries to one node.', THREADS),
-  int('.cluster.command-threads', 1, 'Threads that forward commands to one node.', THREADS),
+  int('.cluster.query-threads', 1, 'Number of threads that forward queries to another node.', THREADS),
+  int('.cluster.command-threads', 1, 'Number of threads that forward commands to another node.', THREADS),
   duration(
     '.enterprise.context-configuration-sync-rate',
     3_600_000,
-    'How often unfinished changes of replication groups are checked.'
+    'Interval between checks for pending replication group changes.'
   ),
   duration(
     '.context-validation.rate',
     5000,
-    'How often the server checks whether contexts are ready for clients.'
+    'Interval between checks of whether contexts are ready for clients.'
   ),
   duration(
     '.context-validation.initial-delay',
     5000,
-    'Delay after the start before the server first checks whether contexts are ready for clients.'
+    'Delay after startup before the first check of whether contexts are ready for clients.'
   ),
   ...flowControl('command'),
   ...flowControl('query')
@@ -76,23 +84,23 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
 function flowControl(kind: 'command' | 'query') {
   const prefix = `.${kind}-flow-control` as const
   return [
-    int(`${prefix}.initial-nr-of-permits`, 10_000, `Permits for ${kind} messages that a node starts with.`, {
-      min: 1,
-      aliases: [`${prefix}.initial-permits`]
-    }),
     int(
-      `${prefix}.nr-of-new-permits`,
-      5000,
-      `Permits for ${kind} messages that a node gets with each renewal.`,
+      `${prefix}.initial-nr-of-permits`,
+      10_000,
+      `Initial number of permits for ${kind} messages between two nodes.`,
       {
         min: 1,
-        aliases: [`${prefix}.new-permits`]
+        aliases: [`${prefix}.initial-permits`]
       }
     ),
+    int(`${prefix}.nr-of-new-permits`, 5000, `Number of ${kind} permits granted to a node in each refill.`, {
+      min: 1,
+      aliases: [`${prefix}.new-permits`]
+    }),
     int(
       `${prefix}.new-permits-threshold`,
       5000,
-      `A node gets new ${kind} permits when it has only this many left.`,
+      `A node's ${kind} permits are refilled when only this many remain.`,
       {
         min: 0,
         aliases: [`${prefix}.threshold`]
@@ -101,44 +109,44 @@ function flowControl(kind: 'command' | 'query') {
   ]
 }
 
-const MAPPED = { accepted: 'Files are not mapped into memory.' }
+const MAPPED = { accepted: 'Myelin does not memory-map files.' }
 const TRIMMED = {
-  accepted: 'The journal deletes entries when no checkpoint and no follower needs them any more.'
+  accepted: 'The journal deletes entries once no checkpoint or follower needs them.'
 }
-const SYNCED = { accepted: 'Data is synced to disk before it is confirmed.' }
+const SYNCED = { accepted: 'Data is always fsynced before it is acknowledged.' }
 
 export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.replication', [
-  dataSize('.segment-size', '16MB', 'Size of a replication log file.', {
-    accepted: 'All groups share one journal, see myelin.journal.segment-size.'
+  dataSize('.segment-size', '16MB', 'Size of a replication log segment.', {
+    accepted: 'All replication groups share one journal; see myelin.journal.segment-size.'
   }),
-  int('.max-indexes-in-memory', 10, 'Indexes of the replication log that stay open.', {
+  int('.max-indexes-in-memory', 10, 'Maximum number of replication log indexes to keep open.', {
     accepted: 'The journal keeps its index in memory.'
   }),
   int(
     '.flow-buffer',
     1000,
-    'Append messages that the leader may send to a node before the node confirms the first of them.',
+    'Maximum number of unacknowledged append messages from the leader to one follower.',
     { min: 1 }
   ),
   int(
     '.snapshot-flow-buffer',
     50,
-    'Snapshot messages that the leader may send to a node before the node confirms the first of them.',
+    'Maximum number of unacknowledged Raft snapshot (state transfer) messages from the leader to one follower.',
     {
       min: 1
     }
   ),
-  duration('.force-interval', 1000, 'How often the replication log is forced to disk.', SYNCED),
-  duration('.sync-interval', 1000, 'How often full replication log files are closed.', SYNCED),
+  duration('.force-interval', 1000, 'Interval between fsyncs of the replication log.', SYNCED),
+  duration('.sync-interval', 1000, 'Interval at which full replication log segments are closed.', SYNCED),
   flag(
     '.force-snapshot-on-join',
     true,
-    'Send a new member a snapshot first, even when the log alone would be enough.'
+    'Initialize a new member with a Raft snapshot (state transfer), even if it could catch up from the log alone.'
   ),
   duration(
     '.heartbeat-timeout',
     300,
-    'Time without any message to a follower after which the leader sends it a heartbeat.',
+    'Heartbeat interval: the leader sends a heartbeat to a follower after this long without any other message to it.',
     {
       min: 1
     }
@@ -146,7 +154,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   duration(
     '.min-election-timeout',
     1000,
-    'Shortest time without a message from the leader after which a follower starts an election.',
+    'Lower bound of the election timeout, the time without a message from the leader after which a follower starts an election.',
     {
       min: 1
     }
@@ -154,45 +162,65 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
   duration(
     '.max-election-timeout',
     2500,
-    'Longest time without a message from the leader after which a follower starts an election. A leader that loses contact with the majority steps down after this time.',
+    'Upper bound of the election timeout. A leader also steps down after this long without contact with a quorum.',
     { min: 1 }
   ),
-  duration('.initial-election-timeout', 0, 'Added to the first election time-out after a start.'),
+  duration('.initial-election-timeout', 0, 'Extra time added to the first election timeout after startup.'),
   duration(
     '.wait-for-leader-timeout',
     -1,
-    'How long a request waits for a leader; -1: max-election-timeout.',
+    'How long a request waits for a leader to be elected. `-1` means `max-election-timeout`.',
     {
       min: -1
     }
   ),
-  flag('.log-compaction-enabled', true, 'Delete old replication log files.', TRIMMED),
-  int('.log-retention-hours', 1, 'How long replication log files are kept once applied.', TRIMMED),
-  int('.max-entries-per-batch', 10, 'Messages sent to one node before the next node has its turn.', {
-    accepted: 'The size of a batch is limited in bytes.'
-  }),
+  flag('.log-compaction-enabled', true, 'Delete old replication log segments.', TRIMMED),
+  int(
+    '.log-retention-hours',
+    1,
+    'Hours to retain replication log segments after they have been applied.',
+    TRIMMED
+  ),
+  int(
+    '.max-entries-per-batch',
+    10,
+    'Maximum number of entries sent to one follower before moving on to the next.',
+    {
+      accepted: 'Batches are limited by size in bytes.'
+    }
+  ),
   int(
     '.max-replication-round',
     10,
-    'Rounds of replication in which a new member must catch up with the leader; otherwise joining fails.',
+    'Maximum number of replication rounds in which a new member must catch up with the leader. If it does not, adding the member fails.',
     {
       min: 1
     }
   ),
-  int('.max-snapshot-chunks-per-batch', 1000, 'Objects in one snapshot message.', {
-    accepted: 'The size of a snapshot message is limited in bytes.'
+  int('.max-snapshot-chunks-per-batch', 1000, 'Maximum number of objects in one Raft snapshot message.', {
+    accepted: 'Snapshot messages are limited by size in bytes.'
   }),
-  int('.min-active-backups', 1, 'ACTIVE_BACKUP nodes that must hold an entry before it is committed.', {
-    min: 0
-  }),
-  duration('.primary-cleanup-delay', 5, 'Pause before buffers of the current log file are freed.', {
+  int(
+    '.min-active-backups',
+    1,
+    'Number of `ACTIVE_BACKUP` nodes that must store an entry before it is committed.',
+    {
+      min: 0
+    }
+  ),
+  duration('.primary-cleanup-delay', 5, 'Delay before the buffers of the active log segment are released.', {
     unit: 's',
     ...MAPPED
   }),
-  duration('.secondary-cleanup-delay', 30, 'Pause before buffers of older log files are freed.', {
+  duration('.secondary-cleanup-delay', 30, 'Delay before the buffers of closed log segments are released.', {
     unit: 's',
     ...MAPPED
   }),
-  flag('.use-mmap-index', null, 'Map indexes of the replication log into memory.', MAPPED),
-  flag('.force-clean-mmap-index', null, 'Unmap indexes of the replication log when they are closed.', MAPPED)
+  flag('.use-mmap-index', null, 'Memory-map the indexes of the replication log.', MAPPED),
+  flag(
+    '.force-clean-mmap-index',
+    null,
+    'Unmap the indexes of the replication log when they are closed.',
+    MAPPED
+  )
 ])

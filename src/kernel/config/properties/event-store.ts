@@ -2,61 +2,74 @@ import { choice, dataSize, duration, durationList, flag, float, group, int, type
 
 const INDEX_FORMATS = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
 const RETRIED = {
-  accepted: 'Aggregates are read from the local disk, where a retry would give the same result.'
+  accepted: 'Aggregates are read from the local disk, so a retry would give the same result.'
 }
 const LED = {
   accepted:
-    'Requests that need a leader wait for one, see axoniq.axonserver.replication.wait-for-leader-timeout.'
+    'Requests that need a leader wait for one; see axoniq.axonserver.replication.wait-for-leader-timeout.'
 }
 
 export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', [
   dataSize('.event.segment-size', '256MB', 'Size of a new event segment.', { min: 1, max: 2_147_483_647 }),
-  int('.query.limit', 200, 'Rows that a search returns when its query has no limit.', { min: 0 }),
-  duration('.query.timeout', 300_000, 'How long a search may run.', { min: 1, max: 2_147_483_647 }),
-  duration('.new-permits-timeout', 120_000, 'An event stream that has no permits for this long is closed.'),
-  duration('.event-processor-permits-check', 2000, 'How often streams without permits are looked for.', {
-    accepted: 'Each stream has a timer of its own.'
+  int('.query.limit', 200, 'Maximum number of rows that a search returns if its query specifies no limit.', {
+    min: 0
   }),
+  duration('.query.timeout', 300_000, 'Maximum duration of a search.', { min: 1, max: 2_147_483_647 }),
+  duration(
+    '.new-permits-timeout',
+    120_000,
+    'An event stream is closed after this long without permits from its client.'
+  ),
+  duration(
+    '.event-processor-permits-check',
+    2000,
+    'Interval between checks for event streams without permits.',
+    {
+      accepted: 'Each stream has its own timer.'
+    }
+  ),
   int(
     '.blacklisted-send-after',
     1000,
-    'An event stream leaves out events that its client does not want. After this many it sends one anyway, so that the token of the client advances.',
+    "An event stream skips the payload types that its client has blacklisted. After skipping this many events, it sends one anyway so that the client's tracking token advances.",
     {
       min: 1
     }
   ),
-  int('.max-events-per-transaction', 32_767, 'Largest number of events in one append.', { min: 1 }),
+  int('.max-events-per-transaction', 32_767, 'Maximum number of events in one append transaction.', {
+    min: 1
+  }),
   choice('.enterprise.default-index-type', INDEX_FORMATS, 'JUMP_SKIP_INDEX', 'Index type of new contexts.', {
-    accepted: 'There is one kind of index.'
+    accepted: 'Myelin has only one index type.'
   }),
   choice(
     '.read-sequence-validation-strategy',
     ['LOG', 'FAIL'],
     'LOG',
-    'What happens when a read finds a gap in the events of an aggregate: a log record (LOG) or an error (FAIL).',
-    { accepted: 'The server never stores a gap. A gap therefore means damage, and is always an error.' }
+    'Whether a gap in the sequence numbers of an aggregate is logged (`LOG`) or fails the read (`FAIL`).',
+    { accepted: 'Myelin never stores a gap, so a gap indicates corruption and always fails the read.' }
   ),
   flag(
     '.check-sequence-nr-for-snapshots',
     true,
-    'Refuse a snapshot whose sequence number is higher than that of the last event of its aggregate.'
+    "Reject a snapshot whose sequence number is higher than that of the aggregate's last event."
   ),
-  int('.event.aggregate.prefetch', 5, 'Events of an aggregate that are read ahead.', {
-    accepted: 'HTTP/2 flow control decides how many events are read ahead.'
+  int('.event.aggregate.prefetch', 5, 'Number of events to prefetch when reading an aggregate.', {
+    accepted: 'HTTP/2 flow control determines how many events are prefetched.'
   }),
-  int('.event.aggregate.retry.attempts', 3, 'Attempts to read an aggregate when reading fails.', RETRIED),
-  duration('.event.aggregate.retry.delay', 100, 'Pause between attempts to read an aggregate.', RETRIED),
+  int('.event.aggregate.retry.attempts', 3, 'Maximum number of attempts to read an aggregate.', RETRIED),
+  duration('.event.aggregate.retry.delay', 100, 'Delay between attempts to read an aggregate.', RETRIED),
   duration(
     '.event.aggregate.timeout',
     30_000,
-    'An aggregate read fails when the client accepts no events for this long.'
+    'An aggregate read fails if the client consumes no events for this long.'
   ),
-  int('.event.leader.retry.attempts', 3, 'Attempts to find the leader of a context.', {
+  int('.event.leader.retry.attempts', 3, 'Maximum number of attempts to find the leader of a context.', {
     min: 0,
     ...LED
   }),
-  duration('.event.leader.retry.delay', 100, 'Pause between two attempts to find the leader.', LED),
-  flag('.event-transformation.enabled', true, 'Offer event transformations.')
+  duration('.event.leader.retry.delay', 100, 'Delay between attempts to find the leader of a context.', LED),
+  flag('.event-transformation.enabled', true, 'Enable event transformations.')
 ])
 
 export const EVENT_FILE_PROPERTIES = storeProperties(
@@ -67,7 +80,7 @@ export const EVENT_FILE_PROPERTIES = storeProperties(
 
 export const SNAPSHOT_FILE_PROPERTIES = storeProperties('snapshot', [
   dataSize('.segment-size', '256MB', 'Size of a new snapshot segment.', {
-    accepted: 'Snapshots are kept in the state store.',
+    accepted: 'Snapshots are stored in the state store.',
     min: 1,
     max: 2_147_483_647
   })
@@ -78,63 +91,83 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
   more: readonly More[],
   indexAliases: readonly string[] = []
 ) {
-  const index = { accepted: 'Indexes are kept in the state store.' }
-  const mapped = { accepted: 'Files are not mapped into memory.' }
-  const synced = { accepted: 'Data is synced to disk before it is confirmed.' }
-  const tiers = { accepted: 'There is one storage tier.' }
+  const index = { accepted: 'Indexes are not stored in per-segment files.' }
+  const mapped = { accepted: 'Myelin does not memory-map files.' }
+  const synced = { accepted: 'Data is always fsynced before it is acknowledged.' }
+  const tiers = { accepted: 'Snapshots have only one storage tier.' }
   const searched = { accepted: 'The whole index is always searched.' }
-  return group(`Files of the ${kind} store`, `axoniq.axonserver.${kind}`, [
+  return group(`${kind === 'event' ? 'Event' : 'Snapshot'} files`, `axoniq.axonserver.${kind}`, [
     ...more,
-    float('.bloom-index-fpp', 0.03, `Share of wrong hits of a bloom filter for ${kind}s.`, index),
-    duration('.force-interval', 1000, `How often written ${kind}s are forced to disk.`, synced),
-    duration('.sync-interval', 1000, `How often full ${kind} segments are closed.`, synced),
-    int('.validation-segments', 10, `Number of ${kind} segments that are checked after an unclean stop.`, {
-      accepted: 'Everything that was written after the last checkpoint is checked.'
+    float('.bloom-index-fpp', 0.03, `False positive probability of the Bloom filters for ${kind}s.`, index),
+    duration('.force-interval', 1000, `Interval between fsyncs of ${kind} segments.`, synced),
+    duration('.sync-interval', 1000, `Interval at which full ${kind} segments are closed.`, synced),
+    int('.validation-segments', 10, `Number of ${kind} segments to validate after an unclean shutdown.`, {
+      accepted: 'Everything written since the last checkpoint is validated.'
     }),
-    int('.memory-mapped-segments', 5, `Number of ${kind} segments that are mapped into memory.`, mapped),
-    duration('.primary-cleanup-delay', 15, `Pause before buffers of open ${kind} segments are freed.`, {
-      unit: 's',
-      ...mapped
+    int('.memory-mapped-segments', 5, `Number of ${kind} segments to memory-map.`, mapped),
+    duration(
+      '.primary-cleanup-delay',
+      15,
+      `Delay before the buffers of active ${kind} segments are released.`,
+      {
+        unit: 's',
+        ...mapped
+      }
+    ),
+    duration(
+      '.secondary-cleanup-delay',
+      15,
+      `Delay before the buffers of closed ${kind} segments are released.`,
+      {
+        unit: 's',
+        ...mapped
+      }
+    ),
+    int('.events-per-segment-prefetch', 10, `Number of ${kind}s that a stream prefetches from a segment.`, {
+      accepted: 'Read-ahead is measured in bytes; see myelin.event.read-cache-size.'
     }),
-    duration('.secondary-cleanup-delay', 15, `Pause before buffers of closed ${kind} segments are freed.`, {
-      unit: 's',
-      ...mapped
-    }),
-    int('.events-per-segment-prefetch', 10, `Number of ${kind}s that a stream reads ahead from a segment.`, {
-      accepted: 'Streams read ahead in bytes, see myelin.event.read-cache-size.'
-    }),
-    flag('.use-mmap-index', null, `Map ${kind} indexes into memory.`, mapped),
+    flag('.use-mmap-index', null, `Memory-map ${kind} indexes.`, mapped),
     flag('.force-clean-mmap-index', null, `Unmap ${kind} indexes when they are closed.`, mapped),
-    int('.max-indexes-in-memory', 50, `Number of ${kind} indexes that stay open.`, {
+    int('.max-indexes-in-memory', 50, `Maximum number of ${kind} indexes to keep open.`, {
       aliases: indexAliases,
       ...index
     }),
-    int('.max-bloom-filters-in-memory', 100, `Bloom filters for ${kind}s that stay in memory.`, index),
-    dataSize('.read-buffer-size', 32_768, `Buffer of one reader of ${kind} segments.`, {
-      accepted: 'Readers share myelin.event.read-cache-size.'
+    int(
+      '.max-bloom-filters-in-memory',
+      100,
+      `Maximum number of ${kind} Bloom filters to keep in memory.`,
+      index
+    ),
+    dataSize('.read-buffer-size', 32_768, `Buffer size for each reader of ${kind} segments.`, {
+      accepted: 'All readers share one cache; see myelin.event.read-cache-size.'
     }),
     int(
       '.segments-for-sequence-number-check',
       10,
-      `Number of ${kind} segments that are searched for an aggregate that seems new.`,
+      `Number of ${kind} segments to search when checking whether an aggregate is new.`,
       searched
     ),
     kind === 'event'
       ? durationList(
           '.retention-time',
           '7d',
-          'How long primaries keep the events of a context that has a SECONDARY, and no `event.retention-time` of its own. A list counts as its sum.'
+          'How long `PRIMARY` nodes retain events before offloading them to a `SECONDARY` (tiered storage). Applies to contexts that have a `SECONDARY` and no `event.retention-time` of their own. Multiple values are added up.'
         )
       : durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
     choice('.index-format', INDEX_FORMATS, null, `Index type for ${kind}s.`, {
-      accepted: 'There is one kind of index.'
+      accepted: 'Myelin has only one index type.'
     }),
-    int('.flags', 0, `Flags for the transformer of stored ${kind}s.`, {
-      accepted: 'There is no such transformer.'
+    int('.flags', 0, `Flags passed to the storage transformer for ${kind}s.`, {
+      accepted: 'Myelin has no storage transformers.'
     }),
-    int('.global-index-segments-check', null, `Global index segments searched for a new aggregate.`, {
-      min: 2,
-      ...searched
-    })
+    int(
+      '.global-index-segments-check',
+      null,
+      'Number of global index segments to search when checking whether an aggregate is new.',
+      {
+        min: 2,
+        ...searched
+      }
+    )
   ])
 }

@@ -1,54 +1,68 @@
 import { group, path, text } from '../property.js'
 
 export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', [
-  path('.event.storage', './data', 'Directory of the event segments, one directory per context in it.'),
-  path('.snapshot.storage', './data', 'Directory of snapshot files.', {
-    accepted: 'Snapshots are kept in the state store below axoniq.axonserver.controldb-path.'
+  path('.event.storage', './data', 'Directory for event segments. Each context has its own subdirectory.'),
+  path('.snapshot.storage', './data', 'Directory for snapshot files.', {
+    accepted: 'Snapshots are stored in the state store, under axoniq.axonserver.controldb-path.'
   }),
-  path('.event.storages.<name>', null, 'Further directories for events, by name.', {
-    accepted: 'A node keeps its events in one place. For old events on a cheaper disk, add a SECONDARY node.'
+  path('.event.storages.<name>', null, 'Additional named storage locations for events.', {
+    accepted:
+      'A node stores all of its events in one location. To move old events to a cheaper disk, add a SECONDARY node.'
   }),
-  path('.snapshot.storages.<name>', null, 'Further directories for snapshots, by name.', {
-    accepted: 'Snapshots have one storage tier.'
+  path('.snapshot.storages.<name>', null, 'Additional named storage locations for snapshots.', {
+    accepted: 'Snapshots have only one storage tier.'
   }),
   path(
     '.controldb-path',
     './data',
-    'Directory of the state store: indexes, snapshots, configuration of the cluster.'
+    'Directory for the state store, which holds indexes, snapshots and cluster metadata.'
   ),
-  path('.controldb-backup-location', '.', 'The node writes backups only below this directory.'),
-  path('.pid-file-location', '.', 'Directory of the process id file AxonIQ.pid.'),
-  path('.replication.log-storage-folder', './log', 'Directory of the replication log.', {
+  path(
+    '.controldb-backup-location',
+    '.',
+    'Directory for backups. A running node writes backups only under this directory.'
+  ),
+  path('.pid-file-location', '.', 'Directory for the PID file, `AxonIQ.pid`.'),
+  path('.replication.log-storage-folder', './log', 'Directory for the journal (the replication log).', {
     defaultText:
-      '`_journal` below axoniq.axonserver.controldb-path, so that one volume can hold everything; `./log` if that directory exists already'
+      '`_journal` under `axoniq.axonserver.controldb-path`, so that one volume can hold all data, or `./log` if that directory already exists'
   }),
   path(
     '.accesscontrol.token-dir',
     './security',
-    'Directory for the system token that is made at the first start.'
+    'Directory for the system token, which is generated on first startup.'
   ),
-  path('.enterprise.license-directory', '.', 'Directory of the license file.', {
-    accepted: 'No license is needed.'
+  path('.enterprise.license-directory', '.', 'Directory that contains the license file.', {
+    accepted: 'Myelin does not need a license key.'
   }),
-  path('.transformation.storage', 'transformation', 'Directory of event transformations in progress.', {
-    accepted: 'The state store holds their changes.'
+  path('.transformation.storage', 'transformation', 'Directory for event transformations in progress.', {
+    accepted: 'Pending changes are stored in the state store.'
   }),
-  path('.clustertemplate.path', './cluster-template.yml', 'Cluster template, applied once by an empty node.')
+  path(
+    '.clustertemplate.path',
+    './cluster-template.yml',
+    'Cluster template file, which is applied once when a node starts without data.'
+  )
 ])
 
 const SUFFIX = { accepted: 'File names are fixed.' }
 
 export const FILE_NAME_PROPERTIES = group('File names', 'axoniq.axonserver', [
-  text('.event.events-suffix', '.events', 'Ending of event segments.', SUFFIX),
-  text('.event.index-suffix', '.index', 'Ending of event indexes.', SUFFIX),
-  text('.event.bloom-index-suffix', '.bloom', 'Ending of bloom filters for events.', SUFFIX),
-  text('.event.new-index-suffix', '.nindex', 'Ending of jump-skip indexes for events.', SUFFIX),
-  text('.event.global-index-suffix', '.xref', 'Ending of global indexes for events.', SUFFIX),
-  text('.snapshot.events-suffix', '.snapshots', 'Ending of snapshot segments.', SUFFIX),
-  text('.snapshot.index-suffix', '.sindex', 'Ending of snapshot indexes.', SUFFIX),
-  text('.snapshot.bloom-index-suffix', '.sbloom', 'Ending of bloom filters for snapshots.', SUFFIX),
-  text('.snapshot.new-index-suffix', '.snindex', 'Ending of jump-skip indexes for snapshots.', SUFFIX),
-  text('.snapshot.global-index-suffix', '.sxref', 'Ending of global indexes for snapshots.', SUFFIX),
-  text('.replication.index-suffix', '.index', 'Ending of indexes of the replication log.', SUFFIX),
-  text('.replication.log-suffix', '.log', 'Ending of replication log files.', SUFFIX)
+  text('.event.events-suffix', '.events', 'File extension of event segments.', SUFFIX),
+  text('.event.index-suffix', '.index', 'File extension of event indexes.', SUFFIX),
+  text('.event.bloom-index-suffix', '.bloom', 'File extension of Bloom filters for events.', SUFFIX),
+  text('.event.new-index-suffix', '.nindex', 'File extension of jump-skip indexes for events.', SUFFIX),
+  text('.event.global-index-suffix', '.xref', 'File extension of global indexes for events.', SUFFIX),
+  text('.snapshot.events-suffix', '.snapshots', 'File extension of snapshot segments.', SUFFIX),
+  text('.snapshot.index-suffix', '.sindex', 'File extension of snapshot indexes.', SUFFIX),
+  text('.snapshot.bloom-index-suffix', '.sbloom', 'File extension of Bloom filters for snapshots.', SUFFIX),
+  text(
+    '.snapshot.new-index-suffix',
+    '.snindex',
+    'File extension of jump-skip indexes for snapshots.',
+    SUFFIX
+  ),
+  text('.snapshot.global-index-suffix', '.sxref', 'File extension of global indexes for snapshots.', SUFFIX),
+  text('.replication.index-suffix', '.index', 'File extension of replication log indexes.', SUFFIX),
+  text('.replication.log-suffix', '.log', 'File extension of replication log segments.', SUFFIX)
 ])

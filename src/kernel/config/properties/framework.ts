@@ -1,58 +1,62 @@
 import { choice, duration, flag, group, int, list, text } from '../property.js'
 
 export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring', [
-  text('.application.name', 'Axon Server', 'Default of info.app.name.'),
-  text('.datasource.url', null, 'Address of the control database.', {
+  text('.application.name', 'Axon Server', 'Default value of `info.app.name`.'),
+  text('.datasource.url', null, 'JDBC URL of the control database.', {
     accepted: 'There is no relational control database.',
     sensitive: true
   }),
-  text('.datasource.username', 'sa', 'User of the control database.', {
+  text('.datasource.username', 'sa', 'User name for the control database.', {
     accepted: 'There is no relational control database.'
   }),
-  text('.datasource.password', '', 'Password of the control database.', {
+  text('.datasource.password', '', 'Password for the control database.', {
     accepted: 'There is no relational control database.',
     sensitive: true
   }),
-  flag('.h2.console.enabled', false, 'Console of the control database.', {
+  flag('.h2.console.enabled', false, 'Enable the H2 console of the control database.', {
     accepted: 'There is no relational control database.'
   }),
-  text('.h2.console.path', '/h2-console', 'Path of the console of the control database.', {
+  text('.h2.console.path', '/h2-console', 'URL path of the H2 console.', {
     accepted: 'There is no relational control database.'
   }),
-  list('.profiles.active', null, 'Profiles: each adds axonserver-<profile>.properties and .yml.'),
-  list('.profiles.include', null, 'Profiles that are active too, before those of spring.profiles.active.'),
-  list('.profiles.default', 'default', 'Profiles that are active if no others are.'),
-  list('.profiles.group.<profile>', null, 'Profiles that are active whenever this one is.'),
+  list(
+    '.profiles.active',
+    null,
+    'Active profiles. Each one also loads `axonserver-<profile>.properties` and `axonserver-<profile>.yml`.'
+  ),
+  list('.profiles.include', null, 'Additional profiles, activated before those in `spring.profiles.active`.'),
+  list('.profiles.default', 'default', 'Profiles to activate if no others are active.'),
+  list('.profiles.group.<profile>', null, 'Profiles to activate together with `<profile>`.'),
   list(
     '.config.location',
     null,
-    'Files and directories to read instead of the working directory and ./config.'
+    'Files and directories to read instead of the working directory and `./config`.'
   ),
-  list('.config.additional-location', null, 'Files and directories to read after the usual ones.'),
+  list('.config.additional-location', null, 'Files and directories to read after the default locations.'),
   list(
     '.config.import',
     null,
-    'Further files or directories to read. They override the file that imports them.'
+    'Additional files or directories to read. They override the file that imports them.'
   ),
   text(
     '.config.name',
     'axonserver',
-    'Base name of configuration files. Only the command line can change it.'
+    'Base name of the configuration files. Can be changed only on the command line.'
   ),
-  choice('.main.banner-mode', ['console', 'log', 'off'], 'console', 'Where the start banner goes.'),
-  flag('springdoc.api-docs.enabled', true, 'Serve the OpenAPI document. The API browser needs it.'),
-  flag('springdoc.swagger-ui.enabled', true, 'Serve the API browser.'),
-  text('springdoc.swagger-ui.operationsSorter', 'alpha', 'Order of operations in the API browser.', {
-    accepted: 'The API browser sorts by name.'
+  choice('.main.banner-mode', ['console', 'log', 'off'], 'console', 'Where to print the startup banner.'),
+  flag('springdoc.api-docs.enabled', true, 'Serve the OpenAPI document, which Swagger UI requires.'),
+  flag('springdoc.swagger-ui.enabled', true, 'Serve Swagger UI.'),
+  text('springdoc.swagger-ui.operationsSorter', 'alpha', 'Sort order of operations in Swagger UI.', {
+    accepted: 'Swagger UI always sorts by name.'
   }),
-  text('springdoc.swagger-ui.tagsSorter', 'alpha', 'Order of groups in the API browser.', {
-    accepted: 'The API browser sorts by name.'
+  text('springdoc.swagger-ui.tagsSorter', 'alpha', 'Sort order of tags in Swagger UI.', {
+    accepted: 'Swagger UI always sorts by name.'
   }),
-  text('server.servlet.context-path', '', 'Prefix of all paths of the HTTP server.'),
+  text('server.servlet.context-path', '', 'Prefix for all HTTP paths.'),
   int(
     'server.tomcat.max-connections',
     8192,
-    'HTTP connections that may be open at the same time; a further one replaces the oldest of the address that has most.',
+    'Maximum number of open HTTP connections. At the limit, a new connection replaces the oldest one from the address that has the most connections.',
     {
       min: 1
     }
@@ -60,22 +64,22 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring',
   text(
     'server.address',
     null,
-    'Address that the HTTP server binds to. For the other ports, see myelin.grpc.bind-address and myelin.cluster.bind-address.',
-    { defaultText: 'all addresses' }
+    'Address that the HTTP server binds to. For the other ports, see `myelin.grpc.bind-address` and `myelin.cluster.bind-address`.',
+    { defaultText: 'all interfaces' }
   ),
-  duration('server.servlet.session.timeout', '30m', 'Time after which an unused dashboard login ends.', {
+  duration('server.servlet.session.timeout', '30m', 'Idle time after which a dashboard session expires.', {
     unit: 's',
     aliases: ['server.session.timeout', '.session.timeout']
   }),
   flag(
     'server.servlet.session.cookie.secure',
     false,
-    'Mark the session cookie as Secure also over plain HTTP, for a proxy that terminates TLS.'
+    'Mark the session cookie as `Secure` even over plain HTTP, for use behind a proxy that terminates TLS.'
   ),
   choice(
     'server.forward-headers-strategy',
     ['native', 'framework', 'none'],
     'none',
-    'Whether X-Forwarded headers of a proxy in a private network are trusted (native and framework are the same).'
+    'Whether to trust `X-Forwarded-*` headers from proxies on a private network. `native` and `framework` are equivalent.'
   )
 ])

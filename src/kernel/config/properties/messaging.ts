@@ -1,32 +1,37 @@
 import { choice, dataSize, duration, flag, group, int, list, onUnlessFalse, text } from '../property.js'
 
-const CLIENT_SIDE = { accepted: 'Clients state their own permits.' }
-const THREADS = { accepted: 'There are no thread pools of that kind.' }
+const CLIENT_SIDE = { accepted: 'Clients configure their own permits.' }
+const THREADS = { accepted: 'Myelin does not use this thread pool.' }
 
 export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
-  dataSize('.max-message-size', '4MB', 'Largest gRPC message that the server accepts; 0: 4MB.', {
-    min: 0,
-    max: 2_147_483_647
-  }),
-  int('.initial-nr-of-permits', 1000, 'Permits that a client starts with.', CLIENT_SIDE),
-  int('.nr-of-new-permits', 500, 'Permits that a client adds.', CLIENT_SIDE),
-  int('.new-permits-threshold', 500, 'A client adds permits when it has only this many left.', CLIENT_SIDE),
+  dataSize(
+    '.max-message-size',
+    '4MB',
+    'Maximum size of a gRPC message that the server accepts. `0` means 4MB.',
+    {
+      min: 0,
+      max: 2_147_483_647
+    }
+  ),
+  int('.initial-nr-of-permits', 1000, 'Initial number of permits of a client.', CLIENT_SIDE),
+  int('.nr-of-new-permits', 500, 'Number of permits that a client grants in each refill.', CLIENT_SIDE),
+  int('.new-permits-threshold', 500, 'A client grants more permits when only this many remain.', CLIENT_SIDE),
   duration(
     '.instruction.result.timeout',
     10,
-    'How long the server waits for the result of an instruction to a client.',
+    'How long the server waits for a client to report the result of an instruction.',
     {
       unit: 's'
     }
   ),
-  int('.instruction-cache-capacity', 1000, 'Instructions to clients that may be in progress.', { min: 1 }),
-  duration('.instruction-cache-timeout', 10_000, 'Time after which an instruction without a result fails.'),
-  duration('.default-command-timeout', 300_000, 'Time after which an unanswered command fails.'),
-  duration('.default-query-timeout', 300_000, 'Time after which an unanswered query fails.'),
+  int('.instruction-cache-capacity', 1000, 'Maximum number of pending instructions to clients.', { min: 1 }),
+  duration('.instruction-cache-timeout', 10_000, 'Time after which a pending instruction fails.'),
+  duration('.default-command-timeout', 300_000, 'Time after which a command fails if it has no response.'),
+  duration('.default-query-timeout', 300_000, 'Time after which a query fails if it has no response.'),
   duration(
     '.cache-close-rate',
     5000,
-    'How often the server looks for commands, queries and instructions that have timed out.',
+    'Interval between checks for commands, queries and instructions that have timed out.',
     {
       min: 1
     }
@@ -34,7 +39,7 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   int(
     '.command-cache-capacity',
     0,
-    'Commands that may be in progress on this node; 0: 25000 per GiB of memory, at least 25000.',
+    'Maximum number of commands in progress on this node. `0` means 25,000 per GiB of memory, and at least 25,000.',
     {
       min: 0
     }
@@ -42,7 +47,7 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   int(
     '.query-cache-capacity',
     0,
-    'Queries that may be in progress on this node; 0: 25000 per GiB of memory, at least 25000.',
+    'Maximum number of queries in progress on this node. `0` means 25,000 per GiB of memory, and at least 25,000.',
     {
       min: 0
     }
@@ -50,12 +55,12 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   int(
     '.messages.context-buffer-limit',
     -1,
-    'Commands that may be in progress in one context, and as many queries; negative: no limit.'
+    'Maximum number of commands in progress in one context. The same limit applies separately to queries. A negative value means no limit.'
   ),
   int(
     '.command-queue-capacity-per-client',
     10_000,
-    'Commands that may wait for a client that has no permits left.',
+    'Maximum number of commands queued for a client that has run out of permits.',
     {
       min: 1
     }
@@ -63,7 +68,7 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   int(
     '.query-queue-capacity-per-client',
     10_000,
-    'Queries that may wait for a client that has no permits left.',
+    'Maximum number of queries queued for a client that has run out of permits.',
     {
       min: 1
     }
@@ -72,31 +77,35 @@ export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
     '.query-handler-selector',
     ['metrics', 'round-robin'],
     'metrics',
-    'How an instance of an application is chosen for a query: the fastest (metrics), or in turn (round-robin).'
+    'How to choose among the instances of an application that can handle a query: the fastest one (`metrics`) or each in rotation (`round-robin`).'
   ),
   int(
     '.metrics-query-handler-selector.min-requests',
     20,
-    'Queries that every instance must have had before the fastest is chosen.',
+    'Number of queries that every instance must have received before the `metrics` selector starts to prefer the fastest.',
     { min: 0 }
   ),
   duration(
     '.processor-info-timeout',
     30_000,
-    'Time after which the status of an event processor is dropped when its client has not sent a newer one.'
+    'Time after which the status of an event processor expires if its client has not sent an update.'
   )
 ])
 
 export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
-  duration('.keep-alive-time', '2500ms', 'How often the server pings a connection; 0: never.'),
+  duration(
+    '.keep-alive-time',
+    '2500ms',
+    'Interval between keep-alive pings on a connection. `0` disables them.'
+  ),
   duration(
     '.keep-alive-timeout',
     '5000ms',
-    'Time after which a connection is closed when a ping gets no answer.',
+    'A connection is closed if a ping is not acknowledged within this time.',
     { min: 1 }
   ),
-  duration('.min-keep-alive-time', '1000ms', 'Shortest time between pings that a client may choose.', {
-    accepted: 'Clients may ping as often as they like.'
+  duration('.min-keep-alive-time', '1000ms', 'Minimum interval that clients must leave between pings.', {
+    accepted: 'Myelin does not limit how often clients ping.'
   }),
   onUnlessFalse(
     '.heartbeat.enabled',
@@ -106,7 +115,7 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
   duration(
     '.client-heartbeat-timeout',
     5000,
-    'Time without a heartbeat after which a client that has sent heartbeats is disconnected.',
+    'A client that has been sending heartbeats is disconnected after this long without one.',
     {
       min: 1
     }
@@ -114,69 +123,79 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
   duration(
     '.client-heartbeat-check-initial-delay',
     10_000,
-    'Delay after the start before the server first looks for clients whose heartbeats have stopped.'
+    'Delay after startup before the first check for missed client heartbeats.'
   ),
-  duration(
-    '.client-heartbeat-check-rate',
-    1000,
-    'How often the server looks for clients whose heartbeats have stopped.',
-    { min: 1 }
-  ),
-  duration('.client-heartbeat-frequency', 500, 'How often heartbeats are sent.', { min: 1 }),
+  duration('.client-heartbeat-check-rate', 1000, 'Interval between checks for missed client heartbeats.', {
+    min: 1
+  }),
+  duration('.client-heartbeat-frequency', 500, 'Interval between heartbeats sent to clients.', { min: 1 }),
   duration(
     '.client-heartbeat-initial-delay',
     5000,
-    'Delay after the start before the server first sends heartbeats.'
+    'Delay after startup before the server starts sending heartbeats.'
   )
 ])
 
 export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axonserver', [
-  int('.executor-thread-count', 4, 'Threads for calls of clients.', THREADS),
-  int('.cluster-executor-thread-count', 4, 'Threads for calls of nodes.', THREADS),
-  int('.command-threads', 1, 'Threads that send commands to a client.', {
+  int('.executor-thread-count', 4, 'Number of threads that handle calls from clients.', THREADS),
+  int('.cluster-executor-thread-count', 4, 'Number of threads that handle calls from other nodes.', THREADS),
+  int('.command-threads', 1, 'Number of threads that send commands to a client.', {
     aliases: ['.command-thread'],
     ...THREADS
   }),
-  int('.query-threads', 1, 'Threads that send queries to a client.', {
+  int('.query-threads', 1, 'Number of threads that send queries to a client.', {
     aliases: ['.query-thread'],
     ...THREADS
   }),
-  int('.data-fetcher-threads', 24, 'Threads that read events.', THREADS),
-  int('.data-writer-threads', 8, 'Threads that write events.', THREADS),
-  int('.event-store-background-thread-count', 8, 'Threads for background work of the event store.', THREADS),
-  int('.event-store-processors-thread-count', 8, 'Threads that process events.', THREADS),
-  int('.grpc-buffered-messages', 500, 'Messages that a stream buffers.', {
-    accepted: 'The buffer of a stream is limited in bytes, see myelin.grpc.stream-buffer-bytes.'
+  int('.data-fetcher-threads', 24, 'Number of threads that read events.', THREADS),
+  int('.data-writer-threads', 8, 'Number of threads that write events.', THREADS),
+  int(
+    '.event-store-background-thread-count',
+    8,
+    'Number of threads for background work in the event store.',
+    THREADS
+  ),
+  int('.event-store-processors-thread-count', 8, 'Number of threads that process events.', THREADS),
+  int('.grpc-buffered-messages', 500, 'Number of messages that a gRPC stream buffers.', {
+    accepted: 'Stream buffers are limited by size in bytes; see myelin.grpc.stream-buffer-bytes.'
   }),
-  duration('.websocket-update.rate', 1000, 'How often the dashboard is told what changed.', { min: 1 }),
-  duration('.websocket-update.initial-delay', 10_000, 'Pause before the dashboard is first told.'),
+  duration('.websocket-update.rate', 1000, 'Interval between updates to the dashboard.', { min: 1 }),
+  duration(
+    '.websocket-update.initial-delay',
+    10_000,
+    'Delay after startup before the first update to the dashboard.'
+  ),
   duration(
     '.metrics-interval',
     '15m',
-    'Length of the time window from which percentiles and maxima are computed.',
+    'Length of the sliding window over which percentiles and maximums are computed.',
     {
       min: 1,
       max: 7 * 24 * 3_600_000
     }
   ),
-  int('.metrics-synchronization-rate', 0, 'Rate at which metrics are synchronised.', {
+  int('.metrics-synchronization-rate', 0, 'Rate at which metrics are synchronized.', {
     accepted: 'Metrics are computed when they are read.'
   }),
-  flag('.legacy-metrics-enabled', true, 'Publish metrics under their names before 2023.2 too.')
+  flag(
+    '.legacy-metrics-enabled',
+    true,
+    'Also publish metrics under the names that Axon Server used before 2023.2.'
+  )
 ])
 
-const ALWAYS = { accepted: 'gRPC metrics are part of all other metrics.' }
-const TRACING = { accepted: 'Traces are not exported to Jaeger.' }
-const PAGES = { accepted: 'There are no zPages.' }
+const ALWAYS = { accepted: 'gRPC metrics are always published with the other metrics.' }
+const TRACING = { accepted: 'Myelin does not export traces to Jaeger.' }
+const PAGES = { accepted: 'Myelin has no zPages.' }
 
 export const GRPC_METRICS_PROPERTIES = group('gRPC metrics', 'axoniq.axonserver.metrics.grpc', [
   flag('.enabled', false, 'Collect gRPC metrics.', ALWAYS),
-  flag('.prometheus-enabled', false, 'Offer gRPC metrics to Prometheus.', ALWAYS),
+  flag('.prometheus-enabled', false, 'Expose gRPC metrics to Prometheus.', ALWAYS),
   flag('.jaeger-enabled', false, 'Send traces to Jaeger.', TRACING),
-  text('.jaeger-endpoint', null, 'Address of Jaeger.', TRACING),
+  text('.jaeger-endpoint', null, 'URL of the Jaeger endpoint.', TRACING),
   text('.jaeger-service-name', null, 'Name of this service in Jaeger.', TRACING),
   flag('.z-paged-enabled', false, 'Serve zPages.', { aliases: ['.z-pages-enabled'], ...PAGES }),
-  int('.z-pages-port', 8888, 'Port of zPages.', PAGES)
+  int('.z-pages-port', 8888, 'Port for zPages.', PAGES)
 ])
 
 const ENDPOINT_ACCESS = ['none', 'read-only', 'unrestricted']
@@ -185,75 +204,97 @@ export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
   list(
     '.endpoints.web.exposure.include',
     'metrics,info,health,loggers,prometheus,env',
-    'Endpoints that /actuator offers; *: all.'
+    'Actuator endpoints to expose under `/actuator`, or `*` for all.'
   ),
-  list('.endpoints.web.exposure.exclude', null, 'Endpoints that /actuator does not offer.'),
-  flag('.endpoints.web.discovery.enabled', true, 'List the endpoints at /actuator.'),
+  list('.endpoints.web.exposure.exclude', null, 'Actuator endpoints not to expose.'),
+  flag('.endpoints.web.discovery.enabled', true, 'List the available endpoints at `/actuator`.'),
   flag(
     '.endpoints.enabled-by-default',
     true,
-    'Offer the exposed endpoints that have no switch of their own.'
+    'Enable exposed endpoints that have no `enabled` setting of their own.'
   ),
-  flag('.endpoint.<id>.enabled', null, 'Whether this endpoint is offered, if it is exposed.'),
+  flag('.endpoint.<id>.enabled', null, 'Enable this endpoint. It must also be exposed.'),
   choice(
     '.endpoints.access.default',
     ENDPOINT_ACCESS,
     null,
-    'Access to the endpoints that have no setting of their own.'
+    'Access level of endpoints that have no `access` setting of their own.'
   ),
   choice(
     '.endpoints.access.max-permitted',
     ENDPOINT_ACCESS,
     'unrestricted',
-    'Upper limit of the access to every endpoint.'
+    'Maximum access level of any endpoint.'
   ),
   choice(
     '.endpoint.<id>.access',
     ENDPOINT_ACCESS,
     null,
-    'Access to this endpoint. With read-only, loggers is not offered.'
+    'Access level of this endpoint. `read-only` disables the `loggers` endpoint entirely.'
   ),
   text(
     '.endpoints.web.base-path',
     '/actuator',
-    'Path of the actuator endpoints, such as health and metrics.'
+    'Base path of the actuator endpoints, such as health and metrics.'
   ),
   choice(
     '.endpoint.health.show-details',
     ['always', 'never', 'when-authorized'],
     'always',
-    'Whether /actuator/health shows its components.'
+    'When `/actuator/health` includes the details of its components.'
   ),
   int(
     '.endpoint.health.status.http-mapping.<status>',
     null,
-    'HTTP status of /actuator/health for DOWN, OUT_OF_SERVICE, WARN, UP or UNKNOWN.',
-    { defaultText: '503 for DOWN and OUT_OF_SERVICE, 200 for the others', min: 200, max: 599 }
+    'HTTP status that `/actuator/health` returns for `DOWN`, `OUT_OF_SERVICE`, `WARN`, `UP` or `UNKNOWN`.',
+    { defaultText: '503 for `DOWN` and `OUT_OF_SERVICE`, otherwise 200', min: 200, max: 599 }
   ),
-  flag('.endpoint.health.probes.enabled', null, 'Offer /actuator/health/liveness and /readiness.', {
-    defaultText: 'true in Kubernetes'
-  }),
-  flag('.health.livenessstate.enabled', true, 'Show livenessState among the components of health.'),
-  flag('.health.readinessstate.enabled', true, 'Show readinessState among the components of health.'),
-  dataSize('.health.diskspace.threshold', '256MB', 'Free disk space below which health is WARN.', { min: 0 }),
-  flag('.info.env.enabled', true, 'Show info.* on /actuator/info.'),
-  int('.server.port', null, 'Port for /actuator, if it is to differ from that of the HTTP server.', {
-    inherits: 'server.port',
-    min: 0,
-    max: 65535
-  }),
+  flag(
+    '.endpoint.health.probes.enabled',
+    null,
+    'Serve `/actuator/health/liveness` and `/actuator/health/readiness`.',
+    {
+      defaultText: '`true` when running in Kubernetes'
+    }
+  ),
+  flag('.health.livenessstate.enabled', true, 'Include `livenessState` in the health components.'),
+  flag('.health.readinessstate.enabled', true, 'Include `readinessState` in the health components.'),
+  dataSize(
+    '.health.diskspace.threshold',
+    '256MB',
+    'Free disk space below which the health status is `WARN`.',
+    { min: 0 }
+  ),
+  flag('.info.env.enabled', true, 'Include the `info.*` properties in `/actuator/info`.'),
+  int(
+    '.server.port',
+    null,
+    'Port for the actuator. Set it to serve the actuator separately from the rest of HTTP.',
+    {
+      inherits: 'server.port',
+      min: 0,
+      max: 65535
+    }
+  ),
   text(
     '.server.address',
     null,
-    'Address that the port of the actuator binds to. Needs management.server.port.',
+    'Address that the actuator port binds to. Requires `management.server.port`.',
     { inherits: 'server.address' }
   ),
-  flag('.security.enabled', false, 'Old switch for access control of the actuator; true stops the start.', {
-    accepted: 'Access control has its own properties.'
-  }),
-  text('info.app.name', null, 'Name of the product on /actuator/info.', {
+  flag(
+    '.security.enabled',
+    false,
+    'Legacy flag that requires a login for the actuator. The server refuses to start if it is `true`.',
+    {
+      accepted: 'Access control is configured under axoniq.axonserver.accesscontrol.'
+    }
+  ),
+  text('info.app.name', null, 'Product name shown in `/actuator/info`.', {
     inherits: 'spring.application.name'
   }),
-  text('info.app.description', 'AxonIQ', 'Description on /actuator/info.'),
-  text('info.app.version', null, 'Version on /actuator/info.', { defaultText: 'version of this release' })
+  text('info.app.description', 'AxonIQ', 'Description shown in `/actuator/info`.'),
+  text('info.app.version', null, 'Version shown in `/actuator/info`.', {
+    defaultText: 'the version of Myelin'
+  })
 ])

@@ -3,69 +3,86 @@ import { flag, group, int, onUnlessFalse, path, text } from '../property.js'
 const PORT = { min: 0, max: 65535 }
 
 export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
-  text('.name', null, 'Name of this node, unique in its cluster.', {
-    defaultText: 'internal-hostname where it is set, else the first label of the operating system host name'
+  text('.name', null, 'Name of this node. Must be unique within the cluster.', {
+    defaultText:
+      "`internal-hostname` if it is set, otherwise the operating system's host name up to the first dot"
   }),
   text(
     '.hostname',
     null,
-    'Host that clients are told to connect to. A value with dots is split into host and domain.',
+    'Host name advertised to clients. A value that contains dots is split into host name and domain.',
     {
-      defaultText: 'host name of the operating system'
+      defaultText: "the operating system's host name"
     }
   ),
-  text('.domain', null, 'Domain that is appended to the host name that clients are told.', {
-    defaultText:
-      'none; if hostname is not set either, clients are told the whole host name of the operating system'
+  text('.domain', null, 'Domain appended to the host name that is advertised to clients.', {
+    defaultText: "none, or the domain in the operating system's host name if `hostname` is also unset"
   }),
-  text('.internal-hostname', null, 'Host name under which the other nodes reach this node.', {
-    defaultText: 'value of axoniq.axonserver.hostname'
+  text('.internal-hostname', null, 'Host name that other nodes use to reach this node.', {
+    defaultText: 'the value of `axoniq.axonserver.hostname`'
   }),
-  text('.internal-domain', null, 'Domain of the internal host. Empty counts as unset.', {
-    defaultText: 'value of axoniq.axonserver.domain'
-  }),
-  int('.port', 8124, 'Port of the gRPC server for clients.', PORT),
-  int('.internal-port', 8224, 'Port for the other nodes.', PORT),
-  int('server.port', 8024, 'Port of the HTTP server: dashboard, REST, health.', PORT),
+  text(
+    '.internal-domain',
+    null,
+    'Domain appended to the internal host name. An empty value is treated as unset.',
+    {
+      defaultText: 'the value of `axoniq.axonserver.domain`'
+    }
+  ),
+  int('.port', 8124, 'gRPC port for clients.', PORT),
+  int('.internal-port', 8224, 'Port for communication between nodes.', PORT),
+  int('server.port', 8024, 'HTTP port for the dashboard, the REST API and the actuator.', PORT),
   text(
     '.tags.<key>',
     null,
-    'Labels of this node. A client is placed on the node that shares most labels with it.'
+    'Tags of this node. Clients are directed to the node that matches the most of their tags.'
   ),
-  onUnlessFalse('.devmode.enabled', false, 'Development mode: events can be deleted through REST.'),
-  flag('.standalone', false, 'An empty node starts a cluster of its own, with a context named default.'),
-  flag('.standalone-dcb', false, 'Like standalone, with a context that has dynamic consistency boundaries.'),
+  onUnlessFalse(
+    '.devmode.enabled',
+    false,
+    'Enable development mode, in which events can be purged through the REST API.'
+  ),
+  flag(
+    '.standalone',
+    false,
+    'If the node starts without data, bootstrap a single-node cluster with a context named `default`.'
+  ),
+  flag(
+    '.standalone-dcb',
+    false,
+    'Like `standalone`, but creates a DCB (Dynamic Consistency Boundary) context.'
+  ),
   flag(
     '.force-connection-to-primary-or-messaging-node',
     true,
-    'Send clients only to nodes that are PRIMARY or MESSAGING_ONLY in their context.'
+    'Direct clients only to nodes that have the `PRIMARY` or `MESSAGING_ONLY` role in their context.'
   ),
-  flag('.set-web-socket-allowed-origins', false, 'Restrict the origins of dashboard websockets.', {
-    accepted: 'The dashboard uses no websocket.'
+  flag('.set-web-socket-allowed-origins', false, 'Restrict the origins that may open dashboard WebSockets.', {
+    accepted: 'The dashboard does not use WebSockets.'
   }),
-  text('.web-socket-allowed-origins', '*', 'Origins that may open dashboard websockets.', {
-    accepted: 'The dashboard uses no websocket.'
+  text('.web-socket-allowed-origins', '*', 'Origins that may open dashboard WebSockets.', {
+    accepted: 'The dashboard does not use WebSockets.'
   }),
-  flag('.experimental.<feature>', null, 'Switches of experimental features.', {
-    accepted: 'No experimental feature of that name exists.'
+  flag('.experimental.<feature>', null, 'Enable an experimental feature.', {
+    accepted: 'Myelin has no experimental feature with that name.'
   }),
   flag(
     '.experimental.allow-empty-domain',
     false,
-    'An empty internal-domain means that the internal host has no domain, instead of counting as unset.'
+    'Treat an empty `internal-domain` as "no domain" rather than as unset.'
   ),
-  flag('.preview.persistent-streams', false, 'Preview switch of persistent streams.', {
-    accepted: 'No feature needs a preview switch.'
+  flag('.preview.persistent-streams', false, 'Enable the preview of persistent streams.', {
+    accepted: 'This feature needs no preview flag.'
   }),
-  flag('.preview.event-transformation', false, 'Preview switch of event transformations.', {
-    accepted: 'No feature needs a preview switch.'
+  flag('.preview.event-transformation', false, 'Enable the preview of event transformations.', {
+    accepted: 'This feature needs no preview flag.'
   }),
   path(
     '.recoveryfile',
     'recovery.json',
-    'When this file exists at start, node names and addresses are rewritten from it.'
+    'If this file exists at startup, the node names and addresses in the cluster metadata are updated from it.'
   ),
-  int('internal.server.port', 8080, 'HTTP port to report when server.port is unknown.', {
+  int('internal.server.port', 8080, 'HTTP port to report when `server.port` is unknown.', {
     accepted: 'server.port is always known.',
     ...PORT
   })

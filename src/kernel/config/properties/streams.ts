@@ -8,24 +8,24 @@ export const STREAM_PROPERTIES = [
     flag(
       '.buffer-progress',
       false,
-      'Stores acknowledgements less often. After a crash, more events are then delivered again.'
+      'Persist acknowledgements in batches. This reduces writes, but more events are redelivered after a crash.'
     ),
     duration(
       '.buffer-time-millis',
       1000,
-      'How long acknowledgements are collected with buffer-progress.',
+      'How long acknowledgements are buffered if `buffer-progress` is enabled.',
       WAIT
     ),
     int(
       '.thread-count',
       4,
-      'Most processes that evaluate the filters and payload paths of persistent streams.',
+      'Maximum number of processes that evaluate the filters and payload paths of persistent streams.',
       { min: 1 }
     ),
     duration(
       '.segment-close-seconds',
       10,
-      'How long a client may take to let go of a segment before the next one gets it.',
+      'How long a client has to release a segment before the segment is reassigned.',
       { ...WAIT, unit: 's' }
     )
   ]),
@@ -33,11 +33,11 @@ export const STREAM_PROPERTIES = [
     duration(
       '.lost-client-wait',
       1000,
-      'How long segments rest after the call of their client broke, and after a change of leader.',
+      "Delay before a segment is reassigned after its client's connection breaks or the leader changes.",
       WAIT
     ),
-    int('.streams-max', 1000, 'Most persistent streams of one context.', { min: 1 }),
-    int('.segments-max', 256, 'Most segments of one persistent stream.', { min: 1, max: 1024 }),
-    int('.clients-max', 1000, 'Most clients of one persistent stream.', { min: 1 })
+    int('.streams-max', 1000, 'Maximum number of persistent streams per context.', { min: 1 }),
+    int('.segments-max', 256, 'Maximum number of segments per persistent stream.', { min: 1, max: 1024 }),
+    int('.clients-max', 1000, 'Maximum number of clients per persistent stream.', { min: 1 })
   ])
 ]

@@ -5,7 +5,7 @@ const PREFIX = 'axoniq.axonserver'
 /** Properties of features that this version does not have yet. When you add a feature, remove its properties here. */
 const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] = [
   [
-    'This version does not use it.',
+    'Myelin does not use this setting.',
     [
       '.cluster.connection-check-delay',
       '.cluster.connection-check-interval',
@@ -15,13 +15,13 @@ const TO_COME: readonly (readonly [reason: string, names: readonly string[]])[] 
       '.context-validation.initial-delay'
     ]
   ],
-  ['No other page may show the dashboard in a frame.', ['.accesscontrol.same-origin']],
+  ['The dashboard can never be shown in a frame.', ['.accesscontrol.same-origin']],
   [
-    'The dashboard gets the newest state once a second.',
+    'The dashboard is updated once per second.',
     ['.websocket-update.rate', '.websocket-update.initial-delay']
   ],
   [
-    'This version does not accept uploaded plugins.',
+    'Myelin does not support uploading plugins.',
     [
       '.plugin-package-directory',
       'spring.servlet.multipart.max-file-size',

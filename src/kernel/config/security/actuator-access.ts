@@ -1,13 +1,13 @@
 import type { Settings } from '../../settings.js'
 
-/** Whether the actuator offers an endpoint, such as `env`: it must be exposed, and not switched off. */
+/** Returns whether an actuator endpoint, such as `env`, is both exposed and enabled. */
 export function offersEndpoint(settings: Settings, id: string): boolean {
   const names = (list: readonly string[]) => list.some(name => name === '*' || name.toLowerCase() === id)
   const isExposed =
     names(settings.list('management.endpoints.web.exposure.include')) &&
     !names(settings.list('management.endpoints.web.exposure.exclude'))
   const levels = [accessOf(settings, id), settings.string('management.endpoints.access.max-permitted')]
-  // Only `loggers` can change something, and it has no read-only form.
+  // `loggers` is the only endpoint that can modify anything, and it has no read-only mode.
   return isExposed && !levels.includes('none') && !(id === 'loggers' && levels.includes('read-only'))
 }
 

@@ -2,7 +2,7 @@ import type { Settings } from '../../settings.js'
 import { isLoopback } from './addresses.js'
 import { httpClientAuth, tlsDemand } from './tls-demand.js'
 
-/** A way around a protection that the configuration asks for. The texts have no full stop at their end. */
+/** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
 export interface Exposure {
   readonly title: string
   readonly meaning: string
@@ -10,8 +10,8 @@ export interface Exposure {
 }
 
 /**
- * Combinations in which every setting takes effect, and another port undoes the protection. A firewall may close that port, so they
- * do not stop the start: they are errors in `myelin config check`, and warnings in the log and in the status.
+ * Finds ports through which mutual TLS can be bypassed even though every setting takes effect. A firewall may block such a port, so
+ * exposures do not prevent startup. They are errors in `myelin config check`, and warnings in the log and in `myelin status`.
  */
 export function exposuresOf(settings: Settings): Exposure[] {
   const isMutual =
@@ -35,18 +35,18 @@ function openHttpPort(settings: Settings): Exposure[] {
     ...(isWaived ? ['server.ssl.client-auth=need'] : [])
   ]
   const waiver = hasAccessControl
-    ? '. If tokens and passwords are enough for HTTP, set server.ssl.client-auth=none'
+    ? '. If tokens and passwords are sufficient for HTTP, set server.ssl.client-auth=none'
     : ''
   return [
     {
-      title: 'The HTTP port is open to callers without a certificate, while gRPC requires one',
-      meaning: `${hasAccessControl ? 'Anyone with a token or password' : 'Anyone'} who reaches the HTTP port can read and append events there, bypassing mutual TLS`,
-      remedy: `Set ${steps.join(', and ')}, or bind HTTP to this machine with server.address=127.0.0.1${waiver}`
+      title: 'The HTTP port accepts clients without a certificate, although gRPC requires one',
+      meaning: `${hasAccessControl ? 'Anyone with a token or password' : 'Anyone'} who can reach the HTTP port can read and append events, bypassing mutual TLS`,
+      remedy: `Set ${steps.join(', and ')}, or restrict HTTP to this machine with server.address=127.0.0.1${waiver}`
     }
   ]
 }
 
-/** With access control, a caller needs the common token. If none is set, the node uses a random one. */
+/** Access control also protects the internal port: peers need the internal token, and a random one is used if none is set. */
 function openInternalPort(settings: Settings): Exposure[] {
   const isClosed =
     !hasPlugin(settings, 'peers') ||
@@ -56,11 +56,11 @@ function openInternalPort(settings: Settings): Exposure[] {
   if (isClosed) return []
   return [
     {
-      title: 'The internal port is open to callers without a certificate, while gRPC requires one',
+      title: 'The internal port accepts peers without a certificate, although gRPC requires one',
       meaning:
-        'Anyone who reaches the internal port can act as a node, and read and append events, bypassing mutual TLS',
+        'Anyone who can reach the internal port can impersonate a node and read and append events, bypassing mutual TLS',
       remedy:
-        'Set axoniq.axonserver.ssl.internal-client-auth=require, or switch on access control with an internal-token. A single node can bind the port to this machine with myelin.cluster.bind-address=127.0.0.1'
+        'Set axoniq.axonserver.ssl.internal-client-auth=require, or enable access control with an internal-token. On a single node, you can restrict the port to this machine with myelin.cluster.bind-address=127.0.0.1'
     }
   ]
 }

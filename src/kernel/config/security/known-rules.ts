@@ -3,13 +3,13 @@ import { ENABLE_ACCESS_CONTROL, missingEncryption, missingLogin } from './missin
 import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
 import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-demand.js'
 
-/** Properties that this server knows, and that have no effect, or none without another one. */
+/** Rules for known properties that have no effect, either at all or unless another property is set. */
 export const KNOWN_RULES: readonly Rule[] = [
   { keys: /^(axoniqaxonserversslenabled|serversslenabled)$/, judge: () => undefined },
   {
     keys: /^axoniqaxonserverssl/,
     judge: (setting, protection) => {
-      // HTTPS uses these too. A required certificate is meant for gRPC in any case.
+      // HTTPS shares these properties, but client-auth=require always refers to gRPC.
       const isShared =
         /ssl(trustmanagerfile|clientcertprincipal|clientauth)$/.test(setting.id) &&
         !/^require$/i.test(setting.value)
@@ -40,7 +40,7 @@ export const KNOWN_RULES: readonly Rule[] = [
     judge: ({ value }) =>
       value.includes('${')
         ? refuse(
-            'has a placeholder without a value, so files that may hold security settings would not be read. Set it, or give it a default'
+            'contains an unresolved placeholder, so files that may contain security settings would not be read. Define the variable, or give the placeholder a default'
           )
         : undefined
   },
@@ -50,7 +50,7 @@ export const KNOWN_RULES: readonly Rule[] = [
       isOff(value)
         ? undefined
         : refuse(
-            'asks for a login at the actuator, whose health, info and metrics are open. Restrict it with management.server.port and management.server.address, or with management.endpoints.web.exposure.include, and remove this property'
+            'requires a login for the actuator, but its health, info and metrics endpoints are public. Restrict access with management.server.port and management.server.address, or with management.endpoints.web.exposure.include, and remove this property'
           )
   },
   {
@@ -59,13 +59,13 @@ export const KNOWN_RULES: readonly Rule[] = [
       const hasOwnPort = settings.number('management.server.port') !== settings.number('server.port')
       if (hasOwnPort || isWildcard(value) || value === settings.string('server.address')) return undefined
       return refuse(
-        'has no effect while the actuator shares the HTTP port. Give it its own with management.server.port, or bind both with server.address'
+        'has no effect while the actuator shares the HTTP port. Give the actuator its own port with management.server.port, or bind both with server.address'
       )
     }
   }
 ]
 
-/** `isSwitchedOff`: the switch for TLS is set to false, and not merely forgotten. */
+/** Evaluates a TLS setting for a port without TLS. `isExplicitlyDisabled` means that TLS is set to false rather than left unset. */
 function withoutTls(
   { id, value }: Setting,
   isSwitchedOff: boolean,
@@ -75,28 +75,28 @@ function withoutTls(
   if (isOff(value) || (id.endsWith('protocol') && !excludesTls12(value))) return undefined
   if (id.endsWith('clientauth') && /^(require|need)$/i.test(value))
     return refuse(
-      `requires client certificates, but TLS is off on ${ports}, so everybody could connect. ${remedy}, or remove this property`
+      `requires client certificates, but TLS is disabled on ${ports}, so anyone could connect. ${remedy}, or remove this property`
     )
   const isRestriction = id.endsWith('ciphers') || (/protocols?$/.test(id) && excludesTls12(value))
   if (isRestriction && !isSwitchedOff)
     return refuse(
-      `restricts TLS, but TLS is off on ${ports}, so traffic would not be encrypted. ${remedy}, or remove this property`
+      `restricts TLS, but TLS is disabled on ${ports}, so traffic would not be encrypted. ${remedy}, or remove this property`
     )
-  return warn(`has no effect, because TLS is off on ${ports}. ${remedy}, or remove this property`)
+  return warn(`has no effect because TLS is disabled on ${ports}. ${remedy}, or remove this property`)
 }
 
 function judgeToken({ value }: Setting, { hasAccessControl }: Protection): Outcome | undefined {
   if (!hasAccessControl)
     return warn(
-      `has no effect, because access control is off: everybody may do everything. ${ENABLE_ACCESS_CONTROL}, or remove this property`
+      `has no effect because access control is disabled, so anyone has full access. ${ENABLE_ACCESS_CONTROL}, or remove this property`
     )
   if (/^\$\{[^}]+\}$/.test(value))
     return refuse(
-      'is a placeholder without a value, so the name of the placeholder would be the token. Set the variable that it names'
+      'is an unresolved placeholder, so the placeholder text itself would become the token. Define the variable that it refers to'
     )
   if (/^(\{cipher\}|ENC\(.*\)$)/.test(value))
     return refuse(
-      'is encrypted, and this server cannot decrypt it, so the encrypted text would be the token. Give the token itself, for example in an environment variable'
+      'is encrypted, and Myelin cannot decrypt it, so the ciphertext would become the token. Supply the plain token, for example in an environment variable'
     )
   return undefined
 }

@@ -12,14 +12,14 @@ import { tlsDemand } from './tls-demand.js'
 import { UNKNOWN_RULES } from './unknown-rules.js'
 
 export interface SecurityReview {
-  /** Each of them stops the start. */
+  /** Errors that prevent startup. */
   readonly refusals: readonly string[]
   readonly warnings: readonly string[]
-  /** See `exposuresOf`. */
+  /** Ports that bypass mutual TLS; see `findExposures`. */
   readonly exposures: readonly string[]
 }
 
-/** A typing error in one of these leaves the node open. */
+/** Properties in which a typo would leave the node unprotected. */
 const SWITCHES: readonly PropertyName[] = [
   'axoniq.axonserver.accesscontrol.enabled',
   'axoniq.axonserver.ssl.enabled',
@@ -33,12 +33,12 @@ const SWITCHES: readonly PropertyName[] = [
   'spring.config.import'
 ]
 
-/** A shorter key, such as `sql.enabled`, resembles a switch by chance. */
+/** A shorter key, such as `sql.enabled`, may resemble one of these properties by coincidence. */
 const SHORT_KEY_LENGTH = 12
 
 /**
- * Security settings fail closed: if ignoring a setting would leave the node more open than was asked, it is refused. A setting that
- * asks for nothing stricter than what the node does anyway gets at most a warning.
+ * Makes security settings fail closed: a setting is rejected if ignoring it would leave the node less secure than requested. A setting that
+ * requests nothing stricter than the node's actual behavior causes at most a warning.
  */
 export function reviewSecurity(
   settings: Settings,
@@ -67,14 +67,14 @@ export function reviewSecurity(
       match.name,
       where,
       refuse(
-        'is empty, which would switch off what another source switches on. Give it a value, or remove it'
+        'is empty, which would disable a protection that another source enables. Give it a value, or remove it'
       )
     )
   for (const [id, entries] of unknownEntries(sources)) {
     const { key, where } = entries[0]!
     const setting = { id, key, value: entries.map(resolved.textOf).join(',') }
     const outcome = judgeTypo(setting, resolved) ?? judge(UNKNOWN_RULES, setting, protection)
-    // `unknownKeys` has warned about this server's own namespaces.
+    // `findUnknownKeys` already warns about keys in Myelin's own namespaces.
     if (outcome?.action === 'refuse' || !/^(axoniq|myelin)/.test(id)) report(key, where, outcome)
   }
   const exposures = exposuresOf(settings).map(
@@ -87,25 +87,25 @@ function judge(rules: readonly Rule[], setting: Setting, protection: Protection)
   return rules.find(({ keys }) => keys.test(setting.id))?.judge(setting, protection)
 }
 
-/** Finds a switch that is misspelt or has a wrong prefix. */
+/** Detects a security property that is misspelled or has the wrong prefix. */
 function judgeTypo(setting: Setting, { set }: ResolvedValues): Outcome | undefined {
   const meant = isOff(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
   if (meant === undefined) return undefined
   if (!isOff(String(set.get(meant)?.value ?? '')))
-    return warn(`has no effect, and ${meant} is set. Remove it`)
+    return warn(`has no effect, and ${meant} is already set. Remove it`)
   return refuse(
-    `is not a property that this server knows, so it would protect nothing. Write ${meant}, or remove it`
+    `is not a known property, so it would provide no protection. Change it to ${meant}, or remove it`
   )
 }
 
 function switchMeantBy({ id, key }: Setting): string | undefined {
   if (/accesscontrolenabled?$/.test(id)) return SWITCHES[0]
-  // Clients, which may share the file, have `axon.axonserver.ssl-enabled`, but nothing below `ssl.`.
+  // Clients that share the file use `axon.axonserver.ssl-enabled`, but nothing under `ssl.`.
   const name = key.replace(/^axon\.axonserver\.(?=ssl\.)/i, 'axoniq.axonserver.')
   return nearestName(name, SWITCHES, id.length < SHORT_KEY_LENGTH ? 0 : 2)
 }
 
-/** Switches that one source turns on, and a stronger one resets with an empty value, such as a variable that a template left blank. */
+/** Yields protections that one source enables and a higher-priority source blanks out, such as an unfilled template variable. */
 function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): Generator<MatchedEntry> {
   const entries = sources.flatMap(({ matched }) => matched)
   for (const name of SWITCHES.filter(name => !set.has(name))) {
@@ -114,7 +114,7 @@ function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): 
   }
 }
 
-/** By id: the entry of the strongest source that sets the key, or that source's items if it is a list. */
+/** Returns the unknown keys by id, each with the entry (or the list items) from the highest-priority source that sets it. */
 function unknownEntries(sources: readonly Source[]): Map<string, RawEntry[]> {
   const strongest = new Map<string, RawEntry[]>()
   for (const { unknown, foreign = [] } of sources) {

@@ -1,16 +1,16 @@
 import type { Settings } from '../../settings.js'
 
-/** A key that is set, with the value that counts. */
+/** A configured key and its effective value. */
 export interface Setting {
-  /** The key in lower case, without separators and list index, so that all spellings are equal: `serversslclientauth`. */
+  /** The key in lowercase, without separators or list index, so that all spellings match: `serversslclientauth`. */
   readonly id: string
-  /** The key as it is written. */
+  /** The key as written. */
   readonly key: string
-  /** Placeholders are replaced, and the items of a list joined with commas. May be secret: no message shows it. */
+  /** The value, with placeholders expanded and list items joined by commas. It may be secret, so never include it in a message. */
   readonly value: string
 }
 
-/** What the node does with the settings that take effect. */
+/** The protections that are actually in effect. */
 export interface Protection {
   readonly settings: Settings
   readonly hasGrpcTls: boolean
@@ -18,24 +18,27 @@ export interface Protection {
   readonly hasAccessControl: boolean
 }
 
-/** What follows from ignoring a setting. `text` continues a sentence that begins with the key, and says what to do. */
+/** The consequence of ignoring a setting. `text` completes a message that starts with the key, and includes the remedy. */
 export interface Outcome {
   readonly action: 'refuse' | 'warn'
   readonly text: string
 }
 
-/** The first rule whose `keys` match the `id` of a setting decides. Undefined: the setting takes effect, or asks for nothing stricter. */
+/**
+ * A security rule. The first rule whose `keys` match a setting's `id` applies. `evaluate` returns undefined if the setting takes effect or
+ * requests nothing stricter than what is in effect.
+ */
 export interface Rule {
   readonly keys: RegExp
   judge(setting: Setting, protection: Protection): Outcome | undefined
 }
 
-/** Ignoring the setting would leave the node more open than was asked. */
+/** Returns an outcome that prevents startup, for a setting that cannot be ignored safely. */
 export function refuse(text: string): Outcome {
   return { action: 'refuse', text }
 }
 
-/** The setting has no effect, and the node is as closed as was asked. */
+/** Returns a warning, for a setting that has no effect but is safe to ignore. */
 export function warn(text: string): Outcome {
   return { action: 'warn', text }
 }

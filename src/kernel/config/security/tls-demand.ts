@@ -1,10 +1,10 @@
 import type { Settings } from '../../settings.js'
 import type { PropertyName } from '../property-table.js'
 
-/** The ports for clients, for other nodes, for HTTP, and for the actuator if it has an HTTP port of its own. */
+/** A port that can use TLS: the client port, the internal port, the HTTP port, or the actuator's separate HTTP port. */
 export type TlsPort = 'grpc' | 'internal' | 'http' | 'actuator'
 
-/** The property that asks for TLS on a port; undefined: none does. */
+/** Returns the name of the property that enables TLS on a port, or undefined if TLS is disabled there. */
 export function tlsDemand(settings: Settings, port: TlsPort): string | undefined {
   const isOn = (name: PropertyName) => settings.isSet(name) && settings.boolean(name)
   if (port === 'grpc' || port === 'internal')
@@ -16,7 +16,7 @@ export function tlsDemand(settings: Settings, port: TlsPort): string | undefined
 
 const CLIENT_AUTH = { none: 'none', want: 'optional', need: 'require' } as const
 
-/** Whether HTTPS asks clients for a certificate, and the property that says so. */
+/** Returns the client certificate mode of HTTPS, and the property that determines it. */
 export function httpClientAuth(settings: Settings): {
   readonly mode: 'none' | 'optional' | 'require'
   readonly property: PropertyName
@@ -27,7 +27,7 @@ export function httpClientAuth(settings: Settings): {
   return { mode: settings.string(property) as 'none' | 'optional' | 'require', property }
 }
 
-/** Whether a list of TLS versions leaves out TLS 1.2, the oldest that this server speaks. */
+/** Returns whether a list of TLS versions excludes TLS 1.2, the oldest version that Myelin supports. */
 export function excludesTls12(value: string): boolean {
   return value !== '' && !value.split(',').some(name => /^(TLS|all|TLSv1\.2)$/i.test(name.trim()))
 }

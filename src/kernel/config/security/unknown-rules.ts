@@ -5,9 +5,9 @@ import { missingEncryption, missingLogin } from './missing-features.js'
 import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
 import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-demand.js'
 
-/** The prefixes of this server's own properties, and of the gRPC servers of Spring. */
+/** The prefixes of Myelin's own properties and of Spring's gRPC servers. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
-/** Tokens, keys, certificates and their details ask for nothing by themselves. */
+/** Tokens, keys, certificates and their attributes do not enable any protection by themselves. */
 const CREDENTIAL =
   /(token|password|secret|key|cert|certificate|chain|store|file|path|dir|alias|type|provider)$/
 const CREDENTIAL_FILES = [
@@ -16,23 +16,20 @@ const CREDENTIAL_FILES = [
   'sslinternalcertchainfile',
   'sslinternalprivatekeyfile'
 ]
-/** Files that say which certificates to refuse. */
+/** Files that determine which certificates are rejected. */
 const TRUST = /crl|ocsp|revo[ck]|(trust\w*|ca|cacert|cacertificate)(file|path|cert|certificate)$|truststore$/
-/** Begins a word of a key: `accesslog` and `processlimit` hold `ssl` too. */
+/** Matches only at the start of a word, because `accesslog` and `processlimit` also contain `ssl`. */
 const SECURITY_WORD =
   /\.(m?tls|ssl|https|cipher|access\.?control|acl\b|o?auth(?!or\b)|security|ldap|oidc|saml|sso\b|(ip\.?)?(allow|white|deny)\.?list|allowed\.?(ip|host|network))/
-/** A switch that protects when it is off. */
+/** Matches flags that are secure when disabled. */
 const PERMISSION = /allow|permit|insecure|skip|disable|anonymous|plaintext/
 const OBSOLETE_ALGORITHM = /^(SSLv\w+|D?TLSv1(\.[01])?|RC4|3?DES\w*|MD[25]\w*|anon|NULL)$/i
 
-const UNUSED = warn('is not supported, and has no effect. Remove it')
+const UNUSED = warn('is not supported and has no effect. Remove it')
 
-/**
- * Keys that are no property of this server. Namespaces that are about security end with a rule for all their other keys, so that a
- * key which nobody has thought of is refused too.
- */
+/** Rules for unknown keys. Each security-related namespace ends with a catch-all rule, so that unanticipated keys are also rejected. */
 export const UNKNOWN_RULES: readonly Rule[] = [
-  // Further configuration
+  // Additional configuration sources
   { keys: /^springconfig(onnotfound|uselegacyprocessing)$|^springprofilesvalidate$/, judge: () => undefined },
   {
     keys: /^spring(config|profiles)|^springcloud(config|vault|consulconfig|kubernetes(config|secrets))(uri|host|enabled)$/,
@@ -40,7 +37,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
       isOff(value)
         ? undefined
         : refuse(
-            'decides which configuration counts, and is not supported, so security settings could be missed. Use spring.config.import or spring.profiles.active'
+            'selects configuration sources in a way that is not supported, so security settings could be missed. Use spring.config.import or spring.profiles.active'
           )
   },
   {
@@ -48,7 +45,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
     judge: ({ value }) =>
       value === ''
         ? refuse(
-            'looks like YAML, and the settings below it have no effect. Write whole property names, or move them to axonserver.yml'
+            'looks like YAML, so the settings nested under it have no effect. Use full property names, or move them to axonserver.yml'
           )
         : undefined
   },
@@ -59,7 +56,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
     judge: (_, { hasHttps, settings }) =>
       !hasHttps && settings.isSet('server.ssl.enabled')
         ? UNUSED
-        : refuse(`names an SSL bundle, which is not supported. ${ENABLE_HTTPS}, and remove this property`)
+        : refuse(`refers to an SSL bundle, which is not supported. ${ENABLE_HTTPS}, and remove this property`)
   },
   { keys: /^springsslbundle/, judge: () => UNUSED },
   {
@@ -67,20 +64,20 @@ export const UNKNOWN_RULES: readonly Rule[] = [
     judge: ({ value }, { hasHttps, settings }) =>
       value !== '' && hasHttps && httpClientAuth(settings).mode !== 'none'
         ? refuse(
-            'is not supported, so certificates of other authorities would be accepted. Export its authorities as PEM, name that file in server.ssl.trust-certificate, and remove this property'
+            'is not supported, so certificates from other CAs would be accepted. Export its CA certificates as PEM, set server.ssl.trust-certificate to that file, and remove this property'
           )
         : UNUSED
   },
   { keys: /^management(server)?ssl/, judge: judgeActuatorTls },
   { keys: /^serverssl/, judge: judgeUnknownProtection },
 
-  // TLS of the Java runtime
+  // TLS settings of the JVM
   {
     keys: /^javaxnetssltruststore$/,
     judge: (_, { hasGrpcTls, settings }) =>
       hasGrpcTls && !settings.isSet('axoniq.axonserver.ssl.internal-trust-manager-file')
         ? refuse(
-            'is not supported, so nodes would trust all public authorities. Name your authorities (PEM) in axoniq.axonserver.ssl.internal-trust-manager-file'
+            'is not supported, so nodes would trust all public CAs. Set axoniq.axonserver.ssl.internal-trust-manager-file to a PEM file with your CA certificates'
           )
         : undefined
   },
@@ -93,7 +90,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
       return isMet || !(hasGrpcTls || hasHttps)
         ? undefined
         : refuse(
-            'restricts TLS in Java, and has no effect here. Use enabled-protocols and ciphers below axoniq.axonserver.ssl and server.ssl, and remove this property'
+            'restricts TLS in the JVM and has no effect in Myelin. Use enabled-protocols and ciphers under axoniq.axonserver.ssl and server.ssl, and remove this property'
           )
     }
   },
@@ -142,7 +139,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
     judge: ({ value }, { hasAccessControl }) =>
       hasAccessControl && !/^(-|$)/.test(value)
         ? refuse(
-            'is not supported, so logins would last longer than was asked. Limit them with server.servlet.session.timeout, and remove this property'
+            'is not supported, so sessions would last longer than requested. Limit them with server.servlet.session.timeout, and remove this property'
           )
         : undefined
   },
@@ -152,11 +149,11 @@ export const UNKNOWN_RULES: readonly Rule[] = [
       value === '.*' || settings.string('server.forward-headers-strategy') === 'none'
         ? undefined
         : refuse(
-            'is not supported: X-Forwarded headers are trusted from every private address. Let only your proxy reach the HTTP port and remove this property, or set server.forward-headers-strategy=none'
+            'is not supported: X-Forwarded headers are trusted from every private address. Make sure that only your proxy can reach the HTTP port and remove this property, or set server.forward-headers-strategy=none'
           )
   },
 
-  // What this server's own namespaces do not have
+  // Unknown keys in Myelin's own namespaces
   {
     keys: new RegExp(`^${OWN}\\w*encrypt`),
     judge: missingEncryption
@@ -169,7 +166,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
       isWildcard(value) || /advertis|public|external|mail/.test(id)
         ? undefined
         : refuse(
-            'is not a property that this server knows, so the port would listen on all addresses. Use myelin.grpc.bind-address, myelin.cluster.bind-address, server.address or management.server.address'
+            'is not a known property, so the port would listen on all interfaces. Use myelin.grpc.bind-address, myelin.cluster.bind-address, server.address or management.server.address'
           )
   },
   {
@@ -196,24 +193,22 @@ function judgeUnknownProtection(
     : isOff(value) || (/protocols?$/.test(id) && !excludesTls12(value))
   if (asksForNothing) return undefined
   return refuse(
-    'looks like a security setting, and this server does not know it, so it would protect nothing. Correct it (see docs/security.md), or remove it'
+    'looks like a security setting but is not a known property, so it would provide no protection. Fix it (see docs/security.md), or remove it'
   )
 }
 
-/** The port of the actuator has the TLS settings of the HTTP port, and never asks for a certificate. */
+/** The actuator's port shares the TLS settings of the HTTP port, but never requests a client certificate. */
 function judgeActuatorTls(setting: Setting, protection: Protection): Outcome | undefined {
   const { id, value } = setting
   if (isOff(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
   if (/ssl(enabled|keystore|certificate)$/.test(id))
     return protection.hasHttps
       ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove it')
-      : refuse(
-          `asks for TLS on the port of the actuator, which has it only together with the HTTP port. ${ENABLE_HTTPS}`
-        )
+      : refuse(`enables TLS on the actuator port, which uses TLS only if the HTTP port does. ${ENABLE_HTTPS}`)
   const outcome = judgeUnknownProtection(setting, protection)
   if (outcome?.action !== 'refuse') return outcome
   return refuse(
-    'is not supported: the port of the actuator follows server.ssl, and never asks for a certificate. Set it there, or restrict the port with management.server.address, and remove this property'
+    'is not supported: the actuator port uses the server.ssl settings and never requests a client certificate. Set it under server.ssl, or restrict the port with management.server.address, and remove this property'
   )
 }
 
@@ -223,5 +218,5 @@ function whileOffered(
   remedy = `Add ${endpoint} to management.endpoints.web.exposure.exclude`
 ): Outcome | undefined {
   if (!offersEndpoint(settings, endpoint)) return undefined
-  return refuse(`is not supported, so the endpoint ${endpoint} would show more than was asked. ${remedy}`)
+  return refuse(`is not supported, so the ${endpoint} endpoint would expose more than intended. ${remedy}`)
 }

@@ -1,13 +1,13 @@
 import type { RawEntry } from './source.js'
 
 export interface Arguments {
-  /** `--name=value` */
+  /** Arguments of the form `--name=value`. */
   readonly options: readonly RawEntry[]
-  /** `-Dname=value` */
+  /** Java-style system properties of the form `-Dname=value`. */
   readonly system: readonly RawEntry[]
 }
 
-/** Reads the properties on a command line and ignores everything else. */
+/** Extracts the properties from command-line arguments, ignoring all other arguments. */
 export function parseArguments(argv: readonly string[]): Arguments {
   const options: RawEntry[] = []
   for (const argument of argv) {
@@ -17,7 +17,7 @@ export function parseArguments(argv: readonly string[]): Arguments {
   return { options, system: parseSystemProperties(argv, 'argument') }
 }
 
-/** The `-D` options in the environment variables that Java uses. */
+/** Extracts the `-D` options from `JAVA_OPTS` and the JVM's other option variables. */
 export function parseJavaOptions(env: NodeJS.ProcessEnv): RawEntry[] {
   return ['JAVA_OPTS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].flatMap(name =>
     parseSystemProperties(splitWords(env[name] ?? ''), name)
@@ -33,7 +33,7 @@ function parseSystemProperties(words: readonly string[], origin: string): RawEnt
   return entries
 }
 
-/** Splits at blanks, except inside quotes. */
+/** Splits on whitespace, except inside quotes. */
 function splitWords(text: string): string[] {
   const words: string[] = []
   for (const [word] of text.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g)) words.push(word.replace(/["']/g, ''))

@@ -2,15 +2,16 @@ import { ConfigurationError } from '../configuration-error.js'
 import { normaliseKey } from '../key.js'
 import type { RawEntry } from './source.js'
 
-/** A file, or a part of one, which may count only with certain profiles. */
+/** One document in a configuration file. It may apply only to certain profiles. */
 export interface FileDocument {
   readonly entries: readonly RawEntry[]
-  /** `spring.config.activate.on-profile`: the document counts when one of these profiles is active, or one with `!` is not active. */
+  /** From `spring.config.activate.on-profile`: the document applies if any listed profile is active, or any `!profile` is inactive. */
   readonly profiles: readonly string[] | undefined
 }
 
 const ON_PROFILE = /^spring\.(config\.activate\.onprofile|profiles)(\[\d+\])?$/
 
+/** Creates a document from its entries, separating out the profile condition. Throws for profile expressions such as `a & b`. */
 export function documentOf(entries: readonly RawEntry[]): FileDocument {
   const conditions = entries.filter(({ key }) => ON_PROFILE.test(normaliseKey(key)))
   const [condition] = conditions
@@ -18,7 +19,7 @@ export function documentOf(entries: readonly RawEntry[]): FileDocument {
   const expression = names?.find(name => /[&|()]/.test(name))
   if (expression !== undefined)
     throw new ConfigurationError([
-      `${condition!.where}: "${expression.trim()}" is no profile. Write names separated by commas; ! before a name means that the profile is not active.`
+      `${condition!.where}: "${expression.trim()}" is not a valid profile name. Use comma-separated names, and prefix a name with ! to match when that profile is inactive.`
     ])
   return {
     entries: entries.filter(entry => !conditions.includes(entry)),

@@ -3,7 +3,7 @@ import type { PropertyIndex } from '../property-index.js'
 import { matchEntries, type RawEntry, type Source } from './source.js'
 import { flattenTree } from './tree.js'
 
-/** Variables that look like a property and have another meaning. */
+/** Variables that look like properties but have a different purpose. */
 const OTHER_MEANING = new Set([
   'AXONIQ_LICENSE',
   'SPRING_APPLICATION_JSON',
@@ -14,7 +14,7 @@ const OTHER_MEANING = new Set([
   'MYELIN_CACERT'
 ])
 
-/** Unknown variables in these namespaces may be meant for this server, or for another program. */
+/** Unknown variables in these namespaces may be intended either for Myelin or for another program. */
 const SHARED_NAMESPACES = /^(axonserver|spring|management|server|security|grpc[._]server)[._-]/i
 
 export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): Source {
@@ -32,8 +32,8 @@ export function readEnvironment(env: NodeJS.ProcessEnv, index: PropertyIndex): S
 }
 
 /**
- * Kubernetes sets environment variables for the services of a namespace in every container. A service named `myelin` gives
- * MYELIN_PORT=tcp://... and a dozen more, a service named `server` gives SERVER_PORT.
+ * Detects the variables that Kubernetes injects for every service in a namespace. A service named `myelin` produces MYELIN_PORT=tcp://...
+ * and a dozen more, and one named `server` produces SERVER_PORT.
  */
 function isServiceLink(name: string, value: string): boolean {
   return (
@@ -43,16 +43,16 @@ function isServiceLink(name: string, value: string): boolean {
   )
 }
 
-/** SPRING_APPLICATION_JSON, or the property of that name. */
+/** Parses the value of SPRING_APPLICATION_JSON or `spring.application.json` into flat entries. */
 export function parseJson(json: string, where: string): RawEntry[] {
   let tree: unknown
   try {
     tree = JSON.parse(json)
   } catch {
-    throw new ConfigurationError([`${where}: expected an object in JSON, such as {"server":{"port":8024}}.`])
+    throw new ConfigurationError([`${where}: expected a JSON object, such as {"server":{"port":8024}}.`])
   }
   if (typeof tree !== 'object' || tree === null || Array.isArray(tree)) {
-    throw new ConfigurationError([`${where}: expected an object in JSON, such as {"server":{"port":8024}}.`])
+    throw new ConfigurationError([`${where}: expected a JSON object, such as {"server":{"port":8024}}.`])
   }
   return flattenTree(tree, () => where)
 }

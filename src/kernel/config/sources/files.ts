@@ -7,20 +7,20 @@ import { parseProperties } from './properties-file.js'
 import { matchFileEntries, type Source } from './source.js'
 import { parseYaml } from './yaml-file.js'
 
-/** Of the files in one directory, a later one overrides an earlier one. */
+/** Within one directory, later extensions take precedence. */
 const EXTENSIONS = ['.yaml', '.yml', '.properties']
 const FILE_BYTES_MAX = 4 * 1024 * 1024
 
 export interface FileReader {
-  /** The files without a profile. */
+  /** Reads the files that have no profile suffix. */
   base(): FileSource[]
-  /** Their variants for one profile. */
+  /** Reads the profile-specific variants of those files. */
   forProfile(profile: string): FileSource[]
 }
 
 /** A file, or one of the documents in it. */
 export interface FileSource extends Source {
-  /** Absolute. */
+  /** The absolute path of the file. */
   readonly path: string
   readonly profiles: readonly string[] | undefined
 }
@@ -63,30 +63,30 @@ function labelOf(file: string, cwd: string): string {
   return path.startsWith('..') ? file : path
 }
 
-/** Follows symbolic links, as mounted configuration needs. Undefined: there is no such file. */
+/** Reads a file, or returns undefined if it does not exist. Follows symbolic links, which mounted configuration relies on. */
 function readText(file: string, label: string): string | undefined {
   try {
     const stat = statSync(file, { throwIfNoEntry: false })
     if (stat === undefined) return undefined
-    if (!stat.isFile()) throw new ConfigurationError([`${label}: expected a file; this is something else.`])
+    if (!stat.isFile()) throw new ConfigurationError([`${label}: not a regular file.`])
     if (stat.size > FILE_BYTES_MAX)
-      throw new ConfigurationError([`${label}: larger than ${FILE_BYTES_MAX} bytes.`])
+      throw new ConfigurationError([`${label}: the file is larger than ${FILE_BYTES_MAX} bytes.`])
     return decode(readFileSync(file))
   } catch (error) {
     if (error instanceof ConfigurationError) throw error
     const code = (error as NodeJS.ErrnoException).code
     throw new ConfigurationError([
-      `${label}: this file cannot be read (${code}). Check its owner and its mode.`
+      `${label}: cannot read the file (${code}). Check its owner and permissions.`
     ])
   }
 }
 
-/** Files are UTF-8; older ones are Latin-1, as Java's property files used to be. */
+/** Decodes as UTF-8, falling back to Latin-1, the traditional encoding of Java properties files. */
 function decode(bytes: Buffer): string {
   try {
     return new TextDecoder('utf-8', { fatal: true }).decode(bytes)
   } catch {
-    // Some editors put the UTF-8 byte order mark in front of Latin-1 files too.
+    // Some editors add a UTF-8 byte order mark even to Latin-1 files.
     return bytes.toString('latin1').replace(/^\u00ef\u00bb\u00bf/, '')
   }
 }

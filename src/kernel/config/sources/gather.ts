@@ -8,16 +8,16 @@ import { findLocations } from './locations.js'
 import { activeProfiles } from './profiles.js'
 import { matchFileEntries, type RawEntry, type Source } from './source.js'
 
-/** What the configuration is read from. */
+/** The inputs from which the configuration is read. */
 export interface Surroundings {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
-  /** Read this file instead of those in the usual places. */
+  /** A file to read instead of searching the default locations. */
   readonly file?: string
 }
 
-/** All sources, the weakest first. */
+/** Reads all configuration sources, in order of increasing precedence. */
 export function gatherSources(surroundings: Surroundings, index: PropertyIndex): Source[] {
   const { cwd, env, file } = surroundings
   const given = givenSources(surroundings, index)
@@ -28,7 +28,7 @@ export function gatherSources(surroundings: Surroundings, index: PropertyIndex):
     location: setting(given.all, LOCATION),
     additional: setting(given.all, ADDITIONAL_LOCATION)
   })
-  // As in Axon Server, only the command line can change the name of the files.
+  // As in Axon Server, the base name of the files can be changed only on the command line.
   const [baseName = 'axonserver'] = setting([given.options], NAME)
   const search = { locations, baseName, given: given.all, index, env, cwd }
   const profiles = activeProfiles([...readDocuments(search, undefined), ...given.all], index, env)
@@ -45,12 +45,12 @@ export function gatherSources(surroundings: Surroundings, index: PropertyIndex):
 const LOCATION = 'spring.config.location'
 const ADDITIONAL_LOCATION = 'spring.config.additional-location'
 const NAME = 'spring.config.name'
-const UNREAD = 'Files that may hold security settings would not be read.'
+const UNREAD = 'Files that may contain security settings would not be read.'
 
 function* misplacedLocations(files: readonly Source[]): Generator<string> {
   for (const { match, value, where } of files.flatMap(({ matched }) => matched)) {
     if (value.length > 0 && (match.name === LOCATION || match.name === ADDITIONAL_LOCATION))
-      yield `${match.name} (${where}) has no effect inside a file. ${UNREAD} Use spring.config.import here.`
+      yield `${match.name} (${where}) has no effect inside a file. ${UNREAD} Use spring.config.import instead.`
   }
 }
 
@@ -62,7 +62,7 @@ function* unusedNames(
   const hasFiles = (name: string) => fileReader(directories, name, cwd, index).base().length > 0
   if (!listSetting(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
   const { where } = mergeSources(sources).get(NAME)!
-  yield `${NAME} (${where}) has an effect only on the command line, and with one name. ${UNREAD} Write --${NAME}=<name>, or remove it.`
+  yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove it.`
 }
 
 function* lateProfiles(
@@ -72,10 +72,10 @@ function* lateProfiles(
   env: NodeJS.ProcessEnv
 ): Generator<string> {
   for (const late of activeProfiles(sources, index, env).filter(profile => !profiles.includes(profile)))
-    yield `The profile ${late} is activated by a file or document that itself depends on a profile, which has no effect. ${UNREAD} Name it in spring.profiles.group.<profile> of the main file.`
+    yield `The profile ${late} is activated from a profile-specific file or document, which has no effect. ${UNREAD} Add it to spring.profiles.group.<profile> in the main file.`
 }
 
-/** The sources that are not files: environment, system properties, JSON, arguments. */
+/** The sources other than files: environment variables, system properties, inline JSON and arguments. */
 interface GivenSources {
   readonly all: readonly Source[]
   readonly options: Source

@@ -8,9 +8,9 @@ import type { Source } from './source.js'
 
 export interface FileSearch {
   readonly locations: readonly Location[]
-  /** Name of the files in a directory, without extension. */
+  /** The name of the files to read from a directory, without extension. */
   readonly baseName: string
-  /** The sources that are not files. */
+  /** The sources other than files. */
   readonly given: readonly Source[]
   readonly index: PropertyIndex
   readonly env: NodeJS.ProcessEnv
@@ -20,8 +20,8 @@ export interface FileSearch {
 const IMPORT = 'spring.config.import'
 
 /**
- * The documents that count, the weakest first, each followed by what it imports. A place is imported only once, so cycles end.
- * `profiles` undefined: they are not known yet, and only documents that depend on none are read.
+ * Reads the active documents in order of increasing precedence, each followed by its imports. Each location is imported only once, which
+ * breaks cycles. If `profiles` is undefined (not yet known), reads only documents without a profile condition.
  */
 export function readDocuments(search: FileSearch, profiles: readonly string[] | undefined): FileSource[] {
   const { baseName, given, index, env, cwd } = search

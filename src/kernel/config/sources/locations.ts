@@ -2,31 +2,31 @@ import { readdirSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, extname, join, resolve } from 'node:path'
 import { ConfigurationError } from '../configuration-error.js'
 
-/** Where configuration files may lie: directories, or single files. Later ones win. */
+/** A configuration file, or a directory to search for such files. Later locations take precedence. */
 export interface Location {
   readonly kind: 'directory' | 'file'
   readonly path: string
-  /** The extension that decides how a file is parsed, if its own does not: `.yaml` from `secrets[.yaml]`. */
+  /** An extension that overrides the file's own when choosing the parser, such as `.yaml` from `secrets[.yaml]`. */
   readonly format?: string
 }
 
-/** `optional:file:secrets[.yaml]`. A scheme has two letters or more, because one letter is a drive of Windows. */
+/** Matches `optional:file:secrets[.yaml]`. A scheme has at least two letters, to distinguish it from a Windows drive letter. */
 const PLACE = /^(?:optional:)?(?:([a-z][a-z0-9-]+):(?:\/\/)?)?(.*?)(?:\[(\.\w+)\])?$/s
-/** Places in Axon Server's own archive, which hold only its defaults. */
+/** Classpath locations inside Axon Server's JAR, which contain only its defaults. */
 const PACKAGED_DEFAULTS = /^\/?(config\/)?((axonserver|application)\.(properties|ya?ml))?$/
 
 export interface LocationOptions {
   readonly cwd: string
-  /** The file that `myelin config check` is asked to read, instead of all others. */
+  /** The file passed to `myelin config check`, which replaces all other locations. */
   readonly file?: string | undefined
-  /** `spring.config.location`: instead of the usual places. */
+  /** `spring.config.location`, which replaces the default locations. */
   readonly location: readonly string[]
-  /** `spring.config.additional-location`: after them. */
+  /** `spring.config.additional-location`, which is read last. */
   readonly additional: readonly string[]
 }
 
 export function findLocations({ cwd, file, location, additional }: LocationOptions): Location[] {
-  if (file !== undefined) return readPath(resolve(cwd, file), file, `There is no file ${file}.`)
+  if (file !== undefined) return readPath(resolve(cwd, file), file, `The file ${file} does not exist.`)
   const usual = location.length > 0 ? location : ['optional:./', 'optional:./config/', 'optional:./config/*/']
   return [
     ...locationsOf(usual, 'spring.config.location', cwd),
@@ -35,8 +35,11 @@ export function findLocations({ cwd, file, location, additional }: LocationOptio
 }
 
 /**
- * The places that a property names, in Spring's notation. Throws for a place that is missing and not `optional:`, and for one that this
- * server cannot read: it may hold security settings. `origin`: the property, for messages. `base`: where a path without `file:` starts.
+ * Resolves locations in Spring's notation. Throws if a location is missing and not `optional:`, or if it is unreadable or unsupported,
+ * because it may contain security settings.
+ *
+ * @param origin The property that lists the locations, for error messages.
+ * @param base The directory against which paths without `file:` are resolved.
  */
 export function locationsOf(values: readonly string[], origin: string, cwd: string, base = cwd): Location[] {
   return values
@@ -47,15 +50,15 @@ export function locationsOf(values: readonly string[], origin: string, cwd: stri
       const [, scheme, place = '', hint] = PLACE.exec(written)!
       if (place.includes('${'))
         throw new ConfigurationError([
-          `${origin} has a placeholder without a value. Set it, or give it a default.`
+          `${origin} contains an unresolved placeholder. Define the variable, or give the placeholder a default.`
         ])
       if (scheme === 'classpath' && (isOptional || PACKAGED_DEFAULTS.test(place))) return []
       if (scheme === 'configtree' && isOptional && !isDirectory(resolve(cwd, place))) return []
       if (scheme !== undefined && scheme !== 'file')
         throw new ConfigurationError([
-          `${origin} names a location of the kind ${scheme}:, which this server cannot read, and which may hold security settings. Put its properties into a file or into environment variables, and remove the location.`
+          `${origin} refers to a ${scheme}: location, which Myelin cannot read and which may contain security settings. Move its properties to a file or to environment variables, and remove the location.`
         ])
-      const missing = `${origin} names ${written}, which does not exist. Write optional:${written} if that is intended.`
+      const missing = `${origin} refers to ${written}, which does not exist. Use optional:${written} if that is intended.`
       const path = resolve(scheme === undefined ? base : cwd, place)
       return readPath(path, written, isOptional ? undefined : missing).map(found => ({
         ...found,
@@ -64,13 +67,13 @@ export function locationsOf(values: readonly string[], origin: string, cwd: stri
     })
 }
 
-/** The variant of a file for a profile: `x.properties`, `x-prod.properties`. */
+/** Returns the profile-specific variant of a file: `x.properties` becomes `x-prod.properties`. */
 export function profileVariant(file: string, profile: string): string {
   const extension = extname(file)
   return join(dirname(file), `${basename(file, extension)}-${profile}${extension}`)
 }
 
-/** `missing`: the error if nothing is there; undefined: that is no error. */
+/** Expands wildcards in a path. If the path does not exist, throws with the message `missing`, unless that is undefined. */
 function readPath(path: string, written: string, missing: string | undefined): Location[] {
   if (basename(path) === '*') return subdirectories(dirname(path))
   if (basename(dirname(path)) === '*')
@@ -88,12 +91,12 @@ function statOf(path: string, written: string): Stats | undefined {
     return statSync(path, { throwIfNoEntry: false })
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
-    throw new ConfigurationError([`${written}: this path cannot be read (${code}). Check who may read it.`])
+    throw new ConfigurationError([`${written}: cannot access the path (${code}). Check its permissions.`])
   }
 }
 
 /**
- * In alphabetical order. Leaves out directories that begin with a dot, which Kubernetes keeps beside mounted files, and lost+found,
+ * Lists subdirectories in alphabetical order. Skips hidden directories, which Kubernetes creates next to mounted files, and lost+found,
  * which only root can read.
  */
 function subdirectories(parent: string): Location[] {
@@ -114,7 +117,7 @@ function namesIn(directory: string): string[] {
   }
 }
 
-/** False for a broken or circular link. Throws if this user may not look into the directory, or cannot tell whether it is one. */
+/** Returns false for a broken or circular symbolic link. Throws if the current user cannot access the path. */
 function isDirectory(path: string): boolean {
   try {
     return statSync(path).isDirectory() && statSync(`${path}/.`).isDirectory()
@@ -126,6 +129,6 @@ function isDirectory(path: string): boolean {
 
 function unreadable(directory: string, error: unknown): ConfigurationError {
   return new ConfigurationError([
-    `${directory}: this directory cannot be read (${(error as NodeJS.ErrnoException).code}), and may hold security settings. Let this user read it, move it away, or name the places to read in spring.config.location.`
+    `${directory}: cannot read the directory (${(error as NodeJS.ErrnoException).code}), which may contain security settings. Make it readable for this user, move it elsewhere, or list the locations to read in spring.config.location.`
   ])
 }

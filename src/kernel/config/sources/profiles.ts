@@ -6,7 +6,10 @@ import type { Source } from './source.js'
 const INCLUDE = 'spring.profiles.include'
 const GROUP = 'spring.profiles.group.<profile>'
 
-/** The active profiles, the weakest first: the included ones, then the active or else the default ones, each followed by its group. */
+/**
+ * Returns the active profiles in order of increasing precedence: the included profiles, then the active ones, or the default ones if there
+ * are neither. Each profile is followed by the members of its group.
+ */
 export function activeProfiles(
   sources: readonly Source[],
   index: PropertyIndex,
@@ -23,7 +26,7 @@ export function activeProfiles(
     )
     for (const member of itemsOf(group?.value ?? [])) activate(member)
   }
-  // Unlike other properties, the includes of all sources add up.
+  // Unlike other properties, includes accumulate across sources.
   const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
   const named = [
     ...included.flatMap(entry => listSetting(sources, INCLUDE, index, env, entry)),
@@ -34,7 +37,7 @@ export function activeProfiles(
   return [...profiles]
 }
 
-/** Whether a document with this `spring.config.activate.on-profile` counts. While `profiles` are unknown, only one without does. */
+/** Returns whether a document with this profile condition applies. Until `profiles` is known, only unconditional documents do. */
 export function isActive(
   condition: readonly string[] | undefined,
   profiles: readonly string[] | undefined

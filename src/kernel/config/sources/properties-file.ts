@@ -2,7 +2,7 @@ import { type Comment, type Pair, parseLines } from 'dot-properties'
 import { documentOf, type FileDocument } from './document.js'
 import type { RawEntry } from './source.js'
 
-/** A line `#---` or `!---` begins a new document, which can have profiles of its own. */
+/** Parses a Java properties file. A `#---` or `!---` line starts a new document, which can have its own profile condition. */
 export function parseProperties(text: string, label: string): FileDocument[] {
   const source = text.replace(/\r\n?/g, '\n')
   let entries: RawEntry[] = []

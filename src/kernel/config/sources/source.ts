@@ -3,16 +3,17 @@ import type { Match, PropertyIndex } from '../property-index.js'
 /** A key and its value as written in the source. */
 export interface RawEntry {
   readonly key: string
-  /** Undefined: a flag without a value. An array: the items of a list. */
+  /** A string, an array for a list, or undefined for a flag without a value. */
   readonly value: string | readonly string[] | undefined
-  /** `axonserver.properties:12`, `environment variable X`, `argument --x`. */
+  /** Where the entry was set, such as `axonserver.properties:12`, `environment variable X` or `argument --x`. */
   readonly where: string
 }
 
+/** The entries of one configuration source, matched against the property table. */
 export interface Source {
   readonly entries: readonly RawEntry[]
   readonly unknown: readonly RawEntry[]
-  /** Unknown environment variables that matter only if they ask for a protection. */
+  /** Unknown environment variables that may belong to other programs. They matter only if they look like security settings. */
   readonly foreign?: readonly RawEntry[]
   readonly matched: readonly MatchedEntry[]
   readonly problems: readonly string[]
@@ -27,7 +28,7 @@ export interface MatchedEntry {
 
 type Finder = (key: string) => Match | undefined
 
-/** Finds the property of each entry of one source. If a source sets a property twice, the last entry counts. */
+/** Matches the entries of one source to properties. If the source sets a property twice, the last entry wins. */
 export function matchEntries(entries: readonly RawEntry[], find: Finder): Source {
   const matched = new Map<string, MatchedEntry>()
   const lists = new Map<
@@ -78,5 +79,5 @@ function addEntry(
   if (value !== undefined) matched.set(match.id, { match, value, where })
   else if (match.property.type === 'boolean' || match.property.type === 'switch') {
     matched.set(match.id, { match, value: 'true', where })
-  } else problems.push(`${match.name} (${where}): a value is missing; write --${match.name}=<value>.`)
+  } else problems.push(`${match.name} (${where}): missing value; use --${match.name}=<value>.`)
 }

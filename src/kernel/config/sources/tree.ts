@@ -5,7 +5,7 @@ const ENTRIES_MAX = 10_000
 
 type Where = (path: readonly (string | number)[]) => string
 
-/** Turns a tree from YAML or JSON into flat entries: nested keys are joined with dots, lists of texts stay lists. */
+/** Flattens a YAML or JSON tree into entries. Nested keys are joined with dots, and lists of scalars remain lists. */
 export function flattenTree(tree: unknown, where: Where): RawEntry[] {
   const entries: RawEntry[] = []
   const add = (key: string, value: string | readonly string[], path: readonly (string | number)[]) => {

@@ -4,7 +4,7 @@ import { ConfigurationError } from '../configuration-error.js'
 import { documentOf, type FileDocument } from './document.js'
 import { flattenTree } from './tree.js'
 
-/** Loaded at first use: loading the library takes longer than reading all other sources, and most installations have no YAML file. */
+/** Loads the YAML library lazily: it takes longer than reading all other sources, and most installations have no YAML file. */
 function loadYaml(): typeof import('yaml') {
   return createRequire(import.meta.url)('yaml')
 }
@@ -12,7 +12,7 @@ function loadYaml(): typeof import('yaml') {
 export function parseYaml(text: string, label: string): FileDocument[] {
   const yaml = loadYaml()
   const lines = new yaml.LineCounter()
-  // The failsafe schema keeps every scalar as text: a token such as 123e4 must not become a number.
+  // The failsafe schema keeps every scalar a string, so that a token such as 123e4 does not become a number.
   const documents = yaml.parseAllDocuments(text, {
     schema: 'failsafe',
     merge: true,
@@ -26,14 +26,12 @@ function readDocument(document: Document, lines: LineCounter, label: string): Fi
   const error = document.errors[0]
   if (error !== undefined) {
     const { line, col } = lines.linePos(error.pos[0])
-    // The message of the library may quote the file, which may hold secrets.
-    throw new ConfigurationError([`${label}:${line}: this is not valid YAML, column ${col} (${error.code}).`])
+    // Omit the library's message, because it may quote secrets from the file.
+    throw new ConfigurationError([`${label}:${line}: invalid YAML at column ${col} (${error.code}).`])
   }
   const tree = toTree(document, label)
   if (tree !== null && (typeof tree !== 'object' || Array.isArray(tree))) {
-    throw new ConfigurationError([
-      `${label}: expected keys and values as YAML writes them, such as "server.port: 8024".`
-    ])
+    throw new ConfigurationError([`${label}: expected a YAML mapping, such as "server.port: 8024".`])
   }
   const entries = flattenTree(tree, path => `${label}:${lineOf(document, lines, path)}`)
   return documentOf(entries)
@@ -44,12 +42,12 @@ function toTree(document: Document, label: string): unknown {
     return document.toJS()
   } catch {
     throw new ConfigurationError([
-      `${label}: an alias (*name) of this YAML has no anchor, or there are too many.`
+      `${label}: a YAML alias (*name) has no anchor, or there are too many aliases.`
     ])
   }
 }
 
-/** The line of the key. For a key that came from an alias, the line of the nearest node above it. */
+/** Returns the line number of a key. For a key that comes from an alias, returns the line of its nearest ancestor. */
 function lineOf(document: Document, lines: LineCounter, path: readonly (string | number)[]): number {
   const { isMap, isScalar } = loadYaml()
   let node: unknown = document.contents
