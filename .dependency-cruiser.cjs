@@ -1,8 +1,8 @@
-// The arrows of the house: plugins -> cluster -> access, eventstore, messaging, consensus -> peers -> storage, wire
-// -> kernel; the consensus core imports nothing. A breach fails the build.
+// Allowed dependencies between layers: plugins -> cluster -> access, eventstore, messaging, consensus -> peers -> storage, wire
+// -> kernel. The consensus core imports nothing. A violation fails the build.
 const area = name => `^src/${name}/`
-const mayNot = (from, to, comment) => ({
-  name: `${from}-not-${to.join('-')}`,
+const forbid = (from, to, comment) => ({
+  name: `${from}-no-import-of-${to.join('-')}`,
   comment,
   severity: 'error',
   from: { path: area(from) },
@@ -10,7 +10,7 @@ const mayNot = (from, to, comment) => ({
 })
 const upper = ['cluster', 'cli', 'access']
 const middle = ['eventstore', 'messaging', 'consensus']
-// The folders of src/cluster, lowest first. The files beside them assemble these, and are above all of them.
+// The layers of src/cluster, lowest first. The top-level files of src/cluster assemble them and may import any of them.
 const clusterLayers = [
   'metadata',
   'rpc',
@@ -25,7 +25,7 @@ const clusterLayers = [
 module.exports = {
   forbidden: [
     {
-      // A step of the state machine may name the type of the state that it works on; loading order knows no types.
+      // Type-only imports do not affect load order. They let a state machine step refer to the type of the state it operates on.
       name: 'no-cycles',
       severity: 'error',
       from: {},
@@ -33,26 +33,38 @@ module.exports = {
     },
     {
       name: 'api-imports-no-other-area',
-      comment: 'the dashboard page compiles the shared schemas without the types of Node',
+      comment: 'the dashboard page compiles the shared schemas without Node.js type definitions',
       severity: 'error',
       from: { path: area('api') },
       to: { pathNot: [area('api'), 'node_modules/@sinclair/typebox/'] }
     },
-    mayNot('kernel', [...upper, ...middle, 'peers', 'storage', 'wire'], 'the kernel stands alone'),
-    mayNot('wire', [...upper, ...middle, 'peers', 'storage'], 'the wire knows only the kernel'),
-    mayNot('storage', [...upper, ...middle, 'peers', 'wire'], 'storage knows only the kernel'),
-    mayNot('peers', [...upper, ...middle], 'the link between nodes does not know what is said over it'),
-    mayNot('eventstore', [...upper, 'messaging'], 'the event store knows neither routing nor the cluster'),
+    forbid(
+      'kernel',
+      [...upper, ...middle, 'peers', 'storage', 'wire'],
+      'the kernel depends on no other area'
+    ),
+    forbid('wire', [...upper, ...middle, 'peers', 'storage'], 'the wire layer depends only on the kernel'),
+    forbid('storage', [...upper, ...middle, 'peers', 'wire'], 'storage depends only on the kernel'),
+    forbid(
+      'peers',
+      [...upper, ...middle],
+      'the peer transport is independent of the messages that it carries'
+    ),
+    forbid(
+      'eventstore',
+      [...upper, 'messaging'],
+      'the event store is independent of message routing and the cluster'
+    ),
     {
-      name: 'eventstore-only-types-of-consensus',
+      name: 'eventstore-imports-only-consensus-types',
       comment:
-        'the event store implements the port StateMachine, and reaches the log only through its own port Sequencer',
+        'the event store implements StateMachine, and accesses the Raft log only through its own Sequencer interface',
       severity: 'error',
       from: { path: area('eventstore') },
       to: { path: area('consensus'), dependencyTypesNot: ['type-only'] }
     },
     {
-      name: 'eventstore-core-not-features',
+      name: 'eventstore-core-imports-no-features',
       comment:
         'the core receives the list of features from assemble.ts, and imports none of them, not even a type',
       severity: 'error',
@@ -60,15 +72,16 @@ module.exports = {
       to: { path: '^src/eventstore/', pathNot: '^src/eventstore/core/' }
     },
     {
-      name: 'eventstore-features-not-each-other',
+      name: 'eventstore-features-are-independent',
       comment: 'a feature declares what it needs from another in an interface, and assemble.ts wires the two',
       severity: 'error',
       from: { path: '^src/eventstore/features/([^/]+)/' },
       to: { path: '^src/eventstore/', pathNot: '^src/eventstore/(core|features/$1)/' }
     },
     {
-      name: 'eventstore-features-not-the-whole',
-      comment: 'a feature picks what it needs from StateCore and StoreCore, and takes no whole context',
+      name: 'eventstore-features-use-narrow-interfaces',
+      comment:
+        'a feature picks what it needs from StateCore and StoreCore, rather than depending on the whole context',
       severity: 'error',
       from: { path: '^src/eventstore/features/' },
       to: {
@@ -76,40 +89,45 @@ module.exports = {
       }
     },
     {
-      name: 'eventstore-without-cycles',
-      comment: 'of two files of the event store, at most one imports the other, even as a type',
+      name: 'no-cycles-in-eventstore',
+      comment: 'the event store must have no import cycles, even through types',
       severity: 'error',
       from: { path: '^(src|plugins)/eventstore/' },
       to: { circular: true }
     },
-    mayNot('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'routing keeps nothing'),
-    mayNot('consensus', [...upper, 'eventstore', 'messaging'], 'consensus moves bytes'),
-    mayNot(
+    forbid('messaging', [...upper, 'eventstore', 'consensus', 'storage'], 'message routing persists nothing'),
+    forbid(
+      'consensus',
+      [...upper, 'eventstore', 'messaging'],
+      'consensus treats log entries as opaque bytes'
+    ),
+    forbid(
       'access',
       ['cluster', 'cli', ...middle, 'peers', 'storage'],
-      'who may do what is decided without disks and sockets'
+      'authorization decisions involve no disk or network I/O'
     ),
-    mayNot(
+    forbid(
       'search',
       [...upper, ...middle, 'peers', 'storage'],
-      'the query language is given events, and reads none'
+      'the query language evaluates the events it is given and never reads the store'
     ),
-    mayNot('cluster', ['cli'], 'the cluster does not know its command line'),
+    forbid('cluster', ['cli'], 'the cluster is independent of the command line'),
     {
-      name: 'src-not-plugins',
+      name: 'src-imports-no-plugins',
       severity: 'error',
       from: { path: '^src/', pathNot: '^src/main\\.ts$' },
       to: { path: '^plugins/' }
     },
     {
-      name: 'plugins-not-each-other',
-      comment: 'plugins meet through services and extension points, so that each can be replaced or left out',
+      name: 'plugins-are-independent',
+      comment:
+        'plugins interact only through services and extension points, so that each can be replaced or left out',
       severity: 'error',
       from: { path: '^plugins/([^/]+)/' },
       to: { path: '^plugins/', pathNot: '^plugins/$1/' }
     },
     {
-      name: 'core-imports-nothing',
+      name: 'consensus-core-imports-nothing',
       severity: 'error',
       from: { path: '^src/consensus/core/' },
       to: { pathNot: '^src/consensus/core/' }
@@ -126,7 +144,7 @@ module.exports = {
       to: { path: '^src/consensus/driver/(consensus|shared|group/group|group/components)\\.ts$' }
     },
     {
-      name: 'driver-without-cycles',
+      name: 'no-cycles-in-driver',
       comment: 'driver components must not depend on each other in a cycle, even through types',
       severity: 'error',
       from: { path: '^src/consensus/driver/' },
@@ -134,7 +152,7 @@ module.exports = {
     },
     ...clusterLayers.map((layer, i) => ({
       name: `cluster-${layer}-imports-only-lower-layers`,
-      comment: 'the folders of the cluster have no cycles, even through types',
+      comment: 'the layers of the cluster must have no cycles, even through types',
       severity: 'error',
       from: { path: `^src/cluster/${layer}/` },
       to: { path: '^src/cluster/', pathNot: `^src/cluster/(${clusterLayers.slice(0, i + 1).join('|')})/` }
@@ -147,7 +165,7 @@ module.exports = {
       to: { path: 'node_modules/fastify/' }
     },
     {
-      name: 'libraries-at-the-edge',
+      name: 'io-libraries-only-in-plugins',
       severity: 'error',
       from: { path: '^src/' },
       to: {
@@ -155,9 +173,9 @@ module.exports = {
       }
     },
     {
-      name: 'areas-through-their-index',
+      name: 'import-areas-through-their-index',
       severity: 'error',
-      // The page compiles state.ts without the types of Node, which an index would need.
+      // The dashboard page compiles state.ts without Node's type definitions, which the index files need.
       from: { path: '^(src|plugins)/([^/]+)/', pathNot: '^plugins/dashboard/state\\.ts$' },
       to: {
         path: '^src/([^/]+)/.+',

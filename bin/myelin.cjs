@@ -3,8 +3,8 @@
 const { existsSync } = require('node:fs')
 const { join } = require('node:path')
 
-// Files, name resolution and scrypt share this pool. libuv reads the variable at the first use of the pool, which an ES module
-// is too late for: loading it is that first use.
+// File I/O, DNS lookups and scrypt share libuv's thread pool, which reads this variable on first use. It must be set here, in
+// CommonJS, because loading an ES module already uses the pool.
 process.env.UV_THREADPOOL_SIZE ??= '16'
 
 const root = join(__dirname, '..')

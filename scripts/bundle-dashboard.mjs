@@ -1,10 +1,10 @@
-// Makes the files that browsers load from the sources in plugins/dashboard/page. `bundle.mjs` calls it.
+// Builds the dashboard's browser assets from plugins/dashboard/page. Called by `bundle.mjs`.
 import { join } from 'node:path'
 import { build } from 'esbuild'
 
 const PAGE = 'plugins/dashboard/page'
 
-/** Resolves with esbuild's `metafile`, which names the libraries in the files. */
+/** Bundles the dashboard. Resolves with esbuild's `metafile`, which lists the bundled libraries. */
 export async function bundleDashboard(root, target) {
   const { metafile } = await build({
     absWorkingDir: root,

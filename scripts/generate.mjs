@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-// Writes the generated files of the repository. With --check it only compares them. Reads the compiled code in dist/
-// (or in the directory MYELIN_DIST). Each scripts/generators/*.mjs exports outputs(), which returns paths and contents.
+// Writes the repository's generated files, or with --check verifies that they are up to date. Reads the compiled code from dist/ (or from
+// MYELIN_DIST). Each scripts/generators/*.mjs exports outputs(), which returns paths and contents.
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -37,7 +37,7 @@ async function readIfPresent(path) {
 }
 
 function report(files) {
-  for (const { path } of files) console.error(`${path} differs from what would be generated; run npm run fix`)
+  for (const { path } of files) console.error(`${path} is out of date; run npm run fix`)
   process.exitCode = files.length > 0 ? 1 : 0
 }
 

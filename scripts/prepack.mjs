@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Builds the server and its type declarations before `npm pack` and `npm publish`. In a fresh clone it installs the build tools first.
+// Builds the server and its type declarations before `npm pack` and `npm publish`. In a fresh clone, installs the build tools first.
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,10 +12,10 @@ run('tsc -b')
 run('node scripts/remove-stale.mjs')
 run('node scripts/bundle.mjs')
 
-/** Prints to standard error, because scripts read the name of the package from standard output. */
+/** Runs a command with its output on standard error, because scripts read the package's file name from standard output. */
 function run(command) {
   const { status } = spawnSync(command, { cwd: root, shell: true, stdio: ['ignore', 2, 2] })
   if (status === 0) return
-  console.error(`No package was made, because "${command}" failed.`)
+  console.error(`Cannot create the package: "${command}" failed.`)
   process.exit(1)
 }

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// Removes compiled files in dist/ whose sources were deleted: otherwise deleted tests would still run.
+// Removes compiled files in dist/ whose sources have been deleted, so that deleted tests do not keep running.
 import { existsSync, readdirSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -7,9 +7,9 @@ import { fileURLToPath } from 'node:url'
 const root = fileURLToPath(new URL('../', import.meta.url))
 const compiled = /(\.d)?\.(js|ts)(\.map)?$/
 
-// The bundle and the engines are not compiled file by file, so they have no source of the same name.
-const entries = ['src', 'plugins', 'test', 'bench'].flatMap(folder =>
-  readdirSync(join(root, 'dist', folder), { recursive: true, withFileTypes: true })
+// Skip the bundle and the engines, whose files have no corresponding source files.
+const entries = ['src', 'plugins', 'test', 'bench'].flatMap(directory =>
+  readdirSync(join(root, 'dist', directory), { recursive: true, withFileTypes: true })
 )
 
 for (const entry of entries) {

@@ -1,13 +1,13 @@
 #!/usr/bin/env node
-// Starts a cluster of three nodes on this machine, with the commands that operators use. The data is in ./cluster, or in FOLDER with
-// `three-nodes.mjs FOLDER`. After a restart, the nodes find each other again. Ctrl-C stops all three.
+// `three-nodes.mjs [DIRECTORY]` starts a local three-node cluster, using the same commands as an operator would. Data is stored in
+// DIRECTORY (default: ./cluster), and the cluster survives a restart. Ctrl-C stops all three nodes.
 import { spawn } from 'node:child_process'
 import { mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const myelin = fileURLToPath(new URL('../bin/myelin.cjs', import.meta.url))
-const folder = resolve(process.argv[2] ?? 'cluster')
+const directory = resolve(process.argv[2] ?? 'cluster')
 const nodes = [1, 2, 3].map(i => ({
   name: `node-${i}`,
   http: 8023 + i,
@@ -21,22 +21,22 @@ let isFormed = false
 const processes = nodes.map(start)
 process.on('SIGINT', () => stop())
 process.on('SIGTERM', () => stop())
-await Promise.all(nodes.map(answers))
+await Promise.all(nodes.map(waitUntilUp))
 if (stopping) await new Promise(() => {})
 const [first, ...others] = nodes
 await run('init-cluster', '-S', urlOf(first))
 for (const node of others)
   await run('register-node', '-S', urlOf(node), '-h', 'localhost', '-p', String(first.internal))
-await settled(first)
+await waitUntilSettled(first)
 await run('contexts', '-S', urlOf(first))
 isFormed = true
 console.log(`
-The cluster is ready: ${urlOf(first)} shows it.
+The cluster is ready. Dashboard: ${urlOf(first)}
 Applications connect to ${nodes.map(({ grpc }) => `localhost:${grpc}`).join(',')}
-Data and logs: ${folder}. Ctrl-C stops the nodes; the same command starts them again.`)
+Data and logs: ${directory}. Ctrl-C stops the nodes; run the same command to restart them.`)
 
 function start({ name, http, grpc, internal }) {
-  const cwd = join(folder, name)
+  const cwd = join(directory, name)
   mkdirSync(cwd, { recursive: true })
   const log = openSync(join(cwd, 'myelin.log'), 'a')
   const properties = {
@@ -51,40 +51,40 @@ function start({ name, http, grpc, internal }) {
   const child = spawn(process.execPath, [myelin, 'start'], {
     cwd,
     stdio: ['ignore', log, log],
-    // Ctrl-C then reaches only this script, which stops the nodes one after the other.
+    // Detach so that Ctrl-C reaches only this script, which then stops the nodes one at a time.
     detached: true
   })
   child.once('exit', (code, signal) => {
     if (stopping) return
     if (isFormed) {
       console.error(
-        `${name} has ended (${signal ?? `exit code ${code}`}). Start it again with: cd ${cwd} && ${myelin} start`
+        `${name} exited (${signal ?? `exit code ${code}`}). Restart it with: cd ${cwd} && ${myelin} start`
       )
       return
     }
     const last = readFileSync(join(cwd, 'myelin.log'), 'utf8').trim().split('\n').at(-1)
-    console.error(`${name} has ended with exit code ${code}: ${last}`)
+    console.error(`${name} exited with code ${code}: ${last}`)
     void stop(1)
   })
   return child
 }
 
-async function answers(node) {
+async function waitUntilUp(node) {
   const endMs = Date.now() + START_MS
   while (!stopping) {
-    // Another server may use this port, so the name is checked.
+    // Check the name, because another server may be using this port.
     const name = await fetch(`${urlOf(node)}/v1/public/me`).then(
       async response => (await response.json()).name,
       () => undefined
     )
     if (name === node.name) return
-    if (Date.now() > endMs) throw new Error(`${node.name} does not answer at ${urlOf(node)}`)
+    if (Date.now() > endMs) throw new Error(`${node.name} is not responding at ${urlOf(node)}`)
     await new Promise(done => setTimeout(done, 100))
   }
 }
 
 /** Waits until the new members have caught up and no change is pending. */
-async function settled(node) {
+async function waitUntilSettled(node) {
   const endMs = Date.now() + START_MS
   const isSettled = ({ changePending, leader }) => !changePending && leader !== null
   while (!stopping && Date.now() < endMs) {
@@ -99,7 +99,7 @@ function run(...args) {
   return new Promise((done, failed) => {
     const child = spawn(process.execPath, [myelin, ...args], { stdio: 'inherit' })
     child.once('exit', code =>
-      code === 0 ? done() : failed(new Error(`myelin ${args[0]} ended with exit code ${code}`))
+      code === 0 ? done() : failed(new Error(`myelin ${args[0]} exited with code ${code}`))
     )
   })
 }

@@ -1,10 +1,10 @@
-# Built from the packed package: see ../README.md.
+# Builds the image from the output of `npm pack`. See ../README.md.
 ARG BASE=node:24-bookworm-slim
 
 FROM ${BASE} AS install
 COPY myelin-*.tgz /tmp/package/
 RUN set -- /tmp/package/*.tgz \
- && if [ $# -ne 1 ] || [ ! -f "$1" ]; then echo "Put exactly one myelin-VERSION.tgz beside the Dockerfile (npm pack)" >&2; exit 1; fi \
+ && if [ $# -ne 1 ] || [ ! -f "$1" ]; then echo "Put exactly one myelin-VERSION.tgz next to the Dockerfile (npm pack)" >&2; exit 1; fi \
  && npm install --global --prefix /opt/myelin --ignore-scripts --no-audit --no-fund "$1"
 
 FROM ${BASE}

@@ -1,4 +1,4 @@
-# Three nodes that form a cluster by themselves. Applications on this machine connect to localhost:8124,localhost:8125,localhost:8126.
+# Three nodes that form a cluster automatically. Applications on this machine connect to localhost:8124,localhost:8125,localhost:8126.
 name: myelin
 
 x-node: &node
@@ -14,9 +14,9 @@ x-node: &node
 x-settings: &settings
   AXONIQ_AXONSERVER_AUTOCLUSTER_FIRST: node-1
   AXONIQ_AXONSERVER_AUTOCLUSTER_CONTEXTS: _admin,default
-  # If node-1 ever starts with an empty volume, it asks these before it founds a cluster.
+  # If node-1 ever starts with an empty volume, it checks with these peers before it bootstraps a new cluster.
   MYELIN_AUTOCLUSTER_PEERS: node-1,node-2,node-3
-  # The name to which clients are sent. Remove it if the applications run in this network of containers.
+  # The host name advertised to clients. Remove it if your applications run in the same container network.
   AXONIQ_AXONSERVER_HOSTNAME: localhost
 
 services:

@@ -5,13 +5,13 @@ import { SortedEntries } from './sorted-entries.js'
 
 const fileName = 'state.log'
 const entriesPerRecord = 1000
-/** The file is written anew when it is larger than this and more than twice what it holds. */
+/** The file is compacted once it exceeds both this size and twice the size of the live data. */
 const compactBytesMin = 1024 * 1024
 const fileBytesMax = 1024 * 1024 * 1024
 
 /**
- * Implements the port KeyValueStore of Myelin. Everything is in memory; a batch is one record at the end of a file, and is there
- * after a power cut, or not at all. Batches are written and synced one after the other, so only the last record can be torn.
+ * An implementation of Myelin's KeyValueStore that keeps all data in memory and persists it in an append-only file. Each batch is one
+ * record, so it is atomic even across a power failure. Batches are written and fsynced one at a time, so only the last record can be torn.
  */
 export class FileStore {
   info = { engine: 'file-store 1.0.0', persistent: true }
@@ -19,7 +19,7 @@ export class FileStore {
   #file
   #fileBytes = 0
   #entries = new SortedEntries()
-  /** The end of the queue of writes. */
+  /** The tail of the write queue. */
   #last = Promise.resolve()
   #failure
 
@@ -28,7 +28,7 @@ export class FileStore {
   }
 
   async open() {
-    if (this.#file !== undefined) throw new Error(`${this.#path} is open already`)
+    if (this.#file !== undefined) throw new Error(`${this.#path} is already open`)
     await mkdir(this.#directory, { recursive: true })
     await rm(this.#temporaryPath, { force: true })
     const file = await open(this.#path, 'a+')
@@ -93,7 +93,7 @@ export class FileStore {
   async #load(file) {
     const { size } = await file.stat()
     if (size > fileBytesMax)
-      throw new Error(`${this.#path} has ${size} bytes, more than this store takes (${fileBytesMax})`)
+      throw new Error(`${this.#path} is ${size} bytes, which exceeds the limit of ${fileBytesMax}`)
     const content = await readFile(this.#path)
     const changes = []
     const good = readRecords(content, more => {
@@ -101,7 +101,7 @@ export class FileStore {
     })
     if (hasRecordAfter(content, good)) {
       throw new Error(
-        `${this.#path} is damaged at byte ${good}: good records follow. Restore the file from a copy.`
+        `${this.#path} is corrupt at byte ${good}: valid records follow an invalid one. Restore the file from a backup.`
       )
     }
     if (good < content.length) await file.truncate(good)
@@ -114,7 +114,7 @@ export class FileStore {
   async #write(changes) {
     const record = encodeRecord(changes)
     if (this.#fileBytes + record.length > fileBytesMax) {
-      throw new Error(`${this.#path} would grow beyond what this store takes (${fileBytesMax} bytes)`)
+      throw new Error(`${this.#path} would exceed the size limit of ${fileBytesMax} bytes`)
     }
     await this.#orFail(async () => {
       await this.#file.appendFile(record)
@@ -125,7 +125,7 @@ export class FileStore {
     if (this.#fileBytes > Math.max(compactBytesMin, 2 * this.#entries.bytes)) await this.#rewrite()
   }
 
-  /** The new file takes the place of the old one only when it is complete on disk. */
+  /** Compacts the file. The new file replaces the old one only after it has been fsynced. */
   async #rewrite() {
     await this.#orFail(async () => {
       const entries = this.#entries.all()
@@ -145,19 +145,19 @@ export class FileStore {
     })
   }
 
-  /** One write at a time. */
+  /** Serializes writes. */
   #enqueue(work) {
     this.#checkOpen()
     const done = this.#last.then(() => {
       if (this.#failure !== undefined)
-        throw new Error(`${this.#path} cannot be written any more`, { cause: this.#failure })
+        throw new Error(`${this.#path} is not writable after an earlier failure`, { cause: this.#failure })
       return work()
     })
     this.#last = done.catch(() => {})
     return done
   }
 
-  /** After a failed write or sync nobody knows what is in the file, so nothing is written behind it. */
+  /** Runs a write. If it or its fsync fails, the file's contents are unknown, so all later writes are rejected. */
   async #orFail(work) {
     try {
       await work()

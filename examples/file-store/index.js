@@ -1,7 +1,7 @@
 import { definePlugin, KeyValueStore } from 'myelin/plugin'
 import { FileStore } from './file-store.js'
 
-/** Takes the place of the built-in storage engine: it provides the same service. The event store opens and closes it. */
+/** Replaces the built-in storage engine by providing the same service. The event store opens and closes it. */
 export default definePlugin({
   name: '@example/file-store',
   version: '1.0.0',
@@ -11,7 +11,7 @@ export default definePlugin({
       name: 'file-store.directory',
       type: 'path',
       default: './data/file-store',
-      doc: 'Directory of the file that holds the state.'
+      doc: 'Directory for the state file.'
     }
   ],
   provides: [KeyValueStore],

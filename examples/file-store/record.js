@@ -1,30 +1,30 @@
 import { crc32 } from 'node:zlib'
 
 /**
- * A batch in the file: marker, length, checksum of length and body, body. The body is a list of changes, each a length for the
- * key, a length for the value (or `removed`), key and value. All numbers have four bytes, the highest first.
+ * A record holds one batch: marker, body length, checksum (of length and body), body. The body is a sequence of changes, each consisting of
+ * key length, value length (or `removed`), key and value. All numbers are 32-bit big-endian.
  */
 const marker = Buffer.from('MYL\u0001', 'latin1')
 const headerBytes = 12
 const removed = 0xffffffff
 
 export function encodeRecord(changes) {
-  const parts = [Buffer.alloc(headerBytes)]
+  const chunks = [Buffer.alloc(headerBytes)]
   for (const [key, value] of changes) {
     const lengths = Buffer.alloc(8)
     lengths.writeUInt32BE(key.length, 0)
     lengths.writeUInt32BE(value === undefined ? removed : value.length, 4)
-    parts.push(lengths, key)
-    if (value !== undefined) parts.push(value)
+    chunks.push(lengths, key)
+    if (value !== undefined) chunks.push(value)
   }
-  const record = Buffer.concat(parts)
+  const record = Buffer.concat(chunks)
   marker.copy(record)
   record.writeUInt32BE(record.length - headerBytes, 4)
   record.writeUInt32BE(checksum(record), 8)
   return record
 }
 
-/** Gives the changes of every whole record to `onChanges`, and tells how far the file is good. */
+/** Passes the changes in each valid record to `onChanges`. Returns the offset at which the valid records end. */
 export function readRecords(file, onChanges) {
   let position = 0
   for (let end = endOfRecord(file, position); end !== undefined; end = endOfRecord(file, position)) {
@@ -34,7 +34,7 @@ export function readRecords(file, onChanges) {
   return position
 }
 
-/** True when a good record begins somewhere behind this position: then what lies before it is damaged, and not just unfinished. */
+/** Returns whether a valid record starts after `position`. If so, the data before it is corrupt rather than a torn write. */
 export function hasRecordAfter(file, position) {
   for (let found = file.indexOf(marker, position + 1); found >= 0; found = file.indexOf(marker, found + 1)) {
     if (endOfRecord(file, found) !== undefined) return true

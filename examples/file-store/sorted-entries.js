@@ -1,6 +1,5 @@
 /**
- * Keys and values in the order of the keys' bytes. It never changes: a change makes a new one, so whoever reads keeps what was
- * there when they began.
+ * An immutable list of key-value pairs in bytewise key order. Every change creates a new instance, so readers see a consistent snapshot.
  */
 export class SortedEntries {
   #entries
@@ -29,7 +28,7 @@ export class SortedEntries {
     return entries.slice(0, limit)
   }
 
-  /** Changes in their order; a value of undefined removes the key. */
+  /** Returns a new instance with the changes applied in order. An undefined value deletes the key. */
   apply(changes) {
     const merged = []
     let next = 0
@@ -44,7 +43,7 @@ export class SortedEntries {
     return new SortedEntries(merged)
   }
 
-  /** Of the first entry that is not below the key. */
+  /** Returns the index of the first entry whose key is greater than or equal to `key`. */
   #position(key) {
     let low = 0
     let high = this.#entries.length

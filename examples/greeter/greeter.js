@@ -12,7 +12,7 @@ export class Greeter {
     this.#phrase = phrase
   }
 
-  /** `service Greeter { rpc Greet (Name) returns (Greeting); }` of package `example`; see greeter.proto. */
+  /** Implements `example.Greeter`; see greeter.proto. */
   service() {
     return {
       methods: [
@@ -20,7 +20,7 @@ export class Greeter {
           path: '/example.Greeter/Greet',
           kind: 'unary',
           anyContext: true,
-          // Who may call it where access control is on: everybody who is known.
+          // With access control enabled, any authenticated caller may use this method.
           operation: 'AUTHENTICATED',
           handle: (request, call) => this.#greet(request, call)
         }
@@ -42,7 +42,7 @@ export class Greeter {
     const name = decodeText(request)
     if (name === undefined || name === '' || name.length > nameLengthMax) {
       this.#refused++
-      call.fail(new ServerError('AXONIQ-0001', `A name has 1 to ${nameLengthMax} characters.`))
+      call.fail(new ServerError('AXONIQ-0001', `The name must be 1 to ${nameLengthMax} characters long.`))
       return
     }
     this.#greeted++
@@ -53,7 +53,7 @@ export class Greeter {
     return {
       name: 'example.greeter.calls',
       kind: 'counter',
-      description: 'Calls of the greeter.',
+      description: 'Number of calls to the greeter.',
       tags: { outcome },
       value
     }

@@ -1,15 +1,17 @@
 import { definePlugin, GrpcService, HealthCheck, MetricsSource, token } from 'myelin/plugin'
 import { Greeter } from './greeter.js'
 
-/** A service of our own: other plugins could require it by this token. */
+/** The token of this plugin's own service. Other plugins can list it in `requires`. */
 const GreeterToken = token('example/Greeter@1')
 
-/** Adds to three extension points; the plugins that serve gRPC and HTTP collect them. */
+/** Contributes to three extension points, which the gRPC and HTTP plugins collect. */
 export default definePlugin({
   name: '@example/greeter',
   version: '1.0.0',
   kernel: '^0.4.0',
-  config: [{ name: 'greeter.phrase', type: 'string', default: 'Hello', doc: 'What a greeting begins with.' }],
+  config: [
+    { name: 'greeter.phrase', type: 'string', default: 'Hello', doc: 'The first word of the greeting.' }
+  ],
   provides: [GreeterToken],
   extends: [GrpcService, HealthCheck, MetricsSource],
   register: ({ services, settings }) => {

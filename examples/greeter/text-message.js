@@ -1,19 +1,19 @@
 /**
- * Messages come as bytes, since the server decodes nothing that it only passes on. A message with one text as field 1 is short
- * enough to do by hand; others use a library for protobuf.
+ * Handlers receive messages as raw bytes, because the server does not decode what it only passes through. A message with a single string
+ * field is simple enough to encode by hand; use a protobuf library for anything larger.
  */
 const tag = 0x0a // field 1, length-delimited
-const lengthMax = 0x3fff // two bytes of length
+const lengthMax = 0x3fff // the largest two-byte varint
 
 export function encodeText(text) {
   const bytes = Buffer.from(text)
   if (bytes.length > lengthMax)
-    throw new RangeError(`the text has ${bytes.length} bytes, more than ${lengthMax}`)
+    throw new RangeError(`the text is ${bytes.length} bytes, which exceeds the limit of ${lengthMax}`)
   const length = bytes.length < 0x80 ? [bytes.length] : [(bytes.length & 0x7f) | 0x80, bytes.length >> 7]
   return Buffer.concat([Buffer.from([tag, ...length]), bytes])
 }
 
-/** Undefined: this is no such message. Protobuf leaves an empty text out. */
+/** Decodes the string in field 1, or returns undefined if the message is malformed. Protobuf omits an empty string. */
 export function decodeText(message) {
   if (message.length === 0) return ''
   if (message[0] !== tag || message.length < 2) return undefined

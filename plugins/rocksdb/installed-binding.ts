@@ -21,7 +21,7 @@ export interface InstalledBinding {
 const require = createRequire(import.meta.url)
 
 /**
- * Locates a binding's package, first among the engines bundled with Myelin (`scripts/packaging/carry-engines.mjs`) and then in
+ * Locates a binding's package, first among the engines bundled with Myelin (`scripts/packaging/vendor-engines.mjs`) and then in
  * `node_modules`. Returns undefined if it is not installed. Reads only manifests and headers, and loads no native code.
  */
 export function findInstalledBinding(binding: Binding): InstalledBinding | undefined {

@@ -1,4 +1,4 @@
-// The range of Myelin versions in the example plugins and in docs/plugins.md, from the version in package.json.
+// Updates the Myelin version range in the example plugins and in docs/plugins.md to match package.json.
 import { readdirSync, readFileSync } from 'node:fs'
 import semver from 'semver'
 

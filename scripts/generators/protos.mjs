@@ -11,7 +11,7 @@ const run = promisify(execFile)
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const generated = 'src/wire/generated'
 
-/** The codecs and descriptors in `src/wire/generated`, generated from `proto/`. */
+/** Generates the codecs and descriptors in `src/wire/generated` from `proto/`. */
 export async function outputs() {
   const directory = await mkdtemp(join(tmpdir(), 'myelin-protos-'))
   try {
@@ -29,14 +29,14 @@ async function codecs(directory) {
   return Promise.all(
     paths.sort().map(async path => ({
       path: generated + path.slice(root.length),
-      content: adapted(await readFile(path, 'utf8'), path)
+      content: applyPatches(await readFile(path, 'utf8'), path)
     }))
   )
 }
 
-const adaptations = [
+const patches = [
   {
-    // ts-proto throws for numbers above the safe range. Clients send Long.MAX_VALUE for "no limit", so this version clamps.
+    // ts-proto throws for integers beyond the safe range. Clients send Long.MAX_VALUE to mean "no limit", so clamp instead.
     marker: 'longToNumber(',
     from: /function longToNumber\(int64: \{ toString\(\): string \}\): number \{[\s\S]*?\n\}\n/,
     to: `function longToNumber(int64: bigint | string): number {
@@ -49,31 +49,31 @@ const adaptations = [
 `
   },
   {
-    // At a zero tag or an unexpected end of group, ts-proto ends the message without an error. This version throws.
+    // ts-proto silently ends the message at a zero tag or an unexpected end-group tag. Throw instead.
     marker: 'const tag = reader.uint32();',
     from: /if \(\(tag & 7\) === 4 \|\| tag === 0\) \{\n(\s*)break;/g,
-    to: 'if ((tag & 7) === 4 || tag >>> 3 === 0) {\n$1throw new globalThis.Error("a tag is out of place");'
+    to: 'if ((tag & 7) === 4 || tag >>> 3 === 0) {\n$1throw new globalThis.Error("unexpected tag");'
   },
   {
-    // ts-proto accepts an embedded message that reads beyond its end. This version throws.
+    // ts-proto accepts an embedded message whose last field overruns its length. Throw instead.
     marker: 'const tag = reader.uint32();',
     from: /\n( *)return message;\n( *)\} finally \{/g,
-    to: '\n$1if (reader.pos !== end) {\n$1  throw new globalThis.Error("a field reaches beyond its message");\n$1}\n$1return message;\n$2} finally {'
+    to: '\n$1if (reader.pos !== end) {\n$1  throw new globalThis.Error("a field extends past the end of its message");\n$1}\n$1return message;\n$2} finally {'
   }
 ]
 
-/** Changes the codecs of ts-proto so that they accept and refuse the same messages as the scanners in `src/wire`. */
-function adapted(source, path) {
-  return adaptations.reduce((text, { marker, from, to }) => {
+/** Patches the ts-proto codecs so that they accept and reject the same messages as the scanners in `src/wire`. */
+function applyPatches(source, path) {
+  return patches.reduce((text, { marker, from, to }) => {
     if (!text.includes(marker)) return text
     const changed = text.replace(from, to)
     if (changed === text)
-      throw new Error(`${path}: the code of ts-proto has changed; adapt ${import.meta.url}`)
+      throw new Error(`${path}: the output of ts-proto has changed; update the patches in ${import.meta.url}`)
     return changed
   }, source)
 }
 
-/** For gRPC reflection: the descriptor of each proto file, and the names that it defines. */
+/** Generates the descriptor of each proto file and the symbols that it defines, for gRPC reflection. */
 async function descriptors(directory) {
   const image = join(directory, 'image.binpb')
   await buf('build', '-o', image, '--as-file-descriptor-set', '--exclude-source-info')
@@ -100,7 +100,7 @@ async function descriptors(directory) {
     '  readonly dependencies: readonly string[]',
     '  /** Fully qualified services, methods, messages and enums. */',
     '  readonly symbols: readonly string[]',
-    '  /** A serialised google.protobuf.FileDescriptorProto. */',
+    '  /** A serialized google.protobuf.FileDescriptorProto. */',
     '  readonly base64: string',
     '}',
     '',

@@ -1,4 +1,4 @@
-// Swagger UI is a development dependency: who installs the server gets only the files that its page loads, and their licences.
+// Swagger UI is a development dependency. The package ships only the files that its page loads, plus their licenses.
 import { copyFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -11,11 +11,11 @@ const FILES = [
   'NOTICE'
 ]
 
-/** Copies the files to the folder `swagger-ui` of the bundle. Returns the library, for `licenceTexts`. */
+/** Copies the files into the bundle's `swagger-ui` directory. Returns the library's description, for `licenseTexts`. */
 export function copySwaggerUi(bundle) {
   const manifest = fileURLToPath(import.meta.resolve('swagger-ui-dist/package.json'))
-  const folder = dirname(manifest)
+  const directory = dirname(manifest)
   mkdirSync(join(bundle, 'swagger-ui'), { recursive: true })
-  for (const name of FILES) copyFileSync(join(folder, name), join(bundle, 'swagger-ui', name))
-  return { folder, sources: [], manifest: JSON.parse(readFileSync(manifest, 'utf8')) }
+  for (const name of FILES) copyFileSync(join(directory, name), join(bundle, 'swagger-ui', name))
+  return { directory, sources: [], manifest: JSON.parse(readFileSync(manifest, 'utf8')) }
 }

@@ -1,3 +1,3 @@
 #!/usr/bin/env node
-// The install script of three storage engines runs this command, which does nothing. The real one compiles an engine for a quarter of an
-// hour if its prebuilt file does not load; Myelin uses another engine then. See docs/adr/0002-native-bindings.md.
+// A no-op replacement for the command that the storage engines run in their install scripts. If a prebuilt binary fails to load, the real
+// command spends 15 minutes compiling the engine, whereas Myelin falls back to another engine. See docs/adr/0002-native-bindings.md.

@@ -1,2 +1,2 @@
-// The real package, which npm installs below this one, finds the prebuilt file for this machine.
+// Delegates to the real package, which npm installs underneath this one, to find the prebuilt binary for this platform.
 module.exports = require('node-gyp-build')

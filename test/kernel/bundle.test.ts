@@ -52,7 +52,7 @@ async function stop(server: ServerProcess): Promise<void> {
 async function greeterAnswers(t: Test, server: ServerProcess): Promise<void> {
   const client = new EventClient(server.address)
   await t.rejects(client.unary('/example.Greeter/Greet', Buffer.alloc(0)), {
-    message: /\[AXONIQ-0001\] A name has/
+    message: /\[AXONIQ-0001\] The name must be/
   })
   client.close()
 }

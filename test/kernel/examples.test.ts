@@ -98,7 +98,7 @@ t.test('the example file store refuses to open if valid records follow a corrupt
     damaged[position]! ^= 0xff
     await writeFile(file, damaged)
     await t.rejects(new FileStore(directory).open(), {
-      message: /state.log is damaged at byte 0: good records follow/
+      message: /state.log is corrupt at byte 0: valid records follow/
     })
   }
   await truncate(file, 0)
@@ -139,7 +139,7 @@ t.test('the example file store replaces the built-in engine', async t => {
   })
   const store = kernel.services.get(KeyValueStore)
   await store.open()
-  await t.rejects(store.open(), { message: /open already/ })
+  await t.rejects(store.open(), { message: /already open/ })
   await put(store, 'a')
   t.match(store.info, { engine: 'file-store 1.0.0', persistent: true })
   t.ok((await stat(join(kernel.directory, 'state', 'state.log'))).size > 0)
@@ -155,7 +155,9 @@ t.test('the example greeter responds to calls, counts them and reports its healt
   t.equal(method.path, '/example.Greeter/Greet')
   t.equal(await call(method, Buffer.from('\x0a\x03Ada')), '\x0a\x0cServus, Ada!')
   for (const wrong of ['', '\x0a\x03Ad', '\x12\x01A', `\x0a\x65${'x'.repeat(101)}`])
-    await t.rejects(call(method, Buffer.from(wrong)), { message: /A name has 1 to 100 characters/ })
+    await t.rejects(call(method, Buffer.from(wrong)), {
+      message: /The name must be 1 to 100 characters long/
+    })
   const figures = [...kernel.services.all(MetricsSource)].flatMap(source => [...source.measurements()])
   t.match(figures, [
     { name: 'example.greeter.calls', tags: { outcome: 'answered' }, value: 1 },

@@ -86,7 +86,8 @@ t.test('the error for a circular dependency shows the whole cycle and its servic
   ]
   t.throws(() => order(plugins), {
     code: 'KERNEL_PLUGIN_CYCLE',
-    message: /circular dependency: a -> b -> c -> a \(a requires B from b, b collects Point from c, c uses A from a\)/
+    message:
+      /circular dependency: a -> b -> c -> a \(a requires B from b, b collects Point from c, c uses A from a\)/
   })
 })
 
@@ -162,7 +163,10 @@ t.test('two plugins cannot declare the same property', async t => {
     [declare('a', 'x.file-name'), declare('b', 'x.fileName')],
     /x.fileName of plugin b already belongs to a/
   )
-  clash([declare('a', 'axoniq.axonserver.port')], /axoniq.axonserver.port of plugin a already belongs to Myelin/)
+  clash(
+    [declare('a', 'axoniq.axonserver.port')],
+    /axoniq.axonserver.port of plugin a already belongs to Myelin/
+  )
   clash([declare('a', 'logging.file')], /belongs to Myelin/)
   clash(
     [plugin('a', { owns: ['server.ssl.'] }), plugin('b', { owns: ['server.ssl.key-store'] })],

@@ -203,12 +203,12 @@ export const Command: MessageFns<Command> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -263,12 +263,12 @@ export const Command_MetaDataEntry: MessageFns<Command_MetaDataEntry> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -336,12 +336,12 @@ export const CommandProviderInbound: MessageFns<CommandProviderInbound> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -442,12 +442,12 @@ export const CommandProviderOutbound: MessageFns<CommandProviderOutbound> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -568,12 +568,12 @@ export const CommandResponse: MessageFns<CommandResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -628,12 +628,12 @@ export const CommandResponse_MetaDataEntry: MessageFns<CommandResponse_MetaDataE
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -721,12 +721,12 @@ export const CommandSubscription: MessageFns<CommandSubscription> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {

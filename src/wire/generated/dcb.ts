@@ -289,12 +289,12 @@ export const AddSnapshotRequest: MessageFns<AddSnapshotRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -327,12 +327,12 @@ export const AddSnapshotResponse: MessageFns<AddSnapshotResponse> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -387,12 +387,12 @@ export const AddTagsRequest: MessageFns<AddTagsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -425,12 +425,12 @@ export const AddTagsResponse: MessageFns<AddTagsResponse> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -485,12 +485,12 @@ export const AppendEventsRequest: MessageFns<AppendEventsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -556,12 +556,12 @@ export const AppendEventsResponse: MessageFns<AppendEventsResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -605,12 +605,12 @@ export const CancelScheduledEventRequest: MessageFns<CancelScheduledEventRequest
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -665,12 +665,12 @@ export const ConsistencyCondition: MessageFns<ConsistencyCondition> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -714,12 +714,12 @@ export const Criterion: MessageFns<Criterion> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -774,12 +774,12 @@ export const DeleteSnapshotsRequest: MessageFns<DeleteSnapshotsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -812,12 +812,12 @@ export const DeleteSnapshotsResponse: MessageFns<DeleteSnapshotsResponse> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -919,12 +919,12 @@ export const Event: MessageFns<Event> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -979,12 +979,12 @@ export const Event_MetadataEntry: MessageFns<Event_MetadataEntry> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1017,12 +1017,12 @@ export const GetHeadRequest: MessageFns<GetHeadRequest> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1066,12 +1066,12 @@ export const GetHeadResponse: MessageFns<GetHeadResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1115,12 +1115,12 @@ export const GetLastSnapshotRequest: MessageFns<GetLastSnapshotRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1186,12 +1186,12 @@ export const GetLastSnapshotResponse: MessageFns<GetLastSnapshotResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1235,12 +1235,12 @@ export const GetSequenceAtRequest: MessageFns<GetSequenceAtRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1284,12 +1284,12 @@ export const GetSequenceAtResponse: MessageFns<GetSequenceAtResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1333,12 +1333,12 @@ export const GetTagsRequest: MessageFns<GetTagsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1382,12 +1382,12 @@ export const GetTagsResponse: MessageFns<GetTagsResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1420,12 +1420,12 @@ export const GetTailRequest: MessageFns<GetTailRequest> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1469,12 +1469,12 @@ export const GetTailResponse: MessageFns<GetTailResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1540,12 +1540,12 @@ export const ListSnapshotsRequest: MessageFns<ListSnapshotsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1611,12 +1611,12 @@ export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1671,12 +1671,12 @@ export const RemoveTagsRequest: MessageFns<RemoveTagsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1709,12 +1709,12 @@ export const RemoveTagsResponse: MessageFns<RemoveTagsResponse> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1780,12 +1780,12 @@ export const RescheduleEventRequest: MessageFns<RescheduleEventRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1840,12 +1840,12 @@ export const ScheduleEventRequest: MessageFns<ScheduleEventRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1889,12 +1889,12 @@ export const ScheduleToken: MessageFns<ScheduleToken> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1949,12 +1949,12 @@ export const SequencedEvent: MessageFns<SequencedEvent> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2045,12 +2045,12 @@ export const Snapshot: MessageFns<Snapshot> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2105,12 +2105,12 @@ export const Snapshot_MetadataEntry: MessageFns<Snapshot_MetadataEntry> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2178,12 +2178,12 @@ export const SnapshottedSourceEventsResponse: MessageFns<SnapshottedSourceEvents
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2238,12 +2238,12 @@ export const SnapshottedSourceRequest: MessageFns<SnapshottedSourceRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2298,12 +2298,12 @@ export const SourceEventsRequest: MessageFns<SourceEventsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2360,12 +2360,12 @@ export const SourceEventsResponse: MessageFns<SourceEventsResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2420,12 +2420,12 @@ export const StreamEventsRequest: MessageFns<StreamEventsRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2469,12 +2469,12 @@ export const StreamEventsResponse: MessageFns<StreamEventsResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2529,12 +2529,12 @@ export const Tag: MessageFns<Tag> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2589,12 +2589,12 @@ export const TaggedEvent: MessageFns<TaggedEvent> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -2649,12 +2649,12 @@ export const TagsAndNamesCriterion: MessageFns<TagsAndNamesCriterion> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {

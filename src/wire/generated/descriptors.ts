@@ -5,7 +5,7 @@ export interface FileDescriptor {
   readonly dependencies: readonly string[]
   /** Fully qualified services, methods, messages and enums. */
   readonly symbols: readonly string[]
-  /** A serialised google.protobuf.FileDescriptorProto. */
+  /** A serialized google.protobuf.FileDescriptorProto. */
   readonly base64: string
 }
 

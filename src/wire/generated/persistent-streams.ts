@@ -176,12 +176,12 @@ export const CreateStreamRequest: MessageFns<CreateStreamRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -225,12 +225,12 @@ export const CreateStreamResponse: MessageFns<CreateStreamResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -274,12 +274,12 @@ export const DeleteStreamRequest: MessageFns<DeleteStreamRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -367,12 +367,12 @@ export const InitializationProperties: MessageFns<InitializationProperties> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -405,12 +405,12 @@ export const ListStreamsRequest: MessageFns<ListStreamsRequest> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -476,12 +476,12 @@ export const Open: MessageFns<Open> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -514,12 +514,12 @@ export const OpenSegment: MessageFns<OpenSegment> = {
         switch (tag >>> 3) {
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -574,12 +574,12 @@ export const PersistentStreamEvent: MessageFns<PersistentStreamEvent> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -634,12 +634,12 @@ export const ProgressAcknowledgement: MessageFns<ProgressAcknowledgement> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -694,12 +694,12 @@ export const Requests: MessageFns<Requests> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -778,12 +778,12 @@ export const ResetStreamConfiguration: MessageFns<ResetStreamConfiguration> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -838,12 +838,12 @@ export const ResetStreamRequest: MessageFns<ResetStreamRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -898,12 +898,12 @@ export const SegmentError: MessageFns<SegmentError> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -980,12 +980,12 @@ export const SegmentPosition: MessageFns<SegmentPosition> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1040,12 +1040,12 @@ export const SequencingPolicy: MessageFns<SequencingPolicy> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1127,12 +1127,12 @@ export const StreamRequest: MessageFns<StreamRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1211,12 +1211,12 @@ export const StreamSignal: MessageFns<StreamSignal> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1304,12 +1304,12 @@ export const StreamStatus: MessageFns<StreamStatus> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1375,12 +1375,12 @@ export const UpdateStreamRequest: MessageFns<UpdateStreamRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {

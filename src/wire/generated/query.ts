@@ -206,12 +206,12 @@ export const QueryComplete: MessageFns<QueryComplete> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -266,12 +266,12 @@ export const QueryFlowControl: MessageFns<QueryFlowControl> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -375,12 +375,12 @@ export const QueryProviderInbound: MessageFns<QueryProviderInbound> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -506,12 +506,12 @@ export const QueryProviderOutbound: MessageFns<QueryProviderOutbound> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -555,12 +555,12 @@ export const QueryReference: MessageFns<QueryReference> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -705,12 +705,12 @@ export const QueryRequest: MessageFns<QueryRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -765,12 +765,12 @@ export const QueryRequest_MetaDataEntry: MessageFns<QueryRequest_MetaDataEntry> 
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -891,12 +891,12 @@ export const QueryResponse: MessageFns<QueryResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -951,12 +951,12 @@ export const QueryResponse_MetaDataEntry: MessageFns<QueryResponse_MetaDataEntry
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1044,12 +1044,12 @@ export const QuerySubscription: MessageFns<QuerySubscription> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1170,12 +1170,12 @@ export const QueryUpdate: MessageFns<QueryUpdate> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1230,12 +1230,12 @@ export const QueryUpdate_MetaDataEntry: MessageFns<QueryUpdate_MetaDataEntry> = 
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1290,12 +1290,12 @@ export const QueryUpdateComplete: MessageFns<QueryUpdateComplete> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1372,12 +1372,12 @@ export const QueryUpdateCompleteExceptionally: MessageFns<QueryUpdateCompleteExc
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1454,12 +1454,12 @@ export const SubscriptionQuery: MessageFns<SubscriptionQuery> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1538,12 +1538,12 @@ export const SubscriptionQueryRequest: MessageFns<SubscriptionQueryRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -1647,12 +1647,12 @@ export const SubscriptionQueryResponse: MessageFns<SubscriptionQueryResponse> = 
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {

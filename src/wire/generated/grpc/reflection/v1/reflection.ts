@@ -159,12 +159,12 @@ export const ServerReflectionRequest: MessageFns<ServerReflectionRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -219,12 +219,12 @@ export const ExtensionRequest: MessageFns<ExtensionRequest> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -334,12 +334,12 @@ export const ServerReflectionResponse: MessageFns<ServerReflectionResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -383,12 +383,12 @@ export const FileDescriptorResponse: MessageFns<FileDescriptorResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -457,12 +457,12 @@ export const ExtensionNumberResponse: MessageFns<ExtensionNumberResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -506,12 +506,12 @@ export const ListServiceResponse: MessageFns<ListServiceResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -555,12 +555,12 @@ export const ServiceResponse: MessageFns<ServiceResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {
@@ -615,12 +615,12 @@ export const ErrorResponse: MessageFns<ErrorResponse> = {
           }
         }
         if ((tag & 7) === 4 || tag >>> 3 === 0) {
-          throw new globalThis.Error("a tag is out of place");
+          throw new globalThis.Error("unexpected tag");
         }
         reader.skip(tag & 7);
       }
       if (reader.pos !== end) {
-        throw new globalThis.Error("a field reaches beyond its message");
+        throw new globalThis.Error("a field extends past the end of its message");
       }
       return message;
     } finally {

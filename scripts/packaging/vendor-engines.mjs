@@ -1,10 +1,10 @@
-// Copies the storage engines whose npm packages have install scripts, so that Myelin's package carries them without those scripts.
+// Vendors the storage engines whose npm packages have install scripts, so that Myelin's package can ship them without those scripts.
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { build } from 'esbuild'
-import { librariesOf, licenceTexts } from './libraries.mjs'
+import { bundledLibraries, licenseTexts } from './libraries.mjs'
 
-/** What each package needs beside its code and prebuilt files: the header with the engine's version, and the licences of native code. */
+/** The files that each engine needs besides its code and prebuilt binaries: its version header and the licenses of its native code. */
 const ENGINE_FILES = {
   rocksdb: [
     'deps/rocksdb/rocksdb/include/rocksdb/version.h',
@@ -19,8 +19,8 @@ const ENGINE_FILES = {
   ]
 }
 
-/** Writes a package without dependencies for each engine to `<root>/dist/engines`, unless that version is there already. */
-export async function carryEngines(root) {
+/** Writes each engine to `<root>/dist/engines` as a package without dependencies, unless the same version is already there. */
+export async function vendorEngines(root) {
   for (const [name, files] of Object.entries(ENGINE_FILES)) {
     const source = join(root, 'node_modules', name)
     const target = join(root, 'dist/engines', name)
@@ -40,8 +40,8 @@ export async function carryEngines(root) {
     })
     for (const file of ['prebuilds', ...files])
       cpSync(join(source, file), join(target, file), { recursive: true })
-    writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenceTexts(librariesOf(metafile, root)))
-    // The manifest comes last, so that an interrupted copy is never used.
+    writeFileSync(join(target, 'THIRD-PARTY-LICENSES.txt'), licenseTexts(bundledLibraries(metafile, root)))
+    // Write the manifest last, so that an interrupted copy is never used.
     writeFileSync(manifestFile, manifest)
   }
 }
