@@ -73,7 +73,7 @@ t.test('AppendEvent: each refusal has its status, trailer and text, and stores n
   await refused(run('a', 6), { status: status.INVALID_ARGUMENT, errorCode: 'AXONIQ-2002', text: /at most 5/ })
   await refused(
     [event('a', 0)],
-    { status: status.NOT_FOUND, errorCode: 'AXONIQ-1302', text: /no context "nowhere"/ },
+    { status: status.NOT_FOUND, errorCode: 'AXONIQ-1302', text: /Context "nowhere" does not exist/ },
     'nowhere'
   )
   await refused([event('a', 0)], { status: status.NOT_FOUND, errorCode: 'AXONIQ-6000' }, '_admin')
