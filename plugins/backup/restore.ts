@@ -2,8 +2,8 @@ import { dirname, join } from 'node:path'
 import {
   ADMIN_GROUP,
   type NodeDescription,
-  refoundedPosition,
-  SavedCluster
+  SavedCluster,
+  toSingleNodePosition
 } from '../../src/cluster/index.js'
 import { type GroupCheckpoint, StateImport } from '../../src/eventstore/index.js'
 import type { KeyValueStore } from '../../src/storage/index.js'
@@ -35,7 +35,7 @@ export class Restore {
   async run(): Promise<void> {
     const { manifest, names, fs, store, node, randomId } = this.options
     const { restoringFile } = this.#directories
-    const configuration = new SavedCluster(manifest.admin).refounded({ cluster: randomId(), node, names })
+    const configuration = new SavedCluster(manifest.admin).toSingleNode({ cluster: randomId(), node, names })
     await this.#refuseExistingData()
     await this.#files.refuseDamage()
     try {
@@ -45,7 +45,7 @@ export class Restore {
       await fs.syncDirectory(dirname(restoringFile))
       const groups = new Map<number, GroupCheckpoint>()
       groups.set(ADMIN_GROUP, {
-        position: refoundedPosition(manifest.admin.position, node.name),
+        position: toSingleNodePosition(manifest.admin.position, node.name),
         payload: configuration
       })
       for (const { group, contextId, directory } of configuration.contexts) {
@@ -58,7 +58,7 @@ export class Restore {
           summaries.filter(({ segment }) => segment < saved.checkpoint.segments.segment)
         )
         groups.set(group, {
-          position: refoundedPosition(saved.position, node.name),
+          position: toSingleNodePosition(saved.position, node.name),
           payload: saved.checkpoint
         })
       }

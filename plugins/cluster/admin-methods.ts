@@ -7,14 +7,17 @@ export function changeMethod(
   operation: Operation,
   run: (request: Buffer) => Promise<void>
 ): GrpcMethod {
-  const answer = async (request: Buffer) => {
+  const handle = async (request: Buffer) => {
     await run(request)
     return []
   }
-  return listMethod(path, answer, about(operation))
+  return listMethod(path, handle, clusterWide(operation))
 }
 
 /** Returns the options for a cluster-wide method. The connection's context is irrelevant to it, and may not exist yet. */
-export function about(operation: Operation): { readonly anyContext: true; readonly operation: Operation } {
+export function clusterWide(operation: Operation): {
+  readonly anyContext: true
+  readonly operation: Operation
+} {
   return { anyContext: true, operation }
 }

@@ -1,11 +1,14 @@
-import type { Administration, ClusterWait } from '../../src/cluster/index.js'
+import type { Administration, FormationStatus } from '../../src/cluster/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /**
  * Creates the `cluster` component of /actuator/health, with the peer connections and the health findings. It is UP only if there are no
  * findings.
  */
-export function clusterHealth(administration: Administration, wait: Readonly<ClusterWait> = {}): HealthCheck {
+export function clusterHealth(
+  administration: Administration,
+  wait: Readonly<FormationStatus> = {}
+): HealthCheck {
   return {
     name: 'cluster',
     check: () => {

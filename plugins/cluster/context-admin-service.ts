@@ -8,9 +8,9 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { about, changeMethod } from './admin-methods.js'
+import { changeMethod, clusterWide } from './admin-methods.js'
 import { ContextUpdates } from './context-updates.js'
-import { groupMessage } from './group-messages.js'
+import { toGroupOverview } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 
@@ -50,7 +50,7 @@ export function contextAdminService(administration: Administration): GrpcService
           if (found === undefined) throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
           return contextMessage(administration, found)
         },
-        about('AUTHENTICATED')
+        clusterWide('AUTHENTICATED')
       ),
       listMethod(
         `${SERVICE}/GetContexts`,
@@ -59,10 +59,10 @@ export function contextAdminService(administration: Administration): GrpcService
             .contexts()
             .filter(({ context }) => rights.sees(context))
             .map(context => contextMessage(administration, context)),
-        about('AUTHENTICATED')
+        clusterWide('AUTHENTICATED')
       ),
       {
-        ...about('AUTHENTICATED'),
+        ...clusterWide('AUTHENTICATED'),
         kind: 'serverStream',
         path: `${SERVICE}/SubscribeContextUpdates`,
         open: call => updates.subscribe(call)
@@ -76,7 +76,7 @@ function contextMessage(administration: Administration, context: ContextDescript
   const group = administration.groups().find(({ name }) => name === context.replicationGroup)
   return encodeMessage(ContextOverview, {
     name: context.context,
-    replicationGroup: group === undefined ? undefined : groupMessage(administration, group),
+    replicationGroup: group === undefined ? undefined : toGroupOverview(administration, group),
     metaData: { ...context.metaData },
     pendingSince: context.pendingSince,
     changePending: context.changePending,

@@ -11,7 +11,7 @@ export class ContextUpdates {
     administration.onChange(() => {
       if (this.#subscribers.size === 0) return
       const contexts = describeAll(administration)
-      for (const subscriber of this.#subscribers) subscriber.tell(contexts)
+      for (const subscriber of this.#subscribers) subscriber.notify(contexts)
     })
   }
 
@@ -41,29 +41,29 @@ export class ContextUpdates {
 class Subscriber {
   #isBehind = false
   /** The description of each context that the client has seen, by name. */
-  #known: ReadonlyMap<string, string>
+  #seen: ReadonlyMap<string, string>
 
   constructor(
     private readonly call: StreamCall,
     all: ReadonlyMap<string, string>
   ) {
-    this.#known = this.#visible(all)
+    this.#seen = this.#visible(all)
   }
 
   drained(contexts: ReadonlyMap<string, string>): void {
     this.#isBehind = false
-    this.tell(contexts)
+    this.notify(contexts)
   }
 
-  tell(all: ReadonlyMap<string, string>): void {
+  notify(all: ReadonlyMap<string, string>): void {
     if (this.#isBehind) return
-    const known = this.#known
+    const seen = this.#seen
     const contexts = this.#visible(all)
-    this.#known = contexts
-    for (const name of known.keys()) if (!contexts.has(name)) this.#send(name, ContextUpdateType.DELETED)
+    this.#seen = contexts
+    for (const name of seen.keys()) if (!contexts.has(name)) this.#send(name, ContextUpdateType.DELETED)
     for (const [name, description] of contexts) {
-      if (!known.has(name)) this.#send(name, ContextUpdateType.CREATED)
-      else if (known.get(name) !== description) this.#send(name, ContextUpdateType.UPDATED)
+      if (!seen.has(name)) this.#send(name, ContextUpdateType.CREATED)
+      else if (seen.get(name) !== description) this.#send(name, ContextUpdateType.UPDATED)
     }
   }
 

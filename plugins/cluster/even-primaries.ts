@@ -1,6 +1,6 @@
 import type { Administration } from '../../src/cluster/index.js'
 import type { Logger } from '../../src/kernel/index.js'
-import { shortened } from './shortened.js'
+import { abbreviateNames } from './shortened.js'
 
 const ADMIN = '_admin'
 
@@ -8,7 +8,7 @@ const ADMIN = '_admin'
  * Logs a warning when a replication group changes to an even number of primaries, which tolerates no more failures than one primary fewer.
  * Only the leader of `_admin` logs it, and groups that were already even at startup are not reported.
  */
-export function warnOfEvenPrimaries(administration: Administration, log: Logger): void {
+export function warnOnEvenPrimaries(administration: Administration, log: Logger): void {
   let known = new Set(evenGroups(administration).map(({ name }) => name))
   administration.onChange(() => {
     const even = evenGroups(administration)
@@ -20,7 +20,7 @@ export function warnOfEvenPrimaries(administration: Administration, log: Logger)
     for (const primaries of new Set(added.map(group => group.primaries))) {
       const names = added.filter(group => group.primaries === primaries).map(({ name }) => name)
       log.warn(
-        { replicationGroup: shortened(names), primaries },
+        { replicationGroup: abbreviateNames(names), primaries },
         `an even number of primaries: a group of ${primaries} tolerates no more failures than a group of ${primaries - 1}`
       )
     }

@@ -1,11 +1,11 @@
 import {
   type Administration,
   autocluster,
+  type BootstrapGuard,
   type ClusterAdministration,
-  type ClusterWait,
-  type FoundingGuard,
+  type FormationStatus,
   type NodeDescription,
-  type ReadTemplate,
+  type ParsedTemplate,
   readTemplate
 } from '../../src/cluster/index.js'
 import { type Clock, type Logger, parseAddress, reasonOf, type Settings } from '../../src/kernel/index.js'
@@ -18,14 +18,14 @@ const DEFAULT_CONTEXT = 'default'
 
 export interface FormationOptions {
   readonly settings: Settings
-  readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally' | 'onDiscarded'>
+  readonly guard: Pick<BootstrapGuard, 'findCluster' | 'bootstrapProvisionally' | 'onDiscarded'>
   readonly fs: FileSystem
   readonly clock: Clock
   readonly log: Logger
   readonly own: NodeDescription
   /** Whether the node was removed from a cluster and is waiting for an operator to register it again. */
   readonly hasLeft: boolean
-  readonly wait: ClusterWait
+  readonly wait: FormationStatus
   readonly applyTemplate: ClusterAdministration['applyTemplate']
 }
 
@@ -61,11 +61,11 @@ export async function startFormation(
   if (isAlone) await administration.initialise([DEFAULT_CONTEXT], isDcb ? [DEFAULT_CONTEXT] : [])
   // A node gets its roles from the template in the `_admin` log, so it does not request any contexts.
   const plan = read
-    ? { first: read.first, contexts: [], found: () => formation.applyTemplate(read.template) }
+    ? { first: read.first, contexts: [], bootstrap: () => formation.applyTemplate(read.template) }
     : first && {
-        first: addressOf(first),
+        first: parsePeerAddress(first),
         contexts: settings.list(`${PREFIX}.autocluster.contexts`),
-        dcbContexts: dcbContextsOf(settings)
+        dcbContexts: readDcbContexts(settings)
       }
   if (!plan) return
   wait.reason = 'The first attempt is still in progress'
@@ -74,8 +74,8 @@ export async function startFormation(
     own: { host: own.internalHost, port: own.internalPort },
     administration,
     guard,
-    rules: {
-      peers: settings.list('myelin.autocluster.peers').map(addressOf),
+    policy: {
+      peers: settings.list('myelin.autocluster.peers').map(parsePeerAddress),
       mayTakeOver: settings.boolean('myelin.event.take-over-unknown')
     },
     clock,
@@ -90,7 +90,7 @@ export async function startFormation(
   )
 }
 
-function addressOf(text: string): PeerAddress {
+function parsePeerAddress(text: string): PeerAddress {
   return { host: text, port: INTERNAL_PORT, ...parseAddress(text) }
 }
 
@@ -104,12 +104,12 @@ async function findTemplate({
   own,
   wait,
   log
-}: FormationOptions): Promise<ReadTemplate | undefined> {
+}: FormationOptions): Promise<ParsedTemplate | undefined> {
   const property = `${PREFIX}.clustertemplate.path`
   const file = settings.string(property)!
   const exists = await fs.exists(file)
-  const found = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
-  if (found !== undefined || (!exists && !settings.isSet(property))) return found
+  const template = exists ? await readTemplate(file, await readText(fs, file), own) : undefined
+  if (template !== undefined || (!exists && !settings.isSet(property))) return template
   const reason = exists ? `does not contain the key ${PREFIX}.cluster-template` : 'does not exist'
   wait.unusedTemplate = `The cluster template ${file} was not applied, because it ${reason}. Correct this and restart the node, or form the cluster in another way (see docs/operations.md)`
   log.warn(wait.unusedTemplate)
@@ -127,13 +127,13 @@ async function readText(fs: FileSystem, path: string): Promise<string> {
 }
 
 /** Returns the contexts to create as DCB contexts. `autocluster.dcb` is `true` for all, `false` for none, or a list of names. */
-function dcbContextsOf(settings: Settings): readonly string[] {
+function readDcbContexts(settings: Settings): readonly string[] {
   const contexts = settings.list(`${PREFIX}.autocluster.contexts`)
-  const given = settings.list(`${PREFIX}.autocluster.dcb`)
-  const flag = given.join().toLowerCase()
+  const values = settings.list(`${PREFIX}.autocluster.dcb`)
+  const flag = values.join().toLowerCase()
   if (flag === 'true' || flag === 'false') return flag === 'true' ? contexts : []
-  const unknown = given.find(name => !contexts.includes(name))
-  if (unknown === undefined) return given
+  const unknown = values.find(name => !contexts.includes(name))
+  if (unknown === undefined) return values
   throw new Error(
     `${PREFIX}.autocluster.dcb lists ${unknown}, which is not in ${PREFIX}.autocluster.contexts. Set it to true, false, or a subset of those contexts`
   )

@@ -10,8 +10,8 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { about, changeMethod } from './admin-methods.js'
-import { groupMessage, roleName } from './group-messages.js'
+import { changeMethod, clusterWide } from './admin-methods.js'
+import { roleName, toGroupOverview } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 
@@ -20,7 +20,7 @@ export function groupAdminService(administration: Administration): GrpcService {
   const change = (method: string, operation: Operation, run: (request: Buffer) => Promise<void>) =>
     changeMethod(`${SERVICE}/${method}`, operation, run)
   const list = (method: string, operation: Operation, messages: () => Buffer[]) =>
-    listMethod(`${SERVICE}/${method}`, async () => messages(), about(operation))
+    listMethod(`${SERVICE}/${method}`, async () => messages(), clusterWide(operation))
   return {
     methods: [
       change('CreateReplicationGroup', 'CREATE_REPLICATION_GROUP', request => {
@@ -44,7 +44,7 @@ export function groupAdminService(administration: Administration): GrpcService {
       list('GetReplicationGroups', 'LIST_REPLICATION_GROUPS', () =>
         administration
           .groups()
-          .map(group => encodeMessage(ReplicationGroupOverview, groupMessage(administration, group)))
+          .map(group => encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group)))
       ),
       unaryMethod(
         `${SERVICE}/GetReplicationGroup`,
@@ -53,9 +53,9 @@ export function groupAdminService(administration: Administration): GrpcService {
           const group = administration.groups().find(group => group.name === name)
           if (group === undefined)
             throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
-          return encodeMessage(ReplicationGroupOverview, groupMessage(administration, group))
+          return encodeMessage(ReplicationGroupOverview, toGroupOverview(administration, group))
         },
-        about('LIST_REPLICATION_GROUPS')
+        clusterWide('LIST_REPLICATION_GROUPS')
       )
     ]
   }

@@ -19,7 +19,7 @@ export function roleName(role: Role): string {
 }
 
 /** Converts a replication group to its protobuf message. Members are listed with their internal addresses. */
-export function groupMessage(administration: Administration, group: GroupInfo): ReplicationGroupOverview {
+export function toGroupOverview(administration: Administration, group: GroupInfo): ReplicationGroupOverview {
   const nodes = new Map(administration.nodes().map(node => [node.name, node]))
   return {
     name: group.name,

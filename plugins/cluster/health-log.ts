@@ -5,18 +5,18 @@ import {
   pollContexts
 } from '../../src/cluster/index.js'
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
-import { shortened } from './shortened.js'
+import { abbreviateNames } from './shortened.js'
 
-const LOOK_MS = 1000
+const POLL_MS = 1000
 /** Problems that last less than this are not logged. The thresholds exceed a normal election and a normal node restart, respectively. */
-const PATIENCE_MS = { broken: 3000, degraded: 10_000 }
+const LOG_DELAY_MS = { broken: 3000, degraded: 10_000 }
 /** The interval at which a broken context is logged again. */
 const REPEAT_MS = 60_000
 
 /** Logs health findings, leader changes and recoveries, each with the names of the affected contexts. */
 export class HealthLog {
   /** For each broken context, when the problem started and when it was last logged. */
-  readonly #broken = new Map<string, { readonly since: number; toldMs: number }>()
+  readonly #broken = new Map<string, { readonly since: number; loggedAtMs: number }>()
   #degraded: ReadonlySet<string> = new Set()
   #leaders: ReadonlyMap<string, string | null> = new Map()
   readonly #timer: Timer
@@ -28,9 +28,9 @@ export class HealthLog {
   ) {
     this.#timer = pollContexts(
       clock,
-      LOOK_MS,
+      POLL_MS,
       () => this.#leaders.size,
-      () => this.#look()
+      () => this.#poll()
     )
   }
 
@@ -38,41 +38,43 @@ export class HealthLog {
     this.#timer.cancel()
   }
 
-  #look(): void {
+  #poll(): void {
     const { findings } = this.administration.health()
-    const ripe = findings.filter(({ severity, since }) => this.clock.now() - since >= PATIENCE_MS[severity])
-    this.#tellLeaders(this.administration.contexts())
-    this.#tellEnd(new Set(findings.filter(isBroken).flatMap(({ contexts }) => contexts)))
-    for (const finding of ripe.filter(isBroken)) this.#tellBroken(finding)
-    const degraded = ripe.filter(finding => !isBroken(finding))
-    for (const finding of degraded) if (!this.#degraded.has(keyOf(finding))) this.#tell('warn', finding)
+    const persistent = findings.filter(
+      ({ severity, since }) => this.clock.now() - since >= LOG_DELAY_MS[severity]
+    )
+    this.#logLeaderChanges(this.administration.contexts())
+    this.#logRecoveries(new Set(findings.filter(isBroken).flatMap(({ contexts }) => contexts)))
+    for (const finding of persistent.filter(isBroken)) this.#logBroken(finding)
+    const degraded = persistent.filter(finding => !isBroken(finding))
+    for (const finding of degraded) if (!this.#degraded.has(keyOf(finding))) this.#logFinding('warn', finding)
     this.#degraded = new Set(degraded.map(keyOf))
   }
 
-  #tellBroken(finding: Finding): void {
+  #logBroken(finding: Finding): void {
     const nowMs = this.clock.now()
-    const isDue = (name: string) => nowMs - (this.#broken.get(name)?.toldMs ?? 0) >= REPEAT_MS
+    const isDue = (name: string) => nowMs - (this.#broken.get(name)?.loggedAtMs ?? 0) >= REPEAT_MS
     if (!finding.contexts.some(isDue)) return
-    for (const name of finding.contexts) this.#broken.set(name, { since: finding.since, toldMs: nowMs })
-    this.#tell('error', finding)
+    for (const name of finding.contexts) this.#broken.set(name, { since: finding.since, loggedAtMs: nowMs })
+    this.#logFinding('error', finding)
   }
 
-  #tell(level: 'warn' | 'error', { title, meaning, remedy, since }: Finding): void {
+  #logFinding(level: 'warn' | 'error', { title, meaning, remedy, since }: Finding): void {
     this.log[level]({ since: new Date(since).toISOString() }, `${title}. ${meaning}. ${remedy}`)
   }
 
-  #tellEnd(broken: ReadonlySet<string>): void {
+  #logRecoveries(broken: ReadonlySet<string>): void {
     const ended = [...this.#broken].filter(([name]) => !broken.has(name))
     if (ended.length === 0) return
     for (const [name] of ended) this.#broken.delete(name)
     const sinceMs = Math.min(...ended.map(([, { since }]) => since))
     const seconds = Math.round((this.clock.now() - sinceMs) / 1000)
-    const contexts = shortened(ended.map(([name]) => name))
+    const contexts = abbreviateNames(ended.map(([name]) => name))
     this.log.info({ contexts, afterSeconds: seconds }, 'appends are possible again')
   }
 
   /** Logs one line for all contexts with the same leader change, because a node may lead a thousand contexts. */
-  #tellLeaders(contexts: readonly ContextDescription[]): void {
+  #logLeaderChanges(contexts: readonly ContextDescription[]): void {
     const changes = new Map<string, string[]>()
     for (const { context, leader } of contexts) {
       const before = this.#leaders.get(context) ?? null
@@ -85,7 +87,7 @@ export class HealthLog {
     this.#leaders = new Map(contexts.map(({ context, leader }) => [context, leader]))
     for (const [change, names] of changes) {
       const [before, leader] = JSON.parse(change) as (string | null)[]
-      const contexts = shortened(names)
+      const contexts = abbreviateNames(names)
       if (leader === null)
         this.log.warn({ contexts, before }, 'no leader: appends are blocked until a new one is elected')
       else this.log.info({ contexts, leader, ...(before !== null && { before }) }, 'new leader')

@@ -7,9 +7,9 @@ import {
   Cluster,
   ClusterAccess,
   ClusterAdministration,
-  ClusterWait,
   clientNodes,
-  Markers,
+  FormationStatus,
+  MarkerFiles,
   RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
@@ -35,13 +35,13 @@ import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
 import { configurationFindings } from './configuration-findings.js'
 import { contextAdminService } from './context-admin-service.js'
-import { warnOfEvenPrimaries } from './even-primaries.js'
+import { warnOnEvenPrimaries } from './even-primaries.js'
 import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
 import { nodeDescription } from './node-description.js'
-import { warnOfOpenFiles } from './open-files.js'
+import { warnOnOpenFileLimit } from './open-files.js'
 import { quarantineMetrics } from './quarantine-metrics.js'
 import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
@@ -65,7 +65,7 @@ export default definePlugin({
   name: 'cluster',
   version: '1.0.0',
   kernel: '*',
-  provides: [ClusterToken, ClusterWait, Administration, AccessAdministration, ContextGate, RouteResolver],
+  provides: [ClusterToken, FormationStatus, Administration, AccessAdministration, ContextGate, RouteResolver],
   requires: [
     EventStoreToken,
     Sequencer,
@@ -91,7 +91,7 @@ export default definePlugin({
           describe: nodeDescription(bound, settings),
           randomId: randomUUID,
           clock: bound.get(Clock),
-          wait: bound.get(ClusterWait),
+          wait: bound.get(FormationStatus),
           warnings: configurationFindings(settings, bound.get(Clock).now()),
           http: {
             scheme: tlsDemand(settings, 'http') === undefined ? 'http' : 'https',
@@ -115,15 +115,19 @@ export default definePlugin({
       quarantineMetrics(bound.get(ClusterToken).quarantine, bound.get(EventStoreToken))
     )
     services.add(HealthCheck, bound => raftHealth(bound.get(Administration)))
-    services.bind(ClusterWait, () => ({}))
-    services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(ClusterWait)))
+    services.bind(FormationStatus, () => ({}))
+    services.add(HealthCheck, bound => clusterHealth(bound.get(Administration), bound.get(FormationStatus)))
     services.add(MetricsSource, bound => clusterMetrics(bound.get(Administration)))
   },
   start: async ({ services, settings, log }) => {
     const cluster = services.get(ClusterToken)
     await cluster.open()
-    warnOfEvenPrimaries(services.get(Administration), log)
-    warnOfOpenFiles(services.get(Administration), () => services.get(EventStoreToken).stores().length, log)
+    warnOnEvenPrimaries(services.get(Administration), log)
+    warnOnOpenFileLimit(
+      services.get(Administration),
+      () => services.get(EventStoreToken).stores().length,
+      log
+    )
     const healthLog = new HealthLog(services.get(Administration), services.get(Clock), log)
     services.get(MessagingToken).follow(clientNodes(cluster, nodeDescription(services, settings)))
     services
@@ -136,10 +140,10 @@ export default definePlugin({
       fs: services.get(FileSystem),
       log,
       clock: services.get(Clock),
-      guard: cluster.founding,
+      guard: cluster.bootstrapGuard,
       own: nodeDescription(services, settings)(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
-      wait: services.get(ClusterWait)
+      wait: services.get(FormationStatus)
     })
     return healthLog
   },
@@ -172,10 +176,10 @@ function makeCluster(services: Services, settings: Settings): Cluster {
       settings.boolean(`${PREFIX}.standalone`) ||
       settings.boolean(`${PREFIX}.standalone-dcb`),
     recoveryFile: readRecoveryFile(settings),
-    markers: new Markers(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
-    end: (reason, error) => services.get(Fatal).end(reason, error),
+    markers: new MarkerFiles(services.get(FileSystem), settings.string(`${PREFIX}.controldb-path`)!),
+    exit: (reason, error) => services.get(Fatal).end(reason, error),
     continueAlone: settings.string('myelin.cluster.continue-alone') || undefined,
-    backupsTakeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
+    backupsServeMessages: !settings.boolean(`${PREFIX}.force-connection-to-primary-or-messaging-node`)
   })
 }
 

@@ -1,9 +1,9 @@
-import type { QuarantineKeeper } from '../../src/cluster/index.js'
+import type { QuarantineManager } from '../../src/cluster/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { gauge, type MetricsSource } from '../../src/kernel/index.js'
 
 /** Creates the metrics for local data that belongs to no replica: quarantined files, and files that are waiting to be erased. */
-export function quarantineMetrics(quarantine: QuarantineKeeper, { erasure }: EventStore): MetricsSource {
+export function quarantineMetrics(quarantine: QuarantineManager, { erasure }: EventStore): MetricsSource {
   return {
     *measurements() {
       const { entries, bytes } = quarantine.totals

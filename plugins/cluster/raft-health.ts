@@ -1,4 +1,4 @@
-import { type Administration, type FollowerStatus, LATE_MS } from '../../src/cluster/index.js'
+import { type Administration, type FollowerStatus, LAG_THRESHOLD_MS } from '../../src/cluster/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
 /**
@@ -18,19 +18,19 @@ export function raftHealth(administration: Administration): HealthCheck {
       for (const { context, failure, followers } of replicas) {
         if (failure !== undefined) details[`${context}.damage`] = failure
         for (const follower of followers) {
-          details[`${context}.follower.${follower.node}.status`] = statusOf(follower)
+          details[`${context}.follower.${follower.node}.status`] = describeFollower(follower)
         }
       }
       const isDown = contexts.length > 0 && contexts.every(({ leader }) => leader === null)
-      const isWell = administration.health().findings.every(finding => finding.contexts.length === 0)
-      return { status: isDown ? 'DOWN' : isWell ? 'UP' : 'WARN', details }
+      const isHealthy = administration.health().findings.every(finding => finding.contexts.length === 0)
+      return { status: isDown ? 'DOWN' : isHealthy ? 'UP' : 'WARN', details }
     }
   }
 }
 
-function statusOf(follower: FollowerStatus): string {
+function describeFollower(follower: FollowerStatus): string {
   const { isAnswering, behindEntries, behindBytes, behindMs } = follower
   const behind = `${behindEntries} entries, ${behindBytes} bytes and ${Math.round(behindMs / 1000)} s behind`
   if (!isAnswering) return behindEntries === 0 ? 'not responding' : `not responding, ${behind}`
-  return behindMs < LATE_MS ? 'up to date' : behind
+  return behindMs < LAG_THRESHOLD_MS ? 'up to date' : behind
 }

@@ -1,4 +1,4 @@
-import { Administration, ClusterWait } from '../../src/cluster/index.js'
+import { Administration, FormationStatus } from '../../src/cluster/index.js'
 import { EventStoreToken, StreamStatistics, TransformationStatistics } from '../../src/eventstore/index.js'
 import {
   Clock,
@@ -34,7 +34,7 @@ export default definePlugin({
     Clock,
     KernelInfo
   ],
-  optional: [ClusterWait],
+  optional: [FormationStatus],
   extends: [HttpRoutes, NodeService, MetricsSource],
   register: ({ services }) => {
     let made: ReturnType<typeof assemble> | undefined
@@ -61,7 +61,7 @@ function assemble(services: Services) {
         .all(HealthCheck)
         .find(({ name }) => name === 'backup')
         ?.check(),
-    wait: services.find(ClusterWait)
+    wait: services.find(FormationStatus)
   }
   const reader = new ClusterReader(sources, services.get(NodeCalls))
   const { processors, processorBalancer } = sources.messaging

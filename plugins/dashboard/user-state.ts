@@ -1,8 +1,8 @@
 import {
   ADMIN_CONTEXT,
   type Administration,
-  type ClusterWait,
-  type ContextDescription
+  type ContextDescription,
+  type FormationStatus
 } from '../../src/cluster/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import { ALL_RIGHTS, type CallRights } from '../../src/wire/index.js'
@@ -12,7 +12,7 @@ import type { ContextState, State, Transformations } from './state.js'
 
 export interface StateSources {
   readonly administration: Administration
-  readonly wait: Readonly<ClusterWait> | undefined
+  readonly wait: Readonly<FormationStatus> | undefined
   readonly clock: Clock
 }
 

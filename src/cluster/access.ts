@@ -25,12 +25,15 @@ export class ClusterAccess implements AccessAdministration {
   async saveApplication({ token, ...application }: SaveApplicationRequest): Promise<string> {
     if (token === undefined || token === '') {
       // Try an update first: the application may exist without this node knowing yet, and a new token would lock it out.
-      const isThere = await this.#change(application)
-      if (isThere) return ''
+      const exists = await this.#update(application)
+      if (exists) return ''
     }
-    const given = token || newToken()
-    await this.#send({ kind: 'saveApplication', application: { ...application, ...toStoredToken(given) } })
-    return given
+    const effectiveToken = token || newToken()
+    await this.#send({
+      kind: 'saveApplication',
+      application: { ...application, ...toStoredToken(effectiveToken) }
+    })
+    return effectiveToken
   }
 
   async renewToken(name: string): Promise<string> {
@@ -58,7 +61,7 @@ export class ClusterAccess implements AccessAdministration {
   }
 
   /** Updates an application without changing its token. Returns false if the application does not exist. */
-  async #change(application: Omit<SaveApplicationRequest, 'token'>): Promise<boolean> {
+  async #update(application: Omit<SaveApplicationRequest, 'token'>): Promise<boolean> {
     try {
       await this.#send({ kind: 'saveApplication', application })
       return true

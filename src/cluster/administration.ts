@@ -1,7 +1,7 @@
 import { token } from '../kernel/index.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
-import type { JoinRequest } from './membership/joiner.js'
+import type { JoinOptions } from './membership/joiner.js'
 import type { NodeInfo } from './metadata/node-info.js'
 import type { NodeAndRole } from './metadata/records.js'
 
@@ -44,7 +44,7 @@ export interface ContextDescription extends PendingChange {
   readonly roles: readonly NodeAndRole[]
 }
 
-export interface CreateContext {
+export interface CreateContextOptions {
   readonly context: string
   /** The context's replication group, which is created with `roles` if it does not exist. Defaults to the name of the context. */
   readonly replicationGroup?: string | undefined
@@ -54,7 +54,7 @@ export interface CreateContext {
   readonly dcbContext?: boolean
 }
 
-export interface Removal {
+export interface RemovalOptions {
   /** Whether the nodes keep their event files, and reuse them if the context is recreated or the node is added again. */
   readonly preserveEventStore: boolean
 }
@@ -80,24 +80,24 @@ export interface Administration {
   /** Bootstraps a single-node cluster with these contexts. Those also listed in `dcbContexts` are DCB contexts. Idempotent. */
   initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
   /** Joins this node to a cluster. Resolves once it has been admitted. */
-  join(request: JoinRequest): Promise<void>
+  join(request: JoinOptions): Promise<void>
   /** Removes a node from every group, and then from the cluster. */
   removeNode(name: string): Promise<void>
 
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void>
   /** Deletes a replication group and its contexts. */
-  deleteGroup(name: string, removal?: Removal): Promise<void>
+  deleteGroup(name: string, removal?: RemovalOptions): Promise<void>
   /** Adds a node to a group, or changes its role. */
   setMember(group: string, member: NodeAndRole): Promise<void>
-  removeMember(group: string, node: string, removal?: Removal): Promise<void>
+  removeMember(group: string, node: string, removal?: RemovalOptions): Promise<void>
 
   /** Creates a context. If a preserved event store with the same name exists, the context is initialised from it. */
-  createContext(request: CreateContext): Promise<void>
+  createContext(request: CreateContextOptions): Promise<void>
   /** Irreversibly converts a context to a DCB context. Each node then indexes the events in the background. Idempotent. */
   convertContext(name: string): Promise<void>
   /** Sets the given properties of a context, and leaves the others unchanged. */
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void>
-  deleteContext(name: string, removal?: Removal): Promise<void>
+  deleteContext(name: string, removal?: RemovalOptions): Promise<void>
   /** Deletes all events and snapshots of a context. Handlers stay connected. */
   purgeContext(name: string): Promise<void>
 

@@ -7,11 +7,13 @@ export function clientNodes(cluster: Cluster, describe: () => NodeDescription): 
   return {
     contexts: () => {
       const { metadata } = cluster.admin
-      const own = nodeOf(describe(), true)
+      const own = toClientNode(describe(), true)
       // Without node records, this is the only node. With them, a renamed node is listed under its old name until the new one is recorded.
       if (metadata.nodes.length === 0) return new Map(metadata.contexts.map(({ name }) => [name, [own]]))
       const connected = new Set(cluster.connected())
-      const nodes = new Map(metadata.nodes.map(node => [node.name, nodeOf(node, connected.has(node.name))]))
+      const nodes = new Map(
+        metadata.nodes.map(node => [node.name, toClientNode(node, connected.has(node.name))])
+      )
       if (cluster.record !== undefined) nodes.set(cluster.record.name, own)
       return new Map(
         metadata.contexts.map(context => [
@@ -24,6 +26,9 @@ export function clientNodes(cluster: Cluster, describe: () => NodeDescription): 
   }
 }
 
-function nodeOf({ name, host, grpcPort, httpPort, tags }: NodeDescription, connected: boolean): ClientNode {
+function toClientNode(
+  { name, host, grpcPort, httpPort, tags }: NodeDescription,
+  connected: boolean
+): ClientNode {
   return { name, hostName: host, grpcPort, httpPort, connected, tags }
 }

@@ -3,19 +3,19 @@ import { ServerError } from '../wire/index.js'
 import type {
   Administration,
   ContextDescription,
-  CreateContext,
+  CreateContextOptions,
   GroupInfo,
   PendingChange,
-  Removal
+  RemovalOptions
 } from './administration.js'
 import type { Cluster } from './cluster.js'
+import { collectClusterFacts } from './health/collect-facts.js'
 import { HealthEvaluator } from './health/evaluator.js'
 import type { ClusterFacts, HttpEndpoint } from './health/facts.js'
-import { observe } from './health/observe.js'
 import type { ReplicaStatus } from './health/replication-monitor.js'
 import type { HealthReport } from './health/report.js'
-import type { ClusterWait } from './membership/cluster-wait.js'
-import type { JoinRequest } from './membership/joiner.js'
+import type { FormationStatus } from './membership/formation-status.js'
+import type { JoinOptions } from './membership/joiner.js'
 import type { ClusterTemplate, MetadataChange } from './metadata/change.js'
 import { checkProperties } from './metadata/context-properties.js'
 import { ADMIN_CONTEXT, checkName } from './metadata/names.js'
@@ -27,7 +27,7 @@ export interface ClusterAdministrationOptions {
   readonly describe: () => NodeDescription
   readonly randomId: () => string
   readonly clock: Clock
-  readonly wait?: Readonly<ClusterWait>
+  readonly wait?: Readonly<FormationStatus>
   /** Warnings about this node's configuration, which are included in every health report. */
   readonly warnings?: HealthReport['findings']
   /** The scheme and context path for the commands that remedies suggest. Defaults to plain HTTP. */
@@ -66,7 +66,7 @@ export class ClusterAdministration implements Administration {
   }
 
   get isRejoining(): boolean {
-    return this.options.cluster.rejoiner.isUnderWay
+    return this.options.cluster.rejoiner.isInProgress
   }
 
   initialise(contexts: readonly string[], dcbContexts: readonly string[] = []): Promise<void> {
@@ -74,13 +74,13 @@ export class ClusterAdministration implements Administration {
       for (const name of contexts) checkName(name)
       const { admin } = this.options.cluster
       if (this.isInitialised) {
-        if (this.#hasFounded()) return
+        if (this.#isBootstrapNode()) return
         throw new ServerError(
           'AXONIQ-2306',
           'This node has already joined a cluster. To create contexts in it, use "myelin register-context"'
         )
       }
-      await admin.found()
+      await admin.bootstrap()
       const cluster = this.options.randomId()
       await this.#change({
         kind: 'initialise',
@@ -97,33 +97,33 @@ export class ClusterAdministration implements Administration {
     return this.#initialisation.run(async () => {
       if (this.isInitialised) return
       const { cluster, randomId, describe } = this.options
-      await cluster.admin.found()
+      await cluster.admin.bootstrap()
       await this.#change({ kind: 'applyTemplate', cluster: randomId(), node: describe(), template })
     })
   }
 
-  join(request: JoinRequest): Promise<void> {
+  join(request: JoinOptions): Promise<void> {
     return this.#initialisation.run(() => this.options.cluster.joiner.join(request))
   }
 
   removeNode(name: string): Promise<void> {
-    return this.#ask({ kind: 'unregisterNode', name, atMs: this.#now() })
+    return this.#submit({ kind: 'unregisterNode', name, atMs: this.#now() })
   }
 
   createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void> {
-    return this.#ask({ kind: 'createGroup', name, roles, atMs: this.#now() })
+    return this.#submit({ kind: 'createGroup', name, roles, atMs: this.#now() })
   }
 
-  deleteGroup(name: string, removal?: Removal): Promise<void> {
-    return this.#ask({ kind: 'deleteGroup', name, ...preserving(removal) })
+  deleteGroup(name: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'deleteGroup', name, ...preserveField(removal) })
   }
 
   setMember(group: string, { node, role }: NodeAndRole): Promise<void> {
-    return this.#ask({ kind: 'setMember', group, node, role, atMs: this.#now() })
+    return this.#submit({ kind: 'setMember', group, node, role, atMs: this.#now() })
   }
 
-  removeMember(group: string, node: string, removal?: Removal): Promise<void> {
-    return this.#ask({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserving(removal) })
+  removeMember(group: string, node: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'removeMember', group, node, atMs: this.#now(), ...preserveField(removal) })
   }
 
   async createContext({
@@ -132,11 +132,11 @@ export class ClusterAdministration implements Administration {
     roles = [],
     metaData = {},
     dcbContext
-  }: CreateContext): Promise<void> {
+  }: CreateContextOptions): Promise<void> {
     this.#requireAdminNode()
     checkName(context)
-    const stores = await this.options.cluster.survey.fieldsFor(context, dcbContext === true)
-    return this.#ask({
+    const stores = await this.options.cluster.storeSelector.fieldsFor(context, dcbContext === true)
+    return this.#submit({
       kind: 'createContext',
       name: context,
       replicationGroup: replicationGroup ?? context,
@@ -149,29 +149,29 @@ export class ClusterAdministration implements Administration {
   }
 
   convertContext(name: string): Promise<void> {
-    return this.#ask({ kind: 'convertContext', name })
+    return this.#submit({ kind: 'convertContext', name })
   }
 
   updateContext(name: string, metaData: Readonly<Record<string, string>>): Promise<void> {
-    return this.#ask({ kind: 'updateContext', name, metaData })
+    return this.#submit({ kind: 'updateContext', name, metaData })
   }
 
-  deleteContext(name: string, removal?: Removal): Promise<void> {
-    return this.#ask({ kind: 'deleteContext', name, ...preserving(removal) })
+  deleteContext(name: string, removal?: RemovalOptions): Promise<void> {
+    return this.#submit({ kind: 'deleteContext', name, ...preserveField(removal) })
   }
 
   purgeContext(name: string): Promise<void> {
-    return this.#ask({ kind: 'purgeContext', name })
+    return this.#submit({ kind: 'purgeContext', name })
   }
 
   nodes(): NodeInfo[] {
     const { cluster, describe } = this.options
     const { nodes } = cluster.admin.metadata
-    if (nodes.length === 0) return [infoOf(describe(), true)]
+    if (nodes.length === 0) return [toNodeInfo(describe(), true)]
     const connected = new Set([cluster.record?.name, ...cluster.connected()])
     return nodes
       .filter(({ leaving }) => leaving === undefined)
-      .map(node => infoOf(node, connected.has(node.name) && !cluster.reports.isEmpty(node.name)))
+      .map(node => toNodeInfo(node, connected.has(node.name) && !cluster.reports.isEmpty(node.name)))
   }
 
   groups(): GroupInfo[] {
@@ -236,7 +236,7 @@ export class ClusterAdministration implements Administration {
 
   #facts(): ClusterFacts {
     const { cluster, wait, http } = this.options
-    return observe({
+    return collectClusterFacts({
       node: cluster.record?.name ?? this.node,
       notJoined: wait?.reason ?? cluster.rejoiner.reason,
       split: cluster.split,
@@ -259,7 +259,7 @@ export class ClusterAdministration implements Administration {
   /**
    * Submits an operator's change. Only members of `_admin` accept changes, so access to any other node is not enough to alter the cluster.
    */
-  async #ask(change: MetadataChange): Promise<void> {
+  async #submit(change: MetadataChange): Promise<void> {
     this.#requireAdminNode()
     // Validate here rather than in the state machine, because the log may contain arbitrary values written by earlier releases.
     if ('metaData' in change) {
@@ -285,10 +285,10 @@ export class ClusterAdministration implements Administration {
         'AXONIQ-1400',
         'This node is not in a cluster yet. Initialise one (myelin init-cluster, or POST /v1/context/init), or join an existing one (myelin register-node)'
       )
-    if (!this.isAdminNode) throw this.#notHere()
+    if (!this.isAdminNode) throw this.#notAdminNodeError()
   }
 
-  #notHere(): ServerError {
+  #notAdminNodeError(): ServerError {
     const { metadata } = this.options.cluster.admin
     const admins = metadata.groupOf(metadata.admin).members.map(({ node }) => node)
     return new ServerError(
@@ -302,7 +302,7 @@ export class ClusterAdministration implements Administration {
   }
 
   /** Returns whether this node bootstrapped the cluster, in which case repeating `initialise` succeeds. */
-  #hasFounded(): boolean {
+  #isBootstrapNode(): boolean {
     const { record } = this.options.cluster
     return record === undefined || record.member === 1
   }
@@ -314,8 +314,8 @@ export class ClusterAdministration implements Administration {
   /** Picks a nominal leader for a group without contexts, which has no Raft log. Scripts wait for a leader before they create a context. */
   #firstPrimary({ members }: GroupRecord): string | null {
     const connected = [this.options.cluster.record?.name, ...this.options.cluster.connected()]
-    const found = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))
-    return found?.node ?? null
+    const primary = members.find(({ node, role }) => role === 'PRIMARY' && connected.includes(node))
+    return primary?.node ?? null
   }
 
   #isMember(context: ContextRecord): boolean {
@@ -337,7 +337,7 @@ export class ClusterAdministration implements Administration {
 }
 
 /** Omits `preserve` unless it is set, so that ordinary removals still work in a cluster with older nodes. */
-function preserving(removal: Removal | undefined): { preserve?: true } {
+function preserveField(removal: RemovalOptions | undefined): { preserve?: true } {
   return removal?.preserveEventStore ? { preserve: true } : {}
 }
 
@@ -345,7 +345,7 @@ function rolesOf({ members }: GroupRecord): NodeAndRole[] {
   return members.map(({ node, role }) => ({ node, role }))
 }
 
-function infoOf(node: NodeDescription, connected: boolean): NodeInfo {
+function toNodeInfo(node: NodeDescription, connected: boolean): NodeInfo {
   const { name, host, grpcPort, httpPort, internalHost, internalPort, tags } = node
   return {
     name,

@@ -3,7 +3,7 @@ import type { EventStore, Sequencer } from '../eventstore/index.js'
 import type { Clock, Logger } from '../kernel/index.js'
 import type { NodeCalls, PeerLink } from '../peers/index.js'
 import type { RecoveryFile } from './membership/recovery-file.js'
-import type { Markers } from './metadata/markers.js'
+import type { MarkerFiles } from './metadata/marker-files.js'
 import type { NodeDescription } from './metadata/records.js'
 import type { ChangeSchema } from './metadata/schema.js'
 import type { RetentionOptions } from './tiering/retention-options.js'
@@ -48,13 +48,13 @@ export interface ClusterOptions extends Pick<RetentionOptions, 'retentionMs' | '
   readonly resolve: (host: string) => Promise<unknown>
   /** The value of `replication.wait-for-leader-timeout`. */
   readonly waitForLeaderMs: number
-  readonly backupsTakeMessages: boolean
+  readonly backupsServeMessages: boolean
   /** Whether the node is configured to bootstrap or join a cluster without an operator command. */
   readonly formsByItself?: boolean
   readonly recoveryFile?: RecoveryFile | undefined
-  readonly markers: Markers
+  readonly markers: MarkerFiles
   /** Terminates the process with a fatal error. */
-  readonly end: (reason: string, error: unknown) => void
+  readonly exit: (reason: string, error: unknown) => void
   /** The id of a cluster that has permanently lost its quorum, and that this node should recover as the sole survivor. */
   readonly continueAlone?: string | undefined
 }

@@ -3,7 +3,7 @@ import type { Timer } from '../kernel/index.js'
 import type { NodeService } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { type Components, createComponents } from './components.js'
-import type { SplitFacts } from './health/facts.js'
+import type { SplitBrainFacts } from './health/facts.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import type { ContextRecord, NodeRecord } from './metadata/records.js'
 import { transferLeadership } from './routing/leadership-transfer.js'
@@ -24,12 +24,12 @@ export class Cluster {
   readonly repair: Components['repair']
   readonly joiner: Components['joiner']
   readonly rejoiner: Components['rejoiner']
-  readonly founding: Components['founding']
+  readonly bootstrapGuard: Components['bootstrapGuard']
   readonly quarantine: Components['quarantine']
   readonly quorumRecovery: Components['quorumRecovery']
   /** All RPCs that other nodes can call on this node. */
   readonly service: NodeService
-  readonly survey: Components['survey']
+  readonly storeSelector: Components['storeSelector']
   readonly replicas: Components['replication']
   readonly #components: Components
   readonly #startup: Startup
@@ -43,7 +43,7 @@ export class Cluster {
   constructor(private readonly options: ClusterOptions) {
     const components = createComponents(options, {
       connected: () => this.connected(),
-      changed: () => this.#changed(),
+      reconcile: () => this.#reconcile(),
       leave: how => this.#leave(how),
       reopenAlone: order => this.#startup.reopenAlone(order),
       isStopped: () => this.#isStopped
@@ -57,13 +57,13 @@ export class Cluster {
     this.repair = components.repair
     this.joiner = components.joiner
     this.rejoiner = components.rejoiner
-    this.founding = components.founding
+    this.bootstrapGuard = components.bootstrapGuard
     this.quarantine = components.quarantine
     this.quorumRecovery = components.quorumRecovery
     this.service = {
       methods: [components.service, components.retention, components.repair].flatMap(({ methods }) => methods)
     }
-    this.survey = components.survey
+    this.storeSelector = components.storeSelector
     this.replicas = components.replication
     this.#startup = new Startup({
       ...options,
@@ -73,7 +73,7 @@ export class Cluster {
     })
     options.link.onConnection(({ node, isConnected }) => {
       if (isConnected) this.reports.notify()
-      else this.reports.lost(node)
+      else this.reports.forget(node)
       this.#notify()
     })
     options.consensus.subscribe({
@@ -92,8 +92,8 @@ export class Cluster {
   }
 
   /** Describes a split brain, if this node has detected one: two clusters, one of which lists a node of the other as a member. */
-  get split(): SplitFacts | undefined {
-    const { rival, isSuspended } = this.founding
+  get split(): SplitBrainFacts | undefined {
+    const { rival, isSuspended } = this.bootstrapGuard
     const { rivals } = this.#components.fence
     if (rival === undefined && !isSuspended)
       return rivals.length === 0 ? undefined : { rivals, strays: rivals, suspendedCluster: undefined }
@@ -143,9 +143,9 @@ export class Cluster {
   }
 
   /** Reconciles this node with a committed metadata change, whichever node proposed it. */
-  async #changed(): Promise<void> {
+  async #reconcile(): Promise<void> {
     this.#components.topology.update()
-    this.#serve()
+    this.#updateServedContexts()
     await this.#components.local.reconcile()
     this.reports.notify()
     this.#notify()
@@ -154,7 +154,7 @@ export class Cluster {
   /** Publishes the current metadata to the peer network, the clients and the listeners. */
   #publish(): void {
     this.#components.topology.update()
-    this.#serve()
+    this.#updateServedContexts()
     this.#notify()
   }
 
@@ -163,11 +163,11 @@ export class Cluster {
   }
 
   /** Disconnects the clients of contexts that this node no longer serves, so that they reconnect to other nodes. */
-  #serve(): void {
+  #updateServedContexts(): void {
     const { metadata } = this.admin
     const isAlone = metadata.nodes.length === 0
-    const now = metadata.contexts.filter(context => isAlone || this.router.takesMessages(context))
-    const names = new Set(now.map(({ name }) => name))
+    const served = metadata.contexts.filter(context => isAlone || this.router.servesMessages(context))
+    const names = new Set(served.map(({ name }) => name))
     for (const name of this.#served) {
       if (!names.has(name)) this.options.messaging.closeContext(name, metadata.find(name) !== undefined)
     }
@@ -178,7 +178,7 @@ export class Cluster {
     const { relocation, fence, removals, ownRecord } = this.#components
     relocation.poll()
     fence.poll()
-    void this.founding.check()
+    void this.bootstrapGuard.check()
     const { metadata, ownId, membershipState, isJournalLost } = this.admin
     if (membershipState?.kind === 'leaving' && this.options.eventStore.checkpointer.isStarted)
       void this.#leave()
@@ -193,11 +193,11 @@ export class Cluster {
       return
     const hasLeader = this.options.consensus.status(ADMIN_GROUP)?.leader !== undefined
     // The leader disconnects a node as soon as its record is deleted, which may be before Raft has notified the node of its removal.
-    if (metadata.hasRemoved(this.router.node, ownId)) void this.#leave()
+    if (metadata.wasNodeRemoved(this.router.node, ownId)) void this.#leave()
     // A member that was removed while disconnected, or before it received the metadata, is never notified and has to poll.
     else if (!hasLeader && (isJoining || metadata.nodes.length > 1)) {
-      void removals.has(ADMIN_GROUP, ownId, this.connected()).then(isGone => {
-        if (isGone && this.admin.ownId === ownId) void this.#leave()
+      void removals.isRemoved(ADMIN_GROUP, ownId, this.connected()).then(isRemoved => {
+        if (isRemoved && this.admin.ownId === ownId) void this.#leave()
       })
     } else if (hasLeader && !isJoining) ownRecord.update()
   }
@@ -218,7 +218,7 @@ export class Cluster {
       await this.admin.leave(() => local.removeAll(), { asNew })
       fence.forget()
       this.#publish()
-      if (this.admin.membershipState === undefined) this.founding.onDiscarded()
+      if (this.admin.membershipState === undefined) this.bootstrapGuard.onDiscarded()
     } catch (error) {
       if (!isRetry) log.error({ error }, 'failed to remove all replicas from this node; retrying')
     } finally {

@@ -2,37 +2,37 @@ import { RpcClient } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import { failingTransformations } from './health/failing-transformations.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
-import { FoundingGuard } from './membership/founding-guard.js'
+import { BootstrapGuard } from './membership/bootstrap-guard.js'
 import { Joiner } from './membership/joiner.js'
-import { OwnRecord } from './membership/own-record.js'
+import { LocalNodeRecord } from './membership/local-node-record.js'
 import { MembershipReconciler } from './membership/reconciler.js'
 import { Rejoiner } from './membership/rejoiner.js'
 import { Relocation } from './membership/relocation.js'
 import { Topology } from './membership/topology.js'
-import { ownIdAt } from './metadata/admin-checkpoint.js'
+import { memberIdAt } from './metadata/admin-checkpoint.js'
 import { AdminGroup } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import type { RecoveryOrder } from './metadata/records.js'
+import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
-import { continueReplica } from './recovery/continue-replica.js'
 import { Fence } from './recovery/fence.js'
 import { QuorumRecovery } from './recovery/quorum-recovery.js'
+import { recoverReplica } from './recovery/recover-replica.js'
 import { localReplicaSummaries } from './recovery/replica-summaries.js'
 import { ClusterRepair } from './repair/cluster-repair.js'
 import { startFirstElection } from './replicas/first-election.js'
 import { LocalReplicas } from './replicas/local-replicas.js'
 import { OrphanedReplicas } from './replicas/orphaned-replicas.js'
-import { ReturningStores } from './replicas/preserved/returning-stores.js'
-import { StoreAnswers } from './replicas/preserved/store-answers.js'
-import { StoreSurvey } from './replicas/preserved/store-survey.js'
+import { InitialStoreSelector } from './replicas/preserved/initial-store-selector.js'
+import { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
+import { PreservedStoreVerifier } from './replicas/preserved/store-verifier.js'
 import { Attester } from './replicas/quarantine/attester.js'
-import { QuarantineKeeper } from './replicas/quarantine/quarantine-keeper.js'
-import { Removals } from './replicas/removals.js'
+import { QuarantineManager } from './replicas/quarantine/quarantine-manager.js'
+import { RemovalChecker } from './replicas/removal-checker.js'
 import { ContextRouter } from './routing/context-router.js'
 import { MetadataWriter } from './routing/metadata-writer.js'
 import { NodeReports } from './routing/node-reports.js'
-import { ClusterRpc, type FailingChange } from './rpc/protocol.js'
+import { ClusterRpc, type ContextFailure } from './rpc/protocol.js'
 import { Retention } from './tiering/retention.js'
 
 /** The life-cycle callbacks that `Cluster` provides to its components. */
@@ -40,9 +40,9 @@ export interface LifeCycle {
   /** Returns the names of the nodes that this node is connected to. */
   readonly connected: () => readonly string[]
   /** Reconciles this node with a committed metadata change. */
-  readonly changed: () => Promise<void>
+  readonly reconcile: () => Promise<void>
   readonly leave: (options?: { readonly asNew: boolean }) => Promise<void>
-  readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
+  readonly reopenAlone: (order: RecoveryDecision) => Promise<void>
   readonly isStopped: () => boolean
 }
 
@@ -55,7 +55,7 @@ const FAILING_MAX = 20
  * Truncates the list of failures, but retains every storage failure. Otherwise the health report would consider the omitted replicas lost,
  * and recommend quorum-loss recovery.
  */
-function abridge(failing: readonly FailingChange[]): FailingChange[] {
+function truncateFailures(failing: readonly ContextFailure[]): ContextFailure[] {
   const changes = failing.filter(({ work }) => work !== 'storage')
   return [...failing.filter(({ work }) => work === 'storage'), ...changes.slice(0, FAILING_MAX)]
 }
@@ -72,22 +72,22 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const admin: AdminGroup = new AdminGroup({
     ...options,
     schema: options.schema ?? CHANGE_SCHEMA,
-    changed: lifeCycle.changed,
-    deleted: contexts => local.noteDeleted(contexts)
+    onChange: lifeCycle.reconcile,
+    onContextsDeleted: contexts => local.noteDeleted(contexts)
   })
   const metadata = () => admin.metadata
   const common = { ...options, node, admin, metadata, rpc, connected }
   const reports: NodeReports = new NodeReports({
     ...common,
-    rulesMax: admin.featureVersionMax,
+    featureVersionMax: admin.featureVersionMax,
     waitsFor: group => reconciler.waitsFor(group),
     followers: status => replication.followers(status),
     retention: () => retention.reports(),
     integrity: () => repair.report(),
-    peerHealed: () => eventStore.integrity.repairer.retryNow(),
-    held: () => returning.held,
+    onPeerRepaired: () => eventStore.integrity.repairer.retryNow(),
+    pendingStores: () => storeVerifier.pending,
     failing: () =>
-      abridge([
+      truncateFailures([
         ...local.failures,
         ...eventStore.erasure.overdue,
         ...quarantine.unerased,
@@ -104,7 +104,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   // This node's membership in the cluster.
   const relocation: Relocation = new Relocation({ ...common, changes, changed: () => topology.update() })
   const topology = new Topology({ ...common, relocation })
-  const ownRecord = new OwnRecord({ ...common, changes, isMoving: () => relocation.isMoving })
+  const ownRecord = new LocalNodeRecord({ ...common, changes, isMoving: () => relocation.isMoving })
   // A node that has lost its journal must not act as the member that the metadata still lists.
   const ownName = () => (admin.isJournalLost ? undefined : ownRecord.current?.name)
   const joiner = new Joiner({
@@ -113,14 +113,14 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     admitted: (cluster, nodes) => topology.set(cluster, new Map(Object.entries(nodes)))
   })
   const rejoiner = new Rejoiner({ ...common, leave: () => lifeCycle.leave() })
-  const founding = new FoundingGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
+  const bootstrapGuard = new BootstrapGuard({ ...common, discard: () => lifeCycle.leave({ asNew: true }) })
   const fence = new Fence(common)
-  const removals = new Removals(rpc, consensus)
+  const removals = new RemovalChecker(rpc, consensus)
 
   // The replicas on this node.
   const leaderOf = (group: number) => reports.leaderOf(group)
   const orphans: OrphanedReplicas = new OrphanedReplicas({ ...common, leaderOf })
-  const returning: ReturningStores = new ReturningStores({
+  const storeVerifier: PreservedStoreVerifier = new PreservedStoreVerifier({
     ...common,
     leaderOf,
     reconcile: () => void local.reconcile()
@@ -129,9 +129,9 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     ...common,
     ownName,
     orphans,
-    returning,
+    storeVerifier,
     isFenced: (context, id) => fence.excludes(context, id),
-    continueReplica: (record, desired) => continueReplica(record, desired, { ...options, orphans }),
+    recoverReplica: (record, desired) => recoverReplica(record, desired, { ...options, orphans }),
     stopGroup: group => consensus.stop(group),
     resignGroup: async group => {
       await consensus.resign(group)
@@ -141,20 +141,20 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     },
     created: (record, member) => startFirstElection(record, member, { ...options, isConnected, isStopped }),
     ownIdIn: group =>
-      consensus.membershipOf(group)?.self ?? ownIdAt(eventStore.checkpointer.newest(group)?.position),
-    isRemoved: (group, id) => removals.has(group, id, connected()),
+      consensus.membershipOf(group)?.self ?? memberIdAt(eventStore.checkpointer.newest(group)?.position),
+    isRemoved: (group, id) => removals.isRemoved(group, id, connected()),
     failuresChanged: () => reports.notify()
   })
-  const stores = new StoreAnswers({
+  const stores = new StoreQueryHandler({
     ...options,
-    hasPreserved: id => metadata().orderFor(id, undefined) === 'preserve' && local.hasRemoved(id)
+    hasPreserved: id => metadata().dispositionOf(id, undefined) === 'preserve' && local.hasRemoved(id)
   })
-  const survey = new StoreSurvey({
+  const storeSelector = new InitialStoreSelector({
     ...common,
-    ask: (other, call) => (other === node ? stores.store(call) : rpc.call(other, ClusterRpc.store, call))
+    query: (other, call) => (other === node ? stores.store(call) : rpc.call(other, ClusterRpc.store, call))
   })
   const attester = new Attester(common)
-  const quarantine: QuarantineKeeper = new QuarantineKeeper({
+  const quarantine: QuarantineManager = new QuarantineManager({
     ...common,
     attest: (other, call) =>
       other === node ? attester.attest(call) : rpc.call(other, ClusterRpc.attest, call)
@@ -162,11 +162,11 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
   const router = new ContextRouter({ ...common, ownName, local, reports, isConnected })
 
   // Background work on the groups.
-  const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.damage })
+  const replication = new ReplicationMonitor({ ...common, adminCorruption: () => admin.corruption })
   const retention: Retention = new Retention(common)
   const repair: ClusterRepair = new ClusterRepair({
     ...common,
-    runningOn: group => reports.foundingOf(group).running,
+    runningOn: group => reports.firstElectionFacts(group).running,
     findSummaries: (...range) => retention.reads.findSummaries(...range),
     changed: () => reports.notify()
   })
@@ -176,12 +176,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     oldEventsHeld: context => retention.guard.oldEventsHeld(context),
     report: revisions => changes.send({ kind: 'settled', revisions })
   })
-  const copies = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })
+  const replicaSummaries = () => localReplicaSummaries(metadata().contexts, { ...options, orphans })
   const quorumRecovery = new QuorumRecovery({
     ...common,
     changes,
     reports,
-    copies,
+    replicaSummaries,
     reopenAlone: lifeCycle.reopenAlone
   })
 
@@ -192,7 +192,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     caughtUp,
     attester,
     stores,
-    copies,
+    replicaSummaries,
     changes,
     reports,
     formsByItself
@@ -204,7 +204,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     retention,
     repair,
     local,
-    returning,
+    storeVerifier,
     quarantine,
     reports,
     replication
@@ -214,7 +214,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     rpc,
     changes,
     fence,
-    founding,
+    bootstrapGuard,
     joiner,
     local,
     ownRecord,
@@ -230,7 +230,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     router,
     running,
     service,
-    survey,
+    storeSelector,
     topology
   }
 }

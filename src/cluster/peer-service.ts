@@ -4,8 +4,8 @@ import { type NodeService, RefusalLog, rpcHandler } from '../peers/index.js'
 import { Admission } from './membership/admission.js'
 import type { AdminGroup } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import { identityOf } from './recovery/fence.js'
-import type { StoreAnswers } from './replicas/preserved/store-answers.js'
+import { describeRecoveries } from './recovery/fence.js'
+import type { StoreQueryHandler } from './replicas/preserved/store-query-handler.js'
 import type { Attester } from './replicas/quarantine/attester.js'
 import type { MetadataWriter } from './routing/metadata-writer.js'
 import type { NodeReports } from './routing/node-reports.js'
@@ -19,10 +19,10 @@ export interface ClusterServiceOptions {
   readonly changes: MetadataWriter
   /** Resolves when this node has applied all committed metadata changes. */
   readonly caughtUp: () => Promise<unknown>
-  readonly stores: StoreAnswers
+  readonly stores: StoreQueryHandler
   readonly reports: NodeReports
   readonly consensus: Pick<Consensus, 'status' | 'transferLeadership'>
-  readonly copies: () => readonly ReplicaSummary[]
+  readonly replicaSummaries: () => readonly ReplicaSummary[]
   readonly formsByItself: boolean
   readonly clock: Clock
   readonly log: Logger
@@ -48,27 +48,27 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
       rpcHandler(ClusterRpc.join, call => admission.admit(call)),
       rpcHandler(ClusterRpc.rejoin, call => admission.readmit(call)),
       rpcHandler(ClusterRpc.change, async change => ({
-        index: await changes.take(change)
+        index: await changes.proposeLocally(change)
       })),
       rpcHandler(ClusterRpc.removal, ({ group, member }, node) => ({
         isRemoved:
-          isGone(consensus.status(group)?.membership, member, node) ||
-          (group === ADMIN_GROUP && admin.metadata.hasRemoved(node, member)),
+          isRemovedOrObsolete(consensus.status(group)?.membership, member, node) ||
+          (group === ADMIN_GROUP && admin.metadata.wasNodeRemoved(node, member)),
         hasConfiguration: admin.metadata.nodes.length > 0
       })),
       rpcHandler(ClusterRpc.clusterIdentity, call => ({
-        ...identityOf(call, admin.metadata),
+        ...describeRecoveries(call, admin.metadata),
         self: self()
       })),
       rpcHandler(ClusterRpc.attest, call => options.attester.attest(call)),
-      rpcHandler(ClusterRpc.replicas, () => options.copies()),
+      rpcHandler(ClusterRpc.replicas, () => options.replicaSummaries()),
       rpcHandler(ClusterRpc.transferLeadership, async ({ group, to }) => ({
         leader: await consensus.transferLeadership(group, to)
       })),
       rpcHandler(ClusterRpc.store, call => options.stores.store(call)),
       rpcHandler(ClusterRpc.history, call => options.stores.history(call)),
       rpcHandler(ClusterRpc.report, (report, node) => {
-        reports.received(node, report)
+        reports.receive(node, report)
         return admin.isOpen ? { isMember: admin.ownId !== undefined && !admin.isJournalLost } : {}
       })
     ]
@@ -80,7 +80,7 @@ export function clusterService(options: ClusterServiceOptions): NodeService {
  * under its first id, which the group never had. Ids only increase and a node has at most one member per group, so a higher id on the same
  * node proves that the first is obsolete.
  */
-function isGone(membership: Membership | undefined, member: number, node: string): boolean {
+function isRemovedOrObsolete(membership: Membership | undefined, member: number, node: string): boolean {
   const { members = [], removed = [] } = membership ?? {}
   if (removed.includes(member)) return true
   return (

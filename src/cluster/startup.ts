@@ -2,9 +2,14 @@ import type { GroupPosition, OpenedGroup } from '../consensus/index.js'
 import { ServerError } from '../wire/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import type { Components } from './components.js'
-import { clusterAt } from './metadata/admin-checkpoint.js'
+import { clusterIdAt } from './metadata/admin-checkpoint.js'
 import { ADMIN_GROUP } from './metadata/names.js'
-import { continueAlone, foundLogs, renameCluster, type SurvivorOrder } from './recovery/survivor.js'
+import {
+  assignNewClusterId,
+  forceSingleNodeCluster,
+  listLogs,
+  type SurvivorDecision
+} from './recovery/survivor.js'
 
 export interface StartupOptions extends ClusterOptions {
   readonly components: Components
@@ -20,11 +25,11 @@ export class Startup {
 
   /** Recovers the node's state from disk: first the metadata, then every local replica. */
   async open(): Promise<void> {
-    const { eventStore, markers, continueAlone: named, clock, log } = this.options
-    const cluster = clusterAt((await eventStore.open()).get(ADMIN_GROUP))
+    const { eventStore, markers, continueAlone: configuredCluster, clock, log } = this.options
+    const cluster = clusterIdAt((await eventStore.open()).get(ADMIN_GROUP))
     const isInterrupted = cluster !== undefined && (await markers.has('continuing', cluster))
     const by = isInterrupted ? 'a command that was interrupted' : 'myelin.cluster.continue-alone'
-    await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : named, {
+    await this.#openGroups(await eventStore.openLog(), isInterrupted ? cluster : configuredCluster, {
       by,
       atMs: clock.now()
     })
@@ -42,11 +47,11 @@ export class Startup {
    * Closes all groups and reopens them as if the node had been started with `myelin.cluster.continue-alone`. A marker file makes the next
    * startup resume this after a crash.
    */
-  async reopenAlone(order: SurvivorOrder): Promise<void> {
-    const { eventStore, consensus, markers, randomId, end } = this.options
+  async reopenAlone(decision: SurvivorDecision): Promise<void> {
+    const { eventStore, consensus, markers, randomId, exit: end } = this.options
     const { admin, topology, fence, rejoiner, local } = this.options.components
     const { checkpointer } = eventStore
-    const lost = admin.metadata.cluster!
+    const lostCluster = admin.metadata.cluster!
     await checkpointer.reach(ADMIN_GROUP, admin.appliedIndex)
     if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < admin.appliedIndex)
       throw new ServerError(
@@ -54,38 +59,38 @@ export class Startup {
         'Nothing was changed, because this node failed to write a checkpoint. See its log for the cause'
       )
     try {
-      await markers.set('continuing', lost)
-      topology.abandon(lost, randomId())
+      await markers.set('continuing', lostCluster)
+      topology.abandon(lostCluster, randomId())
       fence.forget()
       rejoiner.stop()
-      const logs = foundLogs(admin.metadata, this.options)
+      const logs = listLogs(admin.metadata, this.options)
       await checkpointer.stop()
       await local.close()
       await consensus.stop(ADMIN_GROUP)
-      admin.closed()
-      await this.#openGroups(logs, lost, order)
+      admin.markClosed()
+      await this.#openGroups(logs, lostCluster, decision)
     } catch (error) {
       end('quorum-loss recovery failed; it resumes at the next start', error)
       throw error
     }
   }
 
-  /** Opens all groups. If `lost` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `order`. */
+  /** Opens all groups. If `lost` is this node's cluster id, first recovers that cluster from quorum loss, as decided in `decision`. */
   async #openGroups(
     logs: readonly OpenedGroup[],
-    lost: string | undefined,
-    order: SurvivorOrder
+    lostCluster: string | undefined,
+    decision: SurvivorDecision
   ): Promise<void> {
     const { eventStore, link, log, leave, opened } = this.options
-    const { admin, relocation, ownRecord, founding, fence, local, rejoiner, quarantine } =
+    const { admin, relocation, ownRecord, bootstrapGuard, fence, local, rejoiner, quarantine } =
       this.options.components
-    const position = await this.#openMetadata(logs, lost, order)
+    const position = await this.#openMetadata(logs, lostCluster, decision)
     const { metadata, membershipState } = admin
     relocation.open()
     ownRecord.check()
     if (link.problem !== undefined && metadata.nodes.length > 1)
       throw new ServerError('AXONIQ-1500', link.problem)
-    await founding.open()
+    await bootstrapGuard.open()
     await local.discover(logs)
     if (membershipState?.kind === 'leaving') await leave()
     else await fence.open()
@@ -107,8 +112,8 @@ export class Startup {
   /** Opens `_admin`, and resolves with the position of the checkpoint from which its log was replayed. */
   async #openMetadata(
     logs: readonly OpenedGroup[],
-    lost: string | undefined,
-    order: SurvivorOrder
+    lostCluster: string | undefined,
+    decision: SurvivorDecision
   ): Promise<GroupPosition | undefined> {
     const { eventStore, consensus, link, markers, log, randomId, describe } = this.options
     const { admin } = this.options.components
@@ -116,10 +121,11 @@ export class Startup {
     const node = describe().name
     const groups = logs.map(({ group }) => group)
     const isSurvivor =
-      lost !== undefined && (await continueAlone(lost, { node, groups, checkpointer, consensus, log }))
+      lostCluster !== undefined &&
+      (await forceSingleNodeCluster(lostCluster, { node, groups, checkpointer, consensus, log }))
     const newId = randomId()
     const checkpoint = checkpointer.newest(ADMIN_GROUP)
-    const oldId = clusterAt(checkpoint)
+    const oldId = clusterIdAt(checkpoint)
     // Switch ids before any group runs. Otherwise a survivor would notify the old cluster's nodes that they were removed, and they would
     // leave.
     link.setCluster(isSurvivor ? newId : oldId)
@@ -133,9 +139,10 @@ export class Startup {
     if (isSurvivor) {
       // Persist the new id before opening the contexts, which can take minutes. A change or crash in that time would reconnect to the old
       // cluster.
-      await renameCluster(admin, { cluster: newId, node, checkpointer, order }, log)
+      await assignNewClusterId(admin, { cluster: newId, node, checkpointer, decision }, log)
       await checkpointer.run()
-      if (clusterAt(checkpointer.newest(ADMIN_GROUP)) !== lost) await markers.remove('continuing', lost)
+      if (clusterIdAt(checkpointer.newest(ADMIN_GROUP)) !== lostCluster)
+        await markers.remove('continuing', lostCluster)
     } else link.setCluster(admin.metadata.cluster ?? oldId)
     return position
   }

@@ -32,9 +32,9 @@ t.test('a checkpoint that is written before the configuration arrives records th
     sequencer: sequencer as unknown as Sequencer,
     consensus: { membershipOf: () => undefined },
     log: silentLogger,
-    changed: async () => {},
+    onChange: async () => {},
     schema: CHANGE_SCHEMA,
-    deleted: () => {}
+    onContextsDeleted: () => {}
   }
   const admin = new AdminGroup(options)
   await admin.open(undefined, undefined)
@@ -53,7 +53,7 @@ t.test(
   async t => {
     const nodes = nodesOf(t)
     const { cluster, eventStore } = await nodes.start('a')
-    await cluster.admin.found()
+    await cluster.admin.bootstrap()
     await eventStore.checkpointer.run()
     await nodes.restart('a')
     // The start has removed the log. This waits until that is durable.

@@ -22,8 +22,8 @@ t.test('the first node forms its cluster as soon as its disk has free space', as
     own,
     contexts: ['default'],
     administration,
-    guard: { findCluster: async () => undefined, foundProvisionally: found => found() },
-    rules: { peers: [], mayTakeOver: false },
+    guard: { findCluster: async () => undefined, bootstrapProvisionally: bootstrap => bootstrap() },
+    policy: { peers: [], mayTakeOver: false },
     clock,
     log: silentLogger,
     onWaiting: reason => void reasons.push(reason)

@@ -45,7 +45,7 @@ t.test('the plan seals, marks and deletes only by a steady, agreed time', async 
   const time = { earliestMs: NOW, latestMs: NOW + 10, steadyMs: HOUR, hasJumped: false }
   const mark = (token: number, ageMs: number) => ({ token, atMs: NOW - ageMs })
   const expired: DeletionFacts = {
-    keptMs: 40 * DAY,
+    retentionMs: 40 * DAY,
     policyAgeMs: HOUR,
     time,
     hasMarked: false,
@@ -66,7 +66,7 @@ t.test('the plan seals, marks and deletes only by a steady, agreed time', async 
     ['a new start', { time: { ...time, steadyMs: HOUR - 1 }, lastSeal: undefined }, wait],
     [
       'a short time has a short hold',
-      { keptMs: 5000, policyAgeMs: 5000, time: { ...time, steadyMs: 5000 }, nextToken: 20 },
+      { retentionMs: 5000, policyAgeMs: 5000, time: { ...time, steadyMs: 5000 }, nextToken: 20 },
       deletes
     ],
     ['a jump', { time: { ...time, steadyMs: HOUR - 1, hasJumped: true } }, suspend(/has jumped/)],
@@ -86,10 +86,10 @@ t.test('the plan seals, marks and deletes only by a steady, agreed time', async 
     ['one mark for each round', { activeSegment: 23, lastSeal: undefined, hasMarked: true }, deletes],
     [
       'without a policy, full segments are dated',
-      { keptMs: never, lastSeal: undefined, activeSegment: 23 },
+      { retentionMs: never, lastSeal: undefined, activeSegment: 23 },
       { kind: 'mark', token: 23 }
     ],
-    ['and nothing else happens', { keptMs: never, lastSeal: undefined }, wait]
+    ['and nothing else happens', { retentionMs: never, lastSeal: undefined }, wait]
   ]
   for (const [name, facts, step] of cases) t.match(planDeletion({ ...expired, ...facts }), step, name)
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ADMIN_GROUP } from '../../src/cluster/metadata/names.js'
-import { FOUNDER } from '../../src/cluster/metadata/records.js'
-import { Removals } from '../../src/cluster/replicas/removals.js'
+import { BOOTSTRAP_MEMBER_ID } from '../../src/cluster/metadata/records.js'
+import { RemovalChecker } from '../../src/cluster/replicas/removal-checker.js'
 import { ClusterRpc } from '../../src/cluster/rpc/protocol.js'
 import { systemClock } from '../../src/kernel/index.js'
 import { RpcClient, rpcHandler } from '../../src/peers/index.js'
@@ -14,7 +14,7 @@ t.test('a node without the configuration does not tell the founder that it was r
   await nodes.form('a')
   await nodes.start('b')
   const rpc = new RpcClient(nodes.links.callsOf('a'), virtualTime)
-  t.match(await rpc.call('b', ClusterRpc.removal, { group: ADMIN_GROUP, member: FOUNDER }), {
+  t.match(await rpc.call('b', ClusterRpc.removal, { group: ADMIN_GROUP, member: BOOTSTRAP_MEMBER_ID }), {
     isRemoved: false
   })
 })
@@ -23,9 +23,9 @@ t.test('the founder does not believe release 0.2.0, which says so while it start
   const believes = (member: number, answer: { isRemoved: boolean; hasConfiguration?: boolean }) => {
     const nodes = linkNodes(['a', 'b'], { b: [rpcHandler(ClusterRpc.removal, () => answer)] })
     const rpc = new RpcClient(nodes.callsOf('a'), systemClock)
-    return new Removals(rpc, { status: () => undefined }).has(ADMIN_GROUP, member, ['b'])
+    return new RemovalChecker(rpc, { status: () => undefined }).isRemoved(ADMIN_GROUP, member, ['b'])
   }
-  t.notOk(await believes(FOUNDER, { isRemoved: true }))
-  t.ok(await believes(FOUNDER, { isRemoved: true, hasConfiguration: true }))
-  t.ok(await believes(FOUNDER + 1, { isRemoved: true }))
+  t.notOk(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true }))
+  t.ok(await believes(BOOTSTRAP_MEMBER_ID, { isRemoved: true, hasConfiguration: true }))
+  t.ok(await believes(BOOTSTRAP_MEMBER_ID + 1, { isRemoved: true }))
 })

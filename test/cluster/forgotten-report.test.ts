@@ -10,7 +10,7 @@ t.test('a node learns the leader of a context again after only its own connectio
   await nodes.settled()
   await until('b knows the leader', () => leader() === 'a')
   await virtualTime.sleep(5000)
-  b!.cluster.reports.lost('a')
+  b!.cluster.reports.forget('a')
   t.equal(leader(), null)
   await virtualTime.sleep(5000)
   t.equal(leader(), 'a')

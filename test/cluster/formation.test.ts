@@ -265,7 +265,7 @@ t.test('a messages-only node forgets the leader of a deleted context', async t =
   await until('b knows the leader', () => b!.consensus.leaderOf(group) === 'a')
   await a!.administration.deleteContext('orders')
   await until('b knows of the deletion', () => b!.cluster.admin.metadata.find('orders') === undefined)
-  await b!.cluster.admin.carriedOut()
+  await b!.cluster.admin.reconciled()
   t.equal(
     b!.consensus.leaderOf(group),
     undefined,

@@ -27,7 +27,7 @@ for (const source of ['the log', 'the state'])
     )
     const { cluster, eventStore } = await nodes.start('c', disk)
     await until('c knows of the deletion', () => cluster.admin.metadata.find('orders') === undefined)
-    await cluster.admin.carriedOut()
+    await cluster.admin.reconciled()
     // Two runs, because a checkpoint that is already being written may lack the deletion.
     for (let i = 0; i < 2; i++) await eventStore.checkpointer.run()
     nodes.crash('c')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { firstMembership } from '../../src/cluster/metadata/positions.js'
+import { initialMembership } from '../../src/cluster/metadata/positions.js'
 import type { ContextRecord } from '../../src/cluster/metadata/records.js'
 import type { Member } from '../../src/consensus/index.js'
 
@@ -17,15 +17,15 @@ const context = (founders?: readonly Member[]): ContextRecord => ({
 
 t.test('founders start with the same members; later members start with none and wait', async t => {
   const founded = context([member(1), member(2)])
-  t.same(firstMembership(founded, member(2))?.conf.voters, [1, 2])
-  t.same(firstMembership(founded, member(3))?.conf.voters, [])
+  t.same(initialMembership(founded, member(2))?.conf.voters, [1, 2])
+  t.same(initialMembership(founded, member(3))?.conf.voters, [])
 })
 
 t.test(
   'a context from a version without clusters has one founder, and no joining node takes its place',
   async t => {
-    t.equal(firstMembership(context(), member(1)), undefined, 'a group of one')
-    t.same(firstMembership(context(), member(2)), {
+    t.equal(initialMembership(context(), member(1)), undefined, 'a group of one')
+    t.same(initialMembership(context(), member(2)), {
       self: 2,
       conf: { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false },
       members: []

@@ -17,7 +17,7 @@ t.test('a node whose disk is full keeps running, and creates a new context when 
   })
   await a!.administration.createContext({ context: 'orders' })
   await until('b knows of orders', () => b!.cluster.admin.metadata.find('orders') !== undefined)
-  await b!.cluster.admin.carriedOut()
+  await b!.cluster.admin.reconciled()
   t.equal(b!.eventStore.has('orders'), false)
   store.batch = batch
   await a!.administration.createContext({ context: 'later' })
@@ -37,7 +37,7 @@ t.test('a node that can not remove a file keeps running, and removes it later', 
   )
   await a!.administration.deleteContext('default')
   await until('b knows of the deletion', () => b!.cluster.admin.metadata.find('default') === undefined)
-  await b!.cluster.admin.carriedOut()
+  await b!.cluster.admin.reconciled()
   t.not(files().length, 0)
   fs.injectFault(undefined)
   await a!.administration.createContext({ context: 'later' })

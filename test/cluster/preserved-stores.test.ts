@@ -1,6 +1,6 @@
 import t from 'tap'
 import { ClusterMetadata } from '../../src/cluster/metadata/cluster-metadata.js'
-import { StoreSurvey } from '../../src/cluster/replicas/preserved/store-survey.js'
+import { InitialStoreSelector } from '../../src/cluster/replicas/preserved/initial-store-selector.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { StorageFullError } from '../../src/storage/index.js'
 import { event } from '../eventstore/store-fixture.js'
@@ -347,30 +347,30 @@ t.test('a longer log on a node that was no primary any more does not begin the c
   const names = Object.keys(lengths)
   const preserved = [{ name: 'orders', contextId: 1, dcb: false, primaries: ['primary'] }]
   const metadata = new ClusterMetadata({ nodes: names.map(name => ({ name })), preserved })
-  const survey = new StoreSurvey({
+  const storeSelector = new InitialStoreSelector({
     node: 'primary',
     metadata: () => metadata,
     connected: () => names.slice(1),
     clock: virtualTime,
-    ask: async (node, { contextId }) =>
+    query: async (node, { contextId }) =>
       contextId === 1 ? { store: { contextId, dcb: false, logEnd: { term: 1, index: lengths[node]! } } } : {}
   })
-  t.same((await survey.fieldsFor('orders', false)).firstStore?.nodes, ['backup', 'primary'])
+  t.same((await storeSelector.fieldsFor('orders', false)).firstStore?.nodes, ['backup', 'primary'])
 })
 
 t.test('a DCB context that was deleted before it took up its store comes back as one', async t => {
   const preserved = [{ name: 'seats', contextId: 2, dcb: true, primaries: ['a'] }]
   const metadata = new ClusterMetadata({ nodes: [{ name: 'a' }], preserved })
   const store = { contextId: 1, dcb: false, logEnd: { term: 1, index: 5 } }
-  const survey = new StoreSurvey({
+  const storeSelector = new InitialStoreSelector({
     node: 'a',
     metadata: () => metadata,
     connected: () => [],
     clock: virtualTime,
-    ask: async (_, { contextId }) => (contextId === 2 ? { store } : {})
+    query: async (_, { contextId }) => (contextId === 2 ? { store } : {})
   })
-  await t.rejects(survey.fieldsFor('seats', false), /belongs to a DCB context/)
-  t.equal((await survey.fieldsFor('seats', true)).firstStore?.contextId, 1)
+  await t.rejects(storeSelector.fieldsFor('seats', false), /belongs to a DCB context/)
+  t.equal((await storeSelector.fieldsFor('seats', true)).firstStore?.contextId, 1)
 })
 
 /** Node a is the only voter, so that no call meets an election. */

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { FoundingGuard } from '../../src/cluster/membership/founding-guard.js'
+import { BootstrapGuard } from '../../src/cluster/membership/bootstrap-guard.js'
 import type { PeerHandshake } from '../../src/peers/index.js'
 import { MemoryNode } from './memory/memory-node.js'
 import { nodesOf, until } from './memory/memory-nodes.js'
@@ -18,7 +18,7 @@ t.test('a node that crashes while it gives up its founding is as new', async t =
   const nodes = nodesOf(t)
   const [a] = (await nodes.form('a')) as [MemoryNode]
   await until('the context is idle', () => a.eventStore.get('default').state.featureVersion >= 3)
-  await a.cluster.founding.foundProvisionally(async () => {})
+  await a.cluster.bootstrapGuard.bootstrapProvisionally(async () => {})
   a.eventStore.removal.quarantineContext = () => new Promise(() => {})
   callFromOldCluster(a)
   await until('a is leaving', () => a.cluster.admin.membershipState?.kind === 'leaving')
@@ -28,8 +28,9 @@ t.test('a node that crashes while it gives up its founding is as new', async t =
 
 t.test('a resolver that is out of order does not prove that the peers are absent', async t => {
   const a = await nodesOf(t).start('a')
-  const guard = new FoundingGuard({
-    ...(a.cluster.founding as unknown as { options: ConstructorParameters<typeof FoundingGuard>[0] }).options,
+  const guard = new BootstrapGuard({
+    ...(a.cluster.bootstrapGuard as unknown as { options: ConstructorParameters<typeof BootstrapGuard>[0] })
+      .options,
     resolve: () => Promise.reject(Object.assign(new Error('getaddrinfo EAI_AGAIN'), { code: 'EAI_AGAIN' }))
   })
   await t.rejects(guard.findCluster({ peers: [{ host: 'b', port: 8224 }], mayTakeOver: false }))

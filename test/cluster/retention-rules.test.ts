@@ -2,31 +2,38 @@ import t from 'tap'
 import {
   checkProperties,
   DELETES_LAST_COPY,
+  ignoredProperties,
   RETENTION_TIME,
-  retentionPolicy,
-  unreadProperties
+  retentionPolicy
 } from '../../src/cluster/metadata/context-properties.js'
-import { type Holding, isNeeded } from '../../src/cluster/tiering/needed-members.js'
+import { mayHoldLastCopy, type ReplicaInventory } from '../../src/cluster/tiering/inventory.js'
 import type { GroupRole } from '../../src/consensus/index.js'
 
 const EVER = Number.POSITIVE_INFINITY
 
 t.test('only both properties together delete a last copy', async t => {
-  const keptMs = (time: string, deletes: string, hasSecondary = false) =>
-    retentionPolicy({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: deletes }, hasSecondary, 7).keptMs
+  const retentionMs = (time: string, deletes: string, hasSecondary = false) =>
+    retentionPolicy({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: deletes }, hasSecondary, 7).retentionMs
   t.same(
-    [keptMs('1s', ''), keptMs('1s', 'false'), keptMs('', 'true'), keptMs('soon', 'true')],
+    [retentionMs('1s', ''), retentionMs('1s', 'false'), retentionMs('', 'true'), retentionMs('soon', 'true')],
     [EVER, EVER, EVER, EVER]
   )
-  t.same([keptMs('1s', 'true'), keptMs('PT1S,5ms', 'true')], [1000, 1005])
-  t.same([keptMs('', '', true), keptMs('1s', '', true), keptMs('soon', '', true)], [7, 1000, EVER])
+  t.same([retentionMs('1s', 'true'), retentionMs('PT1S,5ms', 'true')], [1000, 1005])
+  t.same(
+    [retentionMs('', '', true), retentionMs('1s', '', true), retentionMs('soon', '', true)],
+    [7, 1000, EVER]
+  )
 })
 
 t.test('a time that deletes last copies needs a unit in every item', async t => {
   for (const time of ['90', '+90', '0', '30d,60', '1,5d']) {
     const properties = { [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'yes' }
     t.throws(() => checkProperties(properties), /with a unit/, time)
-    t.match(retentionPolicy(properties, false, 7), { keptMs: EVER, deletes: false, fault: /with a unit/ })
+    t.match(retentionPolicy(properties, false, 7), {
+      retentionMs: EVER,
+      deletes: false,
+      configError: /with a unit/
+    })
     t.doesNotThrow(() => checkProperties({ [RETENTION_TIME]: time }), 'the time alone only offloads')
     t.doesNotThrow(() => checkProperties({ team: 'x' }, properties), 'a stored one blocks no other change')
     t.doesNotThrow(() => checkProperties({ [DELETES_LAST_COPY]: 'false' }, properties))
@@ -34,7 +41,7 @@ t.test('a time that deletes last copies needs a unit in every item', async t => 
   for (const time of ['90d', '90ms', 'P90D', '7d, 83d', ''])
     checkProperties({ [RETENTION_TIME]: time, [DELETES_LAST_COPY]: 'true' })
   t.same(retentionPolicy({ [RETENTION_TIME]: '90', [DELETES_LAST_COPY]: 'true' }, true, 7), {
-    keptMs: 90,
+    retentionMs: 90,
     deletes: false,
     ignoresDeleted: false
   })
@@ -47,13 +54,13 @@ t.test('known properties must be readable, and others are named as unread', asyn
   t.throws(() => checkProperties({ [DELETES_LAST_COPY]: 'sure' }), /true or false/)
   const properties = { [RETENTION_TIME]: '', constructor: 'x', 'event.segment-size': '1MB' }
   checkProperties(properties)
-  t.same(unreadProperties(properties), ['constructor', 'event.segment-size'])
+  t.same(ignoredProperties(properties), ['constructor', 'event.segment-size'])
 })
 
 t.test('a member is needed until others have its old events', async t => {
   const member = (id: number, role: GroupRole) => ({ id, node: `node-${id}`, role, priority: 0 })
   const desired = [member(1, 'PRIMARY'), member(2, 'PRIMARY'), member(3, 'SECONDARY')]
-  const has = (id: number, from: number, more: Partial<Holding> = {}): Holding => ({
+  const has = (id: number, from: number, more: Partial<ReplicaInventory> = {}): ReplicaInventory => ({
     member: id,
     revision: 5,
     firstToken: 0,
@@ -62,7 +69,7 @@ t.test('a member is needed until others have its old events', async t => {
     ranges: [[from, 35]],
     ...more
   })
-  const cases: [string, GroupRole, Holding[], boolean][] = [
+  const cases: [string, GroupRole, ReplicaInventory[], boolean][] = [
     ['the primaries have all', 'SECONDARY', [has(1, 0), has(2, 0)], false],
     ['one primary is still fetching', 'SECONDARY', [has(1, 0), has(2, 10)], true],
     ['a primary does not know of the change', 'SECONDARY', [has(1, 0), has(2, 0, { revision: 4 })], true],
@@ -78,5 +85,5 @@ t.test('a member is needed until others have its old events', async t => {
     ['a dead primary is replaced', 'PRIMARY', [has(1, 30)], false]
   ]
   for (const [name, role, holdings, expected] of cases)
-    t.equal(isNeeded(member(9, role), { desired, revision: 5, holdings }), expected, name)
+    t.equal(mayHoldLastCopy(member(9, role), { desired, revision: 5, inventories: holdings }), expected, name)
 })

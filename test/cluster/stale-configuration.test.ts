@@ -27,7 +27,7 @@ t.test('a preserved store survives crashes right after its deletion and its retu
   const { nodes, a, b } = await ordersOnB(t, { isWritten: false })
   await a.administration.deleteContext('orders', KEEP)
   await until('b has removed orders', () => b.cluster.admin.metadata.find('orders') === undefined)
-  await b.cluster.admin.carriedOut()
+  await b.cluster.admin.reconciled()
   const second = await restartCutOff(nodes)
   t.notOk(second.eventStore.has('orders'), 'the context is not founded again on its preserved files')
   t.ok(await b.disk.fs.exists(MANIFEST))

@@ -1,4 +1,4 @@
-import { Cluster, ClusterAdministration, Markers, type NodeDescription } from '../../src/cluster/index.js'
+import { Cluster, ClusterAdministration, MarkerFiles, type NodeDescription } from '../../src/cluster/index.js'
 import type { Consensus } from '../../src/consensus/index.js'
 import type { EventStore } from '../../src/eventstore/index.js'
 import { type Clock, silentLogger } from '../../src/kernel/index.js'
@@ -65,11 +65,11 @@ export function loneCluster({
     randomId,
     resolve: async () => {},
     waitForLeaderMs: 1000,
-    markers: new Markers(new FaultyFileSystem({ seed: 1 }), '/'),
-    end: (_reason, error) => {
+    markers: new MarkerFiles(new FaultyFileSystem({ seed: 1 }), '/'),
+    exit: (_reason, error) => {
       throw error
     },
-    backupsTakeMessages: false
+    backupsServeMessages: false
   })
   return { cluster, administration: new ClusterAdministration({ cluster, describe, randomId, clock }) }
 }

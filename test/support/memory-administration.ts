@@ -3,15 +3,15 @@ import type { ClusterFacts, MemberState } from '../../src/cluster/health/facts.j
 import type {
   Administration,
   ContextDescription,
-  CreateContext,
+  CreateContextOptions,
   FollowerStatus,
   GroupInfo,
   HealthReport,
-  JoinRequest,
+  JoinOptions,
   NodeAndRole,
   NodeInfo,
   PendingChange,
-  Removal,
+  RemovalOptions,
   ReplicaStatus
 } from '../../src/cluster/index.js'
 import type { Clock } from '../../src/kernel/index.js'
@@ -88,7 +88,7 @@ export class MemoryAdministration implements Administration {
     for (const context of contexts) await this.createContext({ context })
   }
 
-  async join(request: JoinRequest): Promise<void> {
+  async join(request: JoinOptions): Promise<void> {
     this.asked.push({ join: request })
     const { first, contexts } = request
     const there = this.network.get(`${first.host}:${first.port}`)
@@ -121,7 +121,7 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async deleteGroup(name: string, removal?: Removal): Promise<void> {
+  async deleteGroup(name: string, removal?: RemovalOptions): Promise<void> {
     this.preserved.push(removal?.preserveEventStore === true)
     const { groups, contexts } = this.#inCluster()
     this.#group(name)
@@ -138,7 +138,7 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async removeMember(name: string, node: string, removal?: Removal): Promise<void> {
+  async removeMember(name: string, node: string, removal?: RemovalOptions): Promise<void> {
     this.preserved.push(removal?.preserveEventStore === true)
     const group = this.#group(name)
     if (!group.roles.has(node)) fail('AXONIQ-2307', `${node} is not a member of ${name}`)
@@ -147,7 +147,7 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async createContext(request: CreateContext): Promise<void> {
+  async createContext(request: CreateContextOptions): Promise<void> {
     this.asked.push({ createContext: request })
     const { context, replicationGroup: group = context, roles, metaData = {} } = request
     const { contexts, groups } = this.#inCluster()
@@ -171,7 +171,7 @@ export class MemoryAdministration implements Administration {
     this.#changed()
   }
 
-  async deleteContext(name: string, removal?: Removal): Promise<void> {
+  async deleteContext(name: string, removal?: RemovalOptions): Promise<void> {
     this.preserved.push(removal?.preserveEventStore === true)
     this.#context(name)
     if (name === '_admin') fail('AXONIQ-2304', '_admin cannot be removed')
@@ -252,8 +252,8 @@ export class MemoryAdministration implements Administration {
     const nodes = this.nodes().map(node => ({ ...node, isEmpty: false }))
     const stateOf = (name: string): MemberState => {
       const { isAnswering = true, behindMs = 0 } = this.#lags.get(name) ?? {}
-      if (!nodes.some(node => node.name === name && node.connected)) return 'silent'
-      return isAnswering ? (behindMs > 10_000 ? 'late' : 'works') : 'stopped'
+      if (!nodes.some(node => node.name === name && node.connected)) return 'unreachable'
+      return isAnswering ? (behindMs > 10_000 ? 'lagging' : 'healthy') : 'stopped'
     }
     const contexts = this.contexts().map(({ context, leader, roles }) => ({
       context,

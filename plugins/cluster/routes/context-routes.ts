@@ -12,8 +12,8 @@ import {
   type Administration,
   DELETED_EVENTS,
   DELETES_LAST_COPY,
-  RETENTION_TIME,
-  unreadProperties
+  ignoredProperties,
+  RETENTION_TIME
 } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute, ServerError } from '../../../src/wire/index.js'
 import {
@@ -226,7 +226,7 @@ export function contextRoutes(
 
 /** Axon Server honors properties such as `event.segment-size`, so an operator who sets one must be told that it has no effect here. */
 function ignoredPropertiesNote(properties: Readonly<Record<string, string>> = {}): string {
-  const keys = unreadProperties(properties)
+  const keys = ignoredProperties(properties)
   return keys.length === 0
     ? ''
     : `. These properties are stored, but currently ignored: ${keys.join(', ')}. Only ${RETENTION_TIME}, ${DELETES_LAST_COPY} and ${DELETED_EVENTS} have an effect`

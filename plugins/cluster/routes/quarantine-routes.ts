@@ -1,11 +1,11 @@
 import { QuarantineId, QuarantineStatus, RestoredEntry, Type } from '../../../src/api/index.js'
-import type { QuarantineKeeper } from '../../../src/cluster/index.js'
+import type { QuarantineManager } from '../../../src/cluster/index.js'
 import { defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 
 const COMMON = { group: 'Cluster', operation: 'REMOVE_NODE_FROM_CLUSTER' } as const
 
 /** Returns the routes behind `myelin quarantine`. Each node has its own quarantine. */
-export function quarantineRoutes(quarantine: QuarantineKeeper): HttpRoute[] {
+export function quarantineRoutes(quarantine: QuarantineManager): HttpRoute[] {
   return [
     defineRoute({
       ...COMMON,

@@ -54,7 +54,7 @@ export function scrubRoutes(repair: ClusterRepair, backupLocation: string): Http
       errors: ['AXONIQ-1302', 'AXONIQ-2100', 'AXONIQ-7000', 'AXONIQ-9000', 'AXONIQ-9100'],
       async handle({ body: { context, from, acceptLoss, forgetFolders } }) {
         const directory = from === undefined ? undefined : resolve(backupLocation, from)
-        if (forgetFolders) await repair.forgetFolders(context)
+        if (forgetFolders) await repair.forgetDirectories(context)
         const lost = acceptLoss ? await repair.acceptLoss(context, directory) : []
         const repaired = acceptLoss ? [] : await repair.repair(context, directory)
         return {

@@ -2,11 +2,11 @@ import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
-import { urlOf } from './node-url.js'
+import { nodeUrl } from './node-url.js'
 import type { Finding } from './report.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
-export interface IntactCount {
+export interface IntactReplicaCount {
   /** The nodes whose replicas have corrupt events. */
   readonly nodes: readonly string[]
   /** The lowest number of intact, reachable replicas of any corrupt event. */
@@ -20,7 +20,7 @@ export interface IntactCount {
 const MANUAL = 'see "Corruption" in docs/operations.md'
 
 /** Counts the intact replicas of a context's corrupt events. Returns undefined if no replica is known to be corrupt. */
-export function countIntact({ members }: ContextFacts): IntactCount | undefined {
+export function countIntactReplicas({ members }: ContextFacts): IntactReplicaCount | undefined {
   const replicas = members.filter(isReplica)
   const affected = replicas.filter(({ corrupt }) => corrupt !== undefined)
   if (affected.length === 0) return undefined
@@ -44,12 +44,12 @@ export function countIntact({ members }: ContextFacts): IntactCount | undefined 
 }
 
 /** Describes a `corruptEvents` or `eventsUnreadable` finding, which always concerns a single context. */
-export function corruptionTexts(
+export function describeCorruption(
   name: string,
   facts: ClusterFacts
 ): Pick<Finding, 'title' | 'meaning' | 'remedy'> {
   const context = facts.contexts.find(({ context }) => context === name)!
-  const { nodes, intact, ranges, desired } = countIntact(context)!
+  const { nodes, intact, ranges, desired } = countIntactReplicas(context)!
   const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`
   const closed = context.members.filter(({ corrupt }) => corrupt?.isClosed).map(({ node }) => node)
   const problem = context.members.find(({ corrupt }) => corrupt?.problem !== undefined)?.corrupt?.problem
@@ -68,14 +68,16 @@ export function corruptionTexts(
       remedy: `The nodes repair their files from the intact replicas automatically. Check the disk of ${formatList(nodes)}, and ${MANUAL}${replacementAdvice(context)}`
     }
   // A member that is empty, or is still waiting for these same events, cannot supply them.
-  const away = context.members.filter(
+  const unavailable = context.members.filter(
     member =>
-      isReplica(member) && !canBeRead(member) && (member.state === 'silent' || member.state === 'stopped')
+      isReplica(member) &&
+      !canBeRead(member) &&
+      (member.state === 'unreachable' || member.state === 'stopped')
   )
   const supplied = context.members.find(({ corrupt }) => corrupt?.supply !== undefined)
   if (supplied !== undefined) details.push(describeSupply(supplied, ranges))
   const node = facts.nodes.find(other => other.name === (supplied?.node ?? nodes[0]))
-  const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
+  const server = node === undefined ? '' : ` -S ${nodeUrl(node, facts)}`
   const command = `myelin repair -c ${name}${server}`
   return {
     title: `${events}: no replica is intact`,
@@ -84,8 +86,8 @@ export function corruptionTexts(
       ...(closed.length > 0 ? [] : ['Reads of these events fail; other reads are not affected'])
     ].join('. '),
     remedy:
-      away.length > 0
-        ? `Bring ${formatList(away.map(({ node }) => node))} back online, because the events may be intact there. Otherwise ${MANUAL}`
+      unavailable.length > 0
+        ? `Bring ${formatList(unavailable.map(({ node }) => node))} back online, because the events may be intact there. Otherwise ${MANUAL}`
         : `Repair the events from a backup, or from another node's old directory: ${command} --from DIRECTORY. If there is no such source, accept the loss${supplied ? ' of those that no directory has' : ''}: ${command} --accept-loss`
   }
 }
@@ -114,5 +116,5 @@ function isReplica({ role }: MemberFacts): boolean {
 
 /** Returns whether a replica can serve as a repair source. One that is closed because of corruption still can. */
 function canBeRead({ state, corrupt }: MemberFacts): boolean {
-  return corrupt !== undefined || state === 'works' || state === 'late' || state === 'full'
+  return corrupt !== undefined || state === 'healthy' || state === 'lagging' || state === 'diskFull'
 }

@@ -1,7 +1,7 @@
 import type { ClusterFacts } from './facts.js'
-import { isCorruption, type Problem, problemsOf } from './problems.js'
+import { findProblems, isCorruption, type Problem } from './problems.js'
 import type { HealthReport } from './report.js'
-import { type Subject, textsOf } from './texts.js'
+import { describeFinding, type FindingSubject } from './texts.js'
 
 /** Derives the health report from the cluster facts, and tracks when each problem was first seen. */
 export class HealthEvaluator {
@@ -14,11 +14,11 @@ export class HealthEvaluator {
     nowMs: number,
     isVisible: (context: string) => boolean = () => true
   ): HealthReport {
-    const problems = problemsOf(facts)
+    const problems = findProblems(facts)
     const before = this.#sinceMs
     this.#sinceMs = new Map(problems.map(keyOf).map(key => [key, before.get(key) ?? nowMs]))
     const visible = problems.filter(({ context }) => context === undefined || isVisible(context))
-    return reportOn(visible, facts, problem => this.#sinceMs.get(keyOf(problem))!)
+    return buildReport(visible, facts, problem => this.#sinceMs.get(keyOf(problem))!)
   }
 }
 
@@ -30,7 +30,7 @@ function keyOf({ kind, severity, context, nodes }: Problem): string {
 }
 
 /** Builds the report, merging problems that have the same cause in several contexts into one finding. */
-function reportOn(
+function buildReport(
   problems: readonly Problem[],
   facts: ClusterFacts,
   sinceOf: (problem: Problem) => number
@@ -44,16 +44,16 @@ function reportOn(
       problem.variant,
       isCorruption(problem.kind) && problem.context
     ])
-    const known = byCause.get(cause)
-    if (known === undefined) byCause.set(cause, [problem])
-    else known.push(problem)
+    const existing = byCause.get(cause)
+    if (existing === undefined) byCause.set(cause, [problem])
+    else existing.push(problem)
   }
   const isWorse = problems.some(({ severity }) => severity === 'broken')
   const findings = [...byCause.values()].map(same => {
     const subject = subjectOf(same, isWorse)
     const { kind, severity, contexts, nodes } = subject
     const since = same.reduce((earliest, problem) => Math.min(earliest, sinceOf(problem)), Infinity)
-    return { kind, severity, contexts, nodes, since, ...textsOf(subject, facts) }
+    return { kind, severity, contexts, nodes, since, ...describeFinding(subject, facts) }
   })
   const broken = findings.filter(({ severity }) => severity === 'broken')
   // Omit degraded findings about nodes that a broken finding already names.
@@ -70,7 +70,7 @@ function reportOn(
   return { severity, findings: [...broken, ...degraded] }
 }
 
-function subjectOf(problems: readonly Problem[], isWorse: boolean): Subject {
+function subjectOf(problems: readonly Problem[], isWorse: boolean): FindingSubject {
   const { kind, severity, nodes } = problems[0]!
   const contextsOf = (some: readonly Problem[]) => some.flatMap(({ context }) => context ?? [])
   const atRisk = contextsOf(problems.filter(({ isAtRisk }) => isAtRisk))

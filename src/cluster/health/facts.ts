@@ -1,6 +1,6 @@
 import type { Fork } from '../../consensus/index.js'
 import type { NodeInfo } from '../metadata/node-info.js'
-import type { CorruptionReport, FailingChange, HeldStore } from '../rpc/protocol.js'
+import type { ContextFailure, CorruptionReport, PendingStore } from '../rpc/protocol.js'
 
 /** One node's view of its cluster. This is the only input to the health report. */
 export interface ClusterFacts {
@@ -8,7 +8,7 @@ export interface ClusterFacts {
   readonly node: string
   /** Why this node has not joined its cluster yet, if it is configured to join automatically. */
   readonly notJoined?: string | undefined
-  readonly split?: SplitFacts | undefined
+  readonly split?: SplitBrainFacts | undefined
   readonly nodes: readonly NodeFacts[]
   readonly contexts: readonly ContextFacts[]
   /** The state of `_admin`, which determines the remedies that can work. On a node outside `_admin`, it is not listed in `contexts`. */
@@ -24,7 +24,7 @@ export interface HttpEndpoint {
 }
 
 /** A split brain: two clusters that both claim the same node. */
-export interface SplitFacts {
+export interface SplitBrainFacts {
   /** The nodes known to be in the other cluster. May be empty after a restart. */
   readonly rivals: readonly string[]
   /** The nodes that one cluster lists as members but that belong to the other. */
@@ -37,7 +37,7 @@ export interface SplitFacts {
 export interface NodeFacts extends NodeInfo {
   /** Whether the node is running but is not in a cluster, which means that it has lost its data. */
   readonly isEmpty: boolean
-  readonly failing?: readonly FailingChange[]
+  readonly failing?: readonly ContextFailure[]
   /** Why the node's scrub is failing or overdue. */
   readonly scrubProblem?: string | undefined
 }
@@ -75,7 +75,7 @@ export interface MemberFacts {
   readonly node: string
   readonly role: string
   readonly state: MemberState
-  readonly held?: HeldStore | undefined
+  readonly held?: PendingStore | undefined
   readonly corrupt?: CorruptionReport | undefined
   /** Whether an I/O error has stopped the replica. */
   readonly hasFailed?: boolean
@@ -85,16 +85,16 @@ export interface MemberFacts {
 
 export type MemberState =
   /** The member is participating normally. */
-  | 'works'
+  | 'healthy'
   /** The member is participating, but is far behind the leader. */
-  | 'late'
+  | 'lagging'
   /** The member rejects writes because its disk is full. */
-  | 'full'
+  | 'diskFull'
   /** The node is connected, but its replica is not following the leader. */
   | 'stopped'
   /** The member is still receiving the events, so its role is not in effect yet. */
-  | 'incomplete'
+  | 'catchingUp'
   /** The node is running without its data. */
   | 'empty'
   /** The node is unreachable. */
-  | 'silent'
+  | 'unreachable'

@@ -1,31 +1,31 @@
 import type { ContextFacts, ForkFacts } from './facts.js'
 
 /** One side of a fork: the members that are known to share a history. */
-export interface Side {
+export interface ForkSide {
   readonly nodes: readonly string[]
   /** Whether this side's reachable primaries, including stopped ones, could elect a leader. */
   readonly hasQuorum: boolean
 }
 
 /** The two sides of a forked context. */
-export interface Sides {
+export interface ForkSides {
   /** The reported forks, sorted by node so that all nodes give the same advice. Never empty. */
   readonly forks: readonly ForkFacts[]
   /** The nodes whose replicas stopped over a history that their peer no longer has. The sides are meaningless until these nodes restart. */
   readonly outdated: readonly string[]
   /** The side of the node that reported the first fork. */
-  readonly own: Side
+  readonly own: ForkSide
   /** The side of that node's peer. */
-  readonly other: Side
+  readonly other: ForkSide
 }
 
 /** Partitions a context's members by the forks that they report, assuming two histories. Returns undefined if no fork is reported. */
-export function sidesOf({
+export function findForkSides({
   forks: reported = [],
   members,
   leader,
   primaries
-}: ContextFacts): Sides | undefined {
+}: ContextFacts): ForkSides | undefined {
   const forks = reported
     .filter(({ kind }) => kind !== 'rolledBack')
     .sort((a, b) => (a.node < b.node ? -1 : 1))
@@ -43,14 +43,14 @@ export function sidesOf({
     const isLeadersOwn = isOwn.get(leader) ?? false
     for (const { node, role, state } of members) {
       const follows =
-        node === leader || (role !== 'MESSAGING_ONLY' && (state === 'works' || state === 'late'))
+        node === leader || (role !== 'MESSAGING_ONLY' && (state === 'healthy' || state === 'lagging'))
       if (follows && !isOwn.has(node)) isOwn.set(node, isLeadersOwn)
     }
   }
-  const side = (own: boolean): Side => {
+  const side = (own: boolean): ForkSide => {
     const nodes = [...isOwn.keys()].filter(node => isOwn.get(node) === own).sort()
     const voters = members.filter(
-      ({ node, role, state }) => role === 'PRIMARY' && state !== 'silent' && nodes.includes(node)
+      ({ node, role, state }) => role === 'PRIMARY' && state !== 'unreachable' && nodes.includes(node)
     )
     return { nodes, hasQuorum: 2 * voters.length > primaries }
   }

@@ -2,15 +2,15 @@ import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterFacts, ContextFacts, ForkFacts } from './facts.js'
-import { type Side, sidesOf } from './fork-sides.js'
-import { urlOf } from './node-url.js'
-import { storesNothing } from './problems.js'
+import { type ForkSide, findForkSides } from './fork-sides.js'
+import { nodeUrl } from './node-url.js'
+import { areWritesBlocked } from './problems.js'
 import type { Finding } from './report.js'
 
 type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
 /** The node and contexts that a finding about diverging histories concerns. */
-export interface HistorySubject {
+export interface HistoryFindingSubject {
   readonly node: string
   readonly contexts: readonly string[]
   /** Returns the command that rejoins an empty node through an existing member. */
@@ -22,9 +22,9 @@ const FORKED_HISTORY = 'see "A forked history" in docs/recovery.md'
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
-export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
+export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts): Texts {
   const contexts = named(subject.contexts, facts)
-  const { forks, outdated, own, other } = sidesOf(contexts[0]!)!
+  const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
   if (outdated.length > 0) {
     const names = formatList(outdated)
     const peers = formatList([...new Set(forks.filter(fork => fork.isOutdated).map(({ peer }) => peer))])
@@ -46,23 +46,26 @@ export function forkTexts(subject: HistorySubject, facts: ClusterFacts): Texts {
       ? 'The two sides do not vote for each other, so there is no leader'
       : `The replicas on ${formatList(stopped)} have stopped, and their files are retained`
   const absent = contexts[0]!.members
-    .filter(({ role, state }) => role === 'PRIMARY' && state === 'silent')
+    .filter(({ role, state }) => role === 'PRIMARY' && state === 'unreachable')
     .map(member => member.node)
   const opening =
     sides[0].hasQuorum || absent.length === 0
       ? 'Do not delete anything. Choose'
       : `Do not delete anything. Start ${formatList(absent)} if possible, which may give one side a quorum. Otherwise choose`
-  const choices = [keeping(sides[0], sides[1], subject, facts), keeping(sides[1], sides[0], subject, facts)]
+  const choices = [
+    stepsToKeep(sides[0], sides[1], subject, facts),
+    stepsToKeep(sides[1], sides[0], subject, facts)
+  ]
   return {
     title: forkTitle(contexts, `has forked between ${node} and ${peer}`),
-    meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${headsOf(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
+    meaning: `A node was restored from an older copy, and each side may have acknowledged events that the other lacks. ${describeHeads(forksOf(node, subject.contexts, facts))}. ${quorum}. ${effect}`,
     remedy: `${opening} which history to keep (${FORKED_HISTORY}). ${choices.join('. ')}`
   }
 }
 
 function forkTitle(contexts: readonly ContextFacts[], predicate: string): string {
   const namesOf = (some: readonly ContextFacts[]) => formatList(some.map(({ context }) => context))
-  const down = contexts.filter(storesNothing)
+  const down = contexts.filter(areWritesBlocked)
   const stores = down.filter(({ context }) => context !== ADMIN_CONTEXT)
   const history = `history of ${namesOf(contexts)} ${predicate}`
   if (down.length === 0) return `The ${history}`
@@ -72,22 +75,27 @@ function forkTitle(contexts: readonly ContextFacts[], predicate: string): string
 }
 
 /** Describes the steps that leave all members with the history of `winner`. */
-function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, facts: ClusterFacts): string {
-  const goal = `To keep the history on ${formatList(kept.nodes)}`
+function stepsToKeep(
+  winner: ForkSide,
+  loser: ForkSide,
+  { registration }: HistoryFindingSubject,
+  facts: ClusterFacts
+): string {
+  const goal = `To keep the history on ${formatList(winner.nodes)}`
   const isConnected = (node: string) => facts.nodes.some(({ name, connected }) => name === node && connected)
   // An unreachable node may have been wiped, in which case the other side has the only replicas.
-  const away = kept.nodes.filter(node => !isConnected(node))
-  const survivor = facts.nodes.find(({ name }) => kept.nodes.includes(name) && isConnected(name))
-  if (survivor === undefined) return `${goal}: start ${formatList(away)}, and check the status again`
-  if (!kept.hasQuorum)
-    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${urlOf(survivor, facts)}", then start the other nodes empty and register them. In every context, only the data on ${survivor.name} survives`
-  const names = formatList(dropped.nodes)
-  const [its, it] = dropped.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
-  const stopped = kept.nodes.filter(node =>
+  const unreachable = winner.nodes.filter(node => !isConnected(node))
+  const survivor = facts.nodes.find(({ name }) => winner.nodes.includes(name) && isConnected(name))
+  if (survivor === undefined) return `${goal}: start ${formatList(unreachable)}, and check the status again`
+  if (!winner.hasQuorum)
+    return `${goal}: stop all other nodes, move their directories aside and keep them, restart ${survivor.name}, run "myelin continue-alone -S ${nodeUrl(survivor, facts)}", then start the other nodes empty and register them. In every context, only the data on ${survivor.name} survives`
+  const names = formatList(loser.nodes)
+  const [its, it] = loser.nodes.length === 1 ? ['its', 'it'] : ['their', 'them']
+  const stopped = winner.nodes.filter(node =>
     facts.contexts.some(({ forks }) => forks?.some(fork => fork.node === node && fork.kind === 'diverged'))
   )
   const steps = [
-    ...(facts.contexts.some(context => needsAnyOf(dropped.nodes, context))
+    ...(facts.contexts.some(context => needsAnyOf(loser.nodes, context))
       ? [`add primaries on other nodes to every context that would lose its quorum without ${names}`]
       : []),
     `stop ${names}`,
@@ -95,7 +103,7 @@ function keeping(kept: Side, dropped: Side, { registration }: HistorySubject, fa
     ...(stopped.length > 0 ? [`restart ${formatList(stopped)}`] : []),
     `start ${names} empty`
   ]
-  const commands = dropped.nodes.map(node => registration(node, survivor.name))
+  const commands = loser.nodes.map(node => registration(node, survivor.name))
   return `${goal}: ${steps.join(', ')}, and register ${it} again: ${commands.join('; ')}`
 }
 
@@ -105,16 +113,19 @@ function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFac
 }
 
 /** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
-export function rollbackTexts({ node, contexts }: HistorySubject, facts: ClusterFacts): Texts {
+export function describeRollback({ node, contexts }: HistoryFindingSubject, facts: ClusterFacts): Texts {
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
-    meaning: `It was restored from an older copy, so it may also have lost its votes. ${headsOf(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
+    meaning: `It was restored from an older copy, so it may also have lost its votes. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
     remedy: `Stop ${node}, move only its journal away, and start it again. It will keep its events and rejoin as a new member`
   }
 }
 
 /** Describes a `stateDiffers` finding: a node's applied state differs from the leader's, although their logs are identical. */
-export function stateTexts({ node, contexts }: HistorySubject, facts: ClusterFacts): Texts {
+export function describeStateDivergence(
+  { node, contexts }: HistoryFindingSubject,
+  facts: ClusterFacts
+): Texts {
   const positions = named(contexts, facts)
     .slice(0, HEADS_MAX)
     .map(({ context, leader, differingStates }) => {
@@ -140,7 +151,7 @@ function forksOf(node: string, contexts: readonly string[], facts: ClusterFacts)
   }))
 }
 
-function headsOf(forks: readonly (ForkFacts & { readonly context: string })[]): string {
+function describeHeads(forks: readonly (ForkFacts & { readonly context: string })[]): string {
   const at = ({ index, term }: LogHead) => `${index} (term ${term})`
   return forks
     .slice(0, HEADS_MAX)

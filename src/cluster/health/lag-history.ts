@@ -1,5 +1,5 @@
 /** The size of a log at one point in time. */
-export interface LogLength {
+export interface LogSample {
   readonly atMs: number
   /** The index of the last entry. */
   readonly last: number
@@ -21,32 +21,32 @@ const SAMPLES_MAX = 256
  * apart.
  */
 export class LagHistory {
-  readonly #samples: LogLength[] = []
+  readonly #samples: LogSample[] = []
 
-  record(sample: LogLength): void {
+  record(sample: LogSample): void {
     const samples = this.#samples
     // For a period without writes, only the first and last samples matter.
     if (samples.at(-1)?.last === sample.last && samples.at(-2)?.last === sample.last) samples.pop()
     samples.push(sample)
-    if (samples.length > SAMPLES_MAX) samples.splice(this.#mostNeedless(sample.atMs), 1)
+    if (samples.length > SAMPLES_MAX) samples.splice(this.#indexToEvict(sample.atMs), 1)
   }
 
   /** Returns the index of the sample to evict: the one whose neighbours are closest together relative to its age. */
-  #mostNeedless(nowMs: number): number {
+  #indexToEvict(nowMs: number): number {
     const samples = this.#samples
-    let found = 1
+    let index = 1
     let least = Number.POSITIVE_INFINITY
     for (let i = 1; i < samples.length - 1; i++) {
       const gap = (samples[i + 1]!.atMs - samples[i - 1]!.atMs) / (nowMs - samples[i]!.atMs)
       if (gap >= least) continue
       least = gap
-      found = i
+      index = i
     }
-    return found
+    return index
   }
 
   /** Estimates the lag of a member that has the entries up to index `match`, given the log's current size. */
-  lag(match: number, now: LogLength): Lag {
+  lag(match: number, now: LogSample): Lag {
     if (match >= now.last) return { entries: 0, bytes: 0, ms: 0 }
     const samples = [...this.#samples, now]
     const next = samples.findIndex(({ last }) => last > match)

@@ -1,6 +1,6 @@
-import { countIntact } from './corruption.js'
+import { countIntactReplicas } from './corruption.js'
 import type { ClusterFacts, ContextFacts, MemberFacts, MemberState } from './facts.js'
-import { sidesOf } from './fork-sides.js'
+import { findForkSides } from './fork-sides.js'
 import type { Finding, FindingKind } from './report.js'
 
 /** A single problem in one context or on one node. Problems with the same cause are merged into a finding. */
@@ -16,16 +16,16 @@ export interface Problem {
 }
 
 const KINDS: Partial<Record<MemberState, FindingKind>> = {
-  late: 'copyLate',
-  full: 'disksFull',
+  lagging: 'copyLate',
+  diskFull: 'disksFull',
   stopped: 'copyStopped',
-  incomplete: 'copyIncomplete',
+  catchingUp: 'copyIncomplete',
   empty: 'nodeEmpty',
-  silent: 'nodeSilent'
+  unreachable: 'nodeSilent'
 }
 
 /** Returns all problems in the cluster. For a context whose appends are blocked, only the root cause is reported. */
-export function problemsOf({ node, notJoined, split, nodes, contexts }: ClusterFacts): Problem[] {
+export function findProblems({ node, notJoined, split, nodes, contexts }: ClusterFacts): Problem[] {
   if (notJoined !== undefined) return [{ kind: 'notJoined', severity: 'broken', nodes: [node] }]
   const missing = nodes.filter(({ connected }) => !connected)
   return [
@@ -60,7 +60,7 @@ function suspendedDeletion({ context, leader, deletionSuspended }: ContextFacts)
 
 function corruptionIn(facts: ContextFacts): Problem[] {
   const { context } = facts
-  const count = countIntact(facts)
+  const count = countIntactReplicas(facts)
   if (count === undefined) return []
   const { nodes, intact } = count
   if (intact === 0) return [{ kind: 'eventsUnreadable', severity: 'broken', context, nodes }]
@@ -75,9 +75,9 @@ function corruptionIn(facts: ContextFacts): Problem[] {
  */
 function awaitsClosedReplicas(facts: ContextFacts): boolean {
   const repaired = facts.members.map(
-    (member): MemberFacts => (isClosed(member) ? { ...member, state: 'works' } : member)
+    (member): MemberFacts => (isClosed(member) ? { ...member, state: 'healthy' } : member)
   )
-  return hasLostMajority(facts) && !hasLostMajority({ ...facts, members: repaired })
+  return hasLostQuorum(facts) && !hasLostQuorum({ ...facts, members: repaired })
 }
 
 /** Returns a context's problems, including forks. A fork hides the other problems of its node, because their remedies would not help. */
@@ -99,7 +99,7 @@ function withHistoryProblems(facts: ContextFacts): Problem[] {
 
 /** Returns a single problem for all members that report the fork, because following separate advice for each could wipe a quorum. */
 function forkIn(facts: ContextFacts): Problem[] {
-  const sides = sidesOf(facts)
+  const sides = findForkSides(facts)
   if (sides === undefined) return []
   const { context } = facts
   const nodes = sides.forks.map(({ node }) => node)
@@ -108,13 +108,13 @@ function forkIn(facts: ContextFacts): Problem[] {
 }
 
 /** Returns whether the context currently cannot accept writes. */
-export function storesNothing(facts: ContextFacts): boolean {
-  return stoppageOf(facts) !== undefined
+export function areWritesBlocked(facts: ContextFacts): boolean {
+  return findOutage(facts) !== undefined
 }
 
 /** Reports offloaded events that no reachable replica has. If a SECONDARY is merely unreachable, the finding for that node covers it. */
 function missingOldEvents({ context, leader, members, lacksOldEvents }: ContextFacts): Problem[] {
-  const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'silent')
+  const isAway = members.some(({ role, state }) => role === 'SECONDARY' && state === 'unreachable')
   return lacksOldEvents && leader !== null && !isAway
     ? [{ ...degraded('oldEventsMissing', leader), context }]
     : []
@@ -129,50 +129,50 @@ export function isCorruption(kind: FindingKind): boolean {
 }
 
 /** Returns whether the context has too few working primaries to elect a leader. */
-export function hasLostMajority(facts: ContextFacts): boolean {
-  const kind = stoppageOf(facts)?.kind
+export function hasLostQuorum(facts: ContextFacts): boolean {
+  const kind = findOutage(facts)?.kind
   return kind === 'noMajority' || kind === 'copiesLost'
 }
 
 function problemsIn(facts: ContextFacts): Problem[] {
   const { context, members, primaries } = facts
   if (awaitsClosedReplicas(facts)) return []
-  const stoppage = stoppageOf(facts)
-  if (stoppage !== undefined) return [{ severity: 'broken', context, ...stoppage }]
-  const spare = members.filter(isRunningPrimary).length - majorityOf(primaries)
+  const outage = findOutage(facts)
+  if (outage !== undefined) return [{ severity: 'broken', context, ...outage }]
+  const spare = members.filter(isRunningPrimary).length - quorumSize(primaries)
   const desired = members.filter(isPrimary).length
-  const isShort = spare < desired - majorityOf(desired)
+  const isShort = spare < desired - quorumSize(desired)
   return members.flatMap(member => {
     const { node, role, state } = member
     if (isClosed(member)) return []
     if (member.held !== undefined) return [{ ...degraded('storeHeld', node), context }]
-    const kind = state === 'incomplete' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
+    const kind = state === 'catchingUp' && !(isShort && isPrimary(member)) ? undefined : KINDS[state]
     const isAtRisk = (isPrimary(member) && spare <= 0) || role === 'ACTIVE_BACKUP'
     return kind === undefined ? [] : [{ context, isAtRisk, ...degraded(kind, node) }]
   })
 }
 
 /** Returns why the context cannot accept writes, or undefined if it can. */
-function stoppageOf(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | undefined {
+function findOutage(facts: ContextFacts): Pick<Problem, 'kind' | 'nodes'> | undefined {
   const { leader, members, primaries, backupsNeeded } = facts
-  const majority = majorityOf(primaries)
+  const quorum = quorumSize(primaries)
   const all = members.filter(isPrimary)
-  const full = all.filter(({ state }) => state === 'full')
+  const full = all.filter(({ state }) => state === 'diskFull')
   if (leader === null) {
     const first = members.filter(({ held }) => held?.isFirst)
     if (first.length > 0) return { kind: 'storeHeld', nodes: namesOf(first) }
     const running = all.filter(isRunning)
-    if (running.length >= majority) return { kind: 'noLeader', nodes: namesOf(running) }
-    if (running.length + full.length >= majority) return { kind: 'disksFull', nodes: namesOf(full) }
-    const isLost = ({ state }: MemberFacts) => state === 'empty' || state === 'incomplete'
+    if (running.length >= quorum) return { kind: 'noLeader', nodes: namesOf(running) }
+    if (running.length + full.length >= quorum) return { kind: 'disksFull', nodes: namesOf(full) }
+    const isLost = ({ state }: MemberFacts) => state === 'empty' || state === 'catchingUp'
     const lost = all.filter(isLost)
     const others = all.filter(member => !isRunning(member) && !isLost(member))
-    return running.length + others.length >= majority
+    return running.length + others.length >= quorum
       ? { kind: 'noMajority', nodes: namesOf(others) }
       : { kind: 'copiesLost', nodes: namesOf(lost) }
   }
   // A leader has recently been in contact with a quorum, so only full disks or missing backups can block writes.
-  if (primaries - full.length < majority) return { kind: 'disksFull', nodes: namesOf(full) }
+  if (primaries - full.length < quorum) return { kind: 'disksFull', nodes: namesOf(full) }
   const backups = members.filter(({ role }) => role === 'ACTIVE_BACKUP')
   const missing = backups.filter(member => !isRunning(member))
   if (missing.length === 0 || backups.length - missing.length >= backupsNeeded) return undefined
@@ -183,7 +183,7 @@ function degraded(kind: FindingKind, node: string): Problem {
   return { kind, severity: 'degraded', nodes: [node] }
 }
 
-function majorityOf(primaries: number): number {
+function quorumSize(primaries: number): number {
   return Math.floor(primaries / 2) + 1
 }
 
@@ -196,7 +196,7 @@ function isPrimary({ role }: MemberFacts): boolean {
 }
 
 function isRunning({ state }: MemberFacts): boolean {
-  return state === 'works' || state === 'late'
+  return state === 'healthy' || state === 'lagging'
 }
 
 function isRunningPrimary(member: MemberFacts): boolean {

@@ -3,7 +3,7 @@ import type { Clock, Timer } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from '../metadata/names.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import { LagHistory, type LogLength } from './lag-history.js'
+import { LagHistory, type LogSample } from './lag-history.js'
 
 /** The Raft status of a context's replica on this node. */
 export interface ReplicaStatus {
@@ -110,7 +110,7 @@ export class ReplicationMonitor {
     }
   }
 
-  #length({ last, writtenBytes }: GroupStatus): LogLength {
+  #length({ last, writtenBytes }: GroupStatus): LogSample {
     return { atMs: this.options.clock.monotonicMs(), last, bytes: writtenBytes }
   }
 }

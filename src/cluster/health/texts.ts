@@ -1,19 +1,24 @@
 import { formatList } from '../../kernel/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { NodeInfo } from '../metadata/node-info.js'
-import { corruptionTexts } from './corruption.js'
+import { describeCorruption } from './corruption.js'
 import type { ClusterFacts, ContextFacts } from './facts.js'
-import { forkTexts, type HistorySubject, rollbackTexts, stateTexts } from './history-texts.js'
-import { urlOf } from './node-url.js'
-import { hasLostMajority, isCorruption } from './problems.js'
+import {
+  describeFork,
+  describeRollback,
+  describeStateDivergence,
+  type HistoryFindingSubject
+} from './history-texts.js'
+import { nodeUrl } from './node-url.js'
+import { hasLostQuorum, isCorruption } from './problems.js'
 import type { Finding, FindingKind } from './report.js'
 
 const LOST_NODES = 'see "When nodes are lost" in docs/operations.md'
-const LOST_MAJORITY = 'see "A majority lost for good" in docs/operations.md'
+const QUORUM_LOSS = 'see "A majority lost for good" in docs/operations.md'
 const INTERNAL_PORT = 8224
 
 /** A finding before its title, meaning and remedy have been written. */
-export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
+export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'contexts' | 'nodes'> {
   /** The contexts that are still available, but would not survive one more node failure. */
   readonly atRisk: readonly string[]
   /** Whether the report also has a `broken` finding. */
@@ -22,14 +27,16 @@ export interface Subject extends Pick<Finding, 'kind' | 'severity' | 'contexts' 
 
 type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
-const HISTORY_TEXTS: Partial<Record<FindingKind, (subject: HistorySubject, facts: ClusterFacts) => Texts>> = {
-  historyForked: forkTexts,
-  replicaRolledBack: rollbackTexts,
-  stateDiffers: stateTexts
+const HISTORY_FINDINGS: Partial<
+  Record<FindingKind, (subject: HistoryFindingSubject, facts: ClusterFacts) => Texts>
+> = {
+  historyForked: describeFork,
+  replicaRolledBack: describeRollback,
+  stateDiffers: describeStateDivergence
 }
 
 /** Returns the title, meaning and remedy of a finding. */
-export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
+export function describeFinding(subject: FindingSubject, facts: ClusterFacts): Texts {
   if (subject.kind === 'notJoined') {
     return {
       title: `${facts.node} has not joined its cluster yet`,
@@ -37,10 +44,10 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
       remedy: 'Fix the cause. The node keeps retrying'
     }
   }
-  if (subject.kind === 'splitCluster') return splitTexts(facts)
-  if (subject.kind === 'changeFailing') return failingChangeTexts(subject, facts)
-  if (subject.kind === 'storageFailed') return failedStorageTexts(subject, facts)
-  if (isCorruption(subject.kind)) return corruptionTexts(subject.contexts[0]!, facts)
+  if (subject.kind === 'splitCluster') return describeSplitBrain(facts)
+  if (subject.kind === 'changeFailing') return describeFailingWork(subject, facts)
+  if (subject.kind === 'storageFailed') return describeStorageFailure(subject, facts)
+  if (isCorruption(subject.kind)) return describeCorruption(subject.contexts[0]!, facts)
   if (subject.kind === 'scrubFailing') {
     const { name, scrubProblem } = facts.nodes.find(({ name }) => name === subject.nodes[0])!
     return {
@@ -49,19 +56,19 @@ export function textsOf(subject: Subject, facts: ClusterFacts): Texts {
       remedy: `Check the disks of ${name}, and see "Corruption" in docs/operations.md`
     }
   }
-  const historyTexts = HISTORY_TEXTS[subject.kind]
-  if (historyTexts !== undefined) {
-    const register = (name: string, through: string) => registration(name, { ...facts, node: through })
-    return historyTexts(
+  const describeHistory = HISTORY_FINDINGS[subject.kind]
+  if (describeHistory !== undefined) {
+    const register = (name: string, through: string) => registerCommand(name, { ...facts, node: through })
+    return describeHistory(
       { node: subject.nodes[0]!, contexts: subject.contexts, registration: register },
       facts
     )
   }
-  if (subject.kind === 'storeHeld') return heldStoreTexts(subject, facts)
-  return subject.severity === 'broken' ? brokenTexts(subject, facts) : degradedTexts(subject, facts)
+  if (subject.kind === 'storeHeld') return describePendingStore(subject, facts)
+  return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
 
-function splitTexts({ node, split }: ClusterFacts): Texts {
+function describeSplitBrain({ node, split }: ClusterFacts): Texts {
   const { rivals, strays, suspendedCluster } = split!
   const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
   const effect =
@@ -89,7 +96,7 @@ const FAILING_WORK = {
 /**
  * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
  */
-function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): Texts {
+function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterFacts): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
@@ -106,12 +113,15 @@ function failingChangeTexts({ contexts, nodes }: Subject, facts: ClusterFacts): 
 }
 
 /** Describes a `storageFailed` finding. Only the first reason is shown, because the contexts usually share a volume. */
-function failedStorageTexts({ contexts, nodes: [node], severity }: Subject, facts: ClusterFacts): Texts {
+function describeStorageFailure(
+  { contexts, nodes: [node], severity }: FindingSubject,
+  facts: ClusterFacts
+): Texts {
   const { failing = [] } = facts.nodes.find(({ name }) => name === node)!
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
   const effect =
     severity === 'broken'
-      ? `Until the storage is available again, ${stopped(contexts)} are blocked`
+      ? `Until the storage is available again, ${blockedOperations(contexts)} are blocked`
       : 'The replica has stopped and does not count towards the quorum'
   return {
     title: `The event storage of ${formatList(contexts)} has failed on ${node}`,
@@ -120,13 +130,15 @@ function failedStorageTexts({ contexts, nodes: [node], severity }: Subject, fact
   }
 }
 
-function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFacts): Texts {
+function describePendingStore({ contexts, nodes, severity }: FindingSubject, facts: ClusterFacts): Texts {
   const stores = facts.contexts
     .filter(({ context }) => contexts.includes(context))
     .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
   const { reason, remedy } = stores.find(store => store.remedy !== undefined) ?? stores[0]!
   const effect =
-    severity === 'broken' ? `${stopped(contexts)} are blocked` : 'the node does not count towards the quorum'
+    severity === 'broken'
+      ? `${blockedOperations(contexts)} are blocked`
+      : 'the node does not count towards the quorum'
   return {
     title: `${nodes[0]} ${remedy ? 'has rejected' : 'is verifying'} its preserved event store of ${formatList(contexts)}`,
     meaning: `${reason}. The files are unchanged, and ${effect}`,
@@ -134,25 +146,25 @@ function heldStoreTexts({ contexts, nodes, severity }: Subject, facts: ClusterFa
   }
 }
 
-function brokenTexts(subject: Subject, facts: ClusterFacts): Texts {
+function describeOutage(subject: FindingSubject, facts: ClusterFacts): Texts {
   const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
-  const text = stopped(contexts)
+  const text = blockedOperations(contexts)
   const title = `${text[0]!.toUpperCase()}${text.slice(1)} are blocked`
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Changes to nodes, contexts and users are also blocked' : ''
-  const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : stoppage(subject, facts)
+  const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : outageCause(subject, facts)
   return { title, meaning: `${why}${also}`, remedy }
 }
 
-function lostReplicas({ contexts, nodes }: Subject, facts: ClusterFacts) {
+function lostReplicas({ contexts, nodes }: FindingSubject, facts: ClusterFacts) {
   const members = facts.contexts
     .filter(({ context }) => contexts.includes(context))
     .flatMap(({ members }) => members)
-  const copies = members.filter(
+  const replicas = members.filter(
     ({ node, role, state }) => !nodes.includes(node) && role !== 'MESSAGING_ONLY' && state !== 'empty'
   )
-  const holders = [...new Set(copies.map(({ node }) => node))]
+  const holders = [...new Set(replicas.map(({ node }) => node))]
   const lost = `${formatList(nodes)} ${nodes.length === 1 ? 'has' : 'have'} no complete replica`
   if (holders.length === 0)
     return {
@@ -160,24 +172,24 @@ function lostReplicas({ contexts, nodes }: Subject, facts: ClusterFacts) {
       remedy: `Keep any remaining data on ${formatList(nodes)}, and restore the directories from a backup, without the journal, or ${LOST_NODES}`
     }
   const isOne = holders.length === 1
-  const left = isOne
+  const remaining = isOne
     ? `The only remaining replica, on ${holders[0]}, does`
     : `The remaining replicas, on ${formatList(holders)}, do`
   return {
-    why: `${lost}. ${left} not form a quorum. Without a leader the other replicas cannot be rebuilt, so waiting will not help`,
-    remedy: `Keep all data, and recover from the quorum loss on ${isOne ? holders[0] : 'the node with the most events'} ${quorumRecovery(contexts, facts)}`
+    why: `${lost}. ${remaining} not form a quorum. Without a leader the other replicas cannot be rebuilt, so waiting will not help`,
+    remedy: `Keep all data, and recover from the quorum loss on ${isOne ? holders[0] : 'the node with the most events'} ${recoveryCommand(contexts, facts)}`
   }
 }
 
 /** Returns the quorum-loss recovery command, addressed to a node that still has a replica. It must come last in the remedy. */
-function quorumRecovery(contexts: readonly string[], facts: ClusterFacts): string {
+function recoveryCommand(contexts: readonly string[], facts: ClusterFacts): string {
   // A single context can be recovered only while `_admin` has a quorum.
   const admin = facts.admin ?? facts.contexts.find(({ context }) => context === ADMIN_CONTEXT)
-  const isAdminLost = admin !== undefined && hasLostMajority(admin)
+  const isAdminLost = admin !== undefined && hasLostQuorum(admin)
   const continued = facts.contexts.filter(({ context }) => isAdminLost || context === contexts[0])
   const node = bestSurvivor(continued, facts, isAdminLost)
-  const server = node === undefined ? '' : ` -S ${urlOf(node, facts)}`
-  return `(${LOST_MAJORITY}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
+  const server = node === undefined ? '' : ` -S ${nodeUrl(node, facts)}`
+  return `(${QUORUM_LOSS}): myelin continue-alone${isAdminLost ? '' : ` -c ${contexts[0]}`}${server}`
 }
 
 /**
@@ -192,7 +204,7 @@ function bestSurvivor(
   const scores = new Map<string, number>()
   for (const { context, members } of contexts)
     for (const { node, role, state, offloadedBefore, corrupt } of members) {
-      if (role === 'MESSAGING_ONLY' || state !== 'works') continue
+      if (role === 'MESSAGING_ONLY' || state !== 'healthy') continue
       const lacksEvents = corrupt !== undefined || (othersLeave && offloadedBefore !== undefined)
       const score = context === ADMIN_CONTEXT ? 1 : lacksEvents ? 2 : 4
       scores.set(node, (scores.get(node) ?? 0) + score)
@@ -201,17 +213,17 @@ function bestSurvivor(
   return facts.nodes.find(({ name }) => name === best?.[0])
 }
 
-function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
+function outageCause({ kind, nodes, contexts }: FindingSubject, facts: ClusterFacts) {
   const names = formatList(nodes)
   const isOne = nodes.length === 1
-  const answer = isOne ? 'is unreachable' : 'are unreachable'
+  const unreachable = isOne ? 'is unreachable' : 'are unreachable'
   switch (kind) {
     case 'noMajority':
       if (nodes.some(node => whyClosed(node, contexts, facts) !== undefined))
         return closedReplicas({ nodes, contexts }, facts)
       return {
-        why: `${names} ${answer}, and the remaining primaries do not form a quorum`,
-        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${quorumRecovery(contexts, facts)}`
+        why: `${names} ${unreachable}, and the remaining primaries do not form a quorum`,
+        remedy: `Start ${names} again${isOne ? '' : '; a majority of the primaries is sufficient'}. If ${isOne ? 'it is' : 'they are'} permanently lost, recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
       }
     case 'backupMissing': {
       const empty = facts.nodes.find(({ name, isEmpty }) => isEmpty && nodes.includes(name))
@@ -221,7 +233,7 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
           remedy: emptyNodeRemedy(empty.name, 'again', facts)
         }
       return {
-        why: `Every append must be acknowledged by an active backup, and ${names} ${answer}. Events can still be read`,
+        why: `Every append must be acknowledged by an active backup, and ${names} ${unreachable}. Events can still be read`,
         remedy: `Start ${names} again, or change the role: myelin add-node-to-context -c ${contexts.find(name => name !== ADMIN_CONTEXT) ?? ADMIN_CONTEXT} -n ${nodes[0]} -r PASSIVE_BACKUP`
       }
     }
@@ -239,19 +251,22 @@ function stoppage({ kind, nodes, contexts }: Subject, facts: ClusterFacts) {
 }
 
 /** Describes a quorum loss in which some replicas are closed on running nodes. Each replica's reason explains how to reopen it. */
-function closedReplicas({ nodes, contexts }: Pick<Subject, 'nodes' | 'contexts'>, facts: ClusterFacts) {
+function closedReplicas(
+  { nodes, contexts }: Pick<FindingSubject, 'nodes' | 'contexts'>,
+  facts: ClusterFacts
+) {
   const causes = nodes.map(node => {
     const reason = whyClosed(node, contexts, facts)
     return reason === undefined ? `${node} is unreachable` : `${node} cannot open its replica: ${reason}`
   })
   const affected = facts.contexts.filter(({ context }) => contexts.includes(context))
-  const lastResort =
+  const fallback =
     bestSurvivor(affected, facts, false) === undefined
       ? 'see docs/recovery.md'
-      : `recover from the quorum loss on a surviving node ${quorumRecovery(contexts, facts)}`
+      : `recover from the quorum loss on a surviving node ${recoveryCommand(contexts, facts)}`
   return {
     why: causes.join('. '),
-    remedy: `Bring ${formatList(nodes)} back into service. If that is not possible, ${lastResort}`
+    remedy: `Bring ${formatList(nodes)} back into service. If that is not possible, ${fallback}`
   }
 }
 
@@ -261,14 +276,17 @@ function whyClosed(node: string, contexts: readonly string[], facts: ClusterFact
   return failing.find(({ context, work }) => work === 'open' && contexts.includes(context))?.reason
 }
 
-function degradedTexts({ kind, contexts, nodes, atRisk, isWorse }: Subject, facts: ClusterFacts): Texts {
+function describeDegradation(
+  { kind, contexts, nodes, atRisk, isWorse }: FindingSubject,
+  facts: ClusterFacts
+): Texts {
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
   const risk = isWorse
     ? `${node} is currently not participating fully`
     : tiered.length > 0 && atRisk.length === 0
       ? `Appends are not affected, but ${node} is a SECONDARY of ${formatList(tiered)}: offloaded events that only it holds may be unreadable, and the primaries have stopped offloading. Keep its data`
-      : riskText(atRisk)
+      : describeRisk(atRisk)
   const where = `of ${formatList(contexts)} on ${node}`
   switch (kind) {
     case 'oldEventsMissing':
@@ -341,29 +359,29 @@ function isSecondary(node: string, context: string, facts: ClusterFacts): boolea
   return members.some(member => member.node === node && member.role === 'SECONDARY')
 }
 
-function riskText(atRisk: readonly string[]): string {
+function describeRisk(atRisk: readonly string[]): string {
   if (atRisk.length === 0) return 'Service is not affected'
-  return `Service is not affected, but one more node failure would block ${stopped(atRisk)}`
+  return `Service is not affected, but one more node failure would block ${blockedOperations(atRisk)}`
 }
 
 /**
  * Names the operations that depend on these contexts. `_admin` stores no events, so it is described by what cannot be changed without it.
  */
-function stopped(contexts: readonly string[]): string {
+function blockedOperations(contexts: readonly string[]): string {
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
   return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {
-  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registration(node, facts)}`
+  return `If a volume of ${node} is not mounted, mount it and restart the node. If its data is lost, register it ${when}: ${registerCommand(node, facts)}`
 }
 
 /** Returns the command that rejoins a node to the cluster. */
-function registration(name: string, facts: ClusterFacts): string {
+function registerCommand(name: string, facts: ClusterFacts): string {
   const { node: self, nodes } = facts
   const newcomer = nodes.find(node => node.name === name)
   const member = nodes.find(node => node.name === self)
   const port = member?.grpcInternalPort ?? INTERNAL_PORT
   const host = `${member?.internalHostName ?? self}${port === INTERNAL_PORT ? '' : ` -p ${port}`}`
-  return `myelin register-node -S ${newcomer ? urlOf(newcomer, facts) : `http://${name}`} -h ${host}`
+  return `myelin register-node -S ${newcomer ? nodeUrl(newcomer, facts) : `http://${name}`} -h ${host}`
 }

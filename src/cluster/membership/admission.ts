@@ -5,11 +5,11 @@ import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import {
-  CLUSTER_PROTOCOL,
-  type JoinAnswer,
-  type JoinCall,
-  type RejoinAnswer,
-  type RejoinCall
+  CLUSTER_PROTOCOL_VERSION,
+  type JoinRequest,
+  type JoinResponse,
+  type RejoinRequest,
+  type RejoinResponse
 } from '../rpc/protocol.js'
 
 export interface AdmissionOptions {
@@ -28,18 +28,18 @@ export class Admission {
   constructor(private readonly options: AdmissionOptions) {}
 
   /** Registers the calling node, and returns its member id and peers. Rejects with a `ServerError` if the node cannot join. */
-  async admit(call: JoinCall): Promise<JoinAnswer> {
+  async admit(request: JoinRequest): Promise<JoinResponse> {
     try {
-      return await admit(call, this.options)
+      return await admit(request, this.options)
     } catch (error) {
       // Nodes that start together routinely send their requests too early, which does not merit a warning.
       if (this.options.isForming()) throw error
-      const { name, internalHost, internalPort } = call.node
-      const place = formatAddress(internalHost, internalPort)
+      const { name, internalHost, internalPort } = request.node
+      const address = formatAddress(internalHost, internalPort)
       const code = error instanceof ServerError ? error.code : ''
-      this.options.refusals.refused(`${name} ${place} ${code}`, {
+      this.options.refusals.refused(`${name} ${address} ${code}`, {
         node: name,
-        place,
+        place: address,
         reason: reasonOf(error)
       })
       throw error
@@ -47,21 +47,24 @@ export class Admission {
   }
 
   /** Assigns new member ids, in its old roles, to a node that has lost its journal. A node that was removed cannot rejoin this way. */
-  async readmit({ node, member, rulesMax = 1 }: RejoinCall): Promise<RejoinAnswer> {
+  async readmit({ node, member, rulesMax = 1 }: RejoinRequest): Promise<RejoinResponse> {
     const { metadata, isJournalLost } = this.options.admin
     if (isJournalLost) throw new ServerError('AXONIQ-2100', 'it has also lost its journal')
-    if (metadata.hasRemoved(node.name, member)) return { member: null }
+    if (metadata.wasNodeRemoved(node.name, member)) return { member: null }
     if (!metadata.nodes.some(({ name, leaving }) => name === node.name && leaving === undefined))
       throw new ServerError('AXONIQ-2307', `it does not list ${node.name} as a member`)
-    const answer = await admit({ protocol: CLUSTER_PROTOCOL, rulesMax, node, contexts: [] }, this.options)
-    return { member: answer.member }
+    const response = await admit(
+      { protocol: CLUSTER_PROTOCOL_VERSION, rulesMax, node, contexts: [] },
+      this.options
+    )
+    return { member: response.member }
   }
 }
 
 async function admit(
-  { protocol, rulesMax = 1, node, contexts, cluster: itsCluster, isAutomatic }: JoinCall,
+  { protocol, rulesMax = 1, node, contexts, cluster: callerCluster, isAutomatic }: JoinRequest,
   { admin, changes, now, caughtUp, isForming }: AdmissionOptions
-): Promise<JoinAnswer> {
+): Promise<JoinResponse> {
   const { cluster, initialised } = admin.metadata
   if (!initialised || cluster === undefined)
     throw new ServerError(
@@ -70,29 +73,29 @@ async function admit(
         ? 'The target node is still bootstrapping or joining its cluster. Try again shortly'
         : 'The target node is not in a cluster. Initialise it first (myelin init-cluster), or specify a different node'
     )
-  if (protocol !== CLUSTER_PROTOCOL)
+  if (protocol !== CLUSTER_PROTOCOL_VERSION)
     throw new ServerError(
       'AXONIQ-2502',
-      `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL}. Install the same version on all nodes`
+      `The node uses cluster protocol version ${protocol}, but this cluster uses version ${CLUSTER_PROTOCOL_VERSION}. Install the same version on all nodes`
     )
   if (rulesMax < admin.featureVersion)
     throw new ServerError(
       'AXONIQ-2502',
       `${node.name} runs an earlier version of Myelin that cannot read this cluster's configuration. Upgrade it to the version of the other nodes`
     )
-  if (itsCluster !== undefined && itsCluster !== cluster)
+  if (callerCluster !== undefined && callerCluster !== cluster)
     throw new ServerError(
       'AXONIQ-2306',
       `${node.name} belongs to another cluster, and event stores are never merged. To join this cluster, start it with new, empty directories. Keep the old ones, because they may hold the only copy of its events`
     )
   const isReplaced = admin.metadata.nodes.some(({ name, disk }) => name === node.name && disk !== node.disk)
-  if (itsCluster === undefined && isAutomatic && isReplaced) {
+  if (callerCluster === undefined && isAutomatic && isReplaced) {
     await caughtUp()
-    refuseEmptySecondary(admin.metadata, node.name)
+    rejectEmptySecondary(admin.metadata, node.name)
   }
   // Wait until the registration is applied locally. An older record would have an id that was removed, or whose votes the node has lost.
   if (
-    itsCluster === undefined &&
+    callerCluster === undefined &&
     !(await changes.sendUntilApplied({ kind: 'registerNode', node, contexts, atMs: now() }))
   )
     throw new ServerError(
@@ -121,7 +124,7 @@ async function admit(
  * bare mount point, and mounting the volume would then hide the only copy of those events. Only an operator can distinguish the two cases
  * (ADR 25).
  */
-function refuseEmptySecondary(metadata: ClusterMetadata, name: string): void {
+function rejectEmptySecondary(metadata: ClusterMetadata, name: string): void {
   const contexts = metadata.contexts
     .filter(context =>
       metadata.membersOf(context).some(({ node, role }) => node === name && role === 'SECONDARY')

@@ -1,8 +1,8 @@
 import { type Clock, formatAddress, isSameHost, type Logger, reasonOf, sleep } from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { FoundingGuard, FoundingPolicy } from './founding-guard.js'
-import type { JoinRequest } from './joiner.js'
+import type { BootstrapGuard, BootstrapPolicy } from './bootstrap-guard.js'
+import type { JoinOptions } from './joiner.js'
 
 export interface AutoclusterOptions {
   /** The node that bootstraps the cluster (`autocluster.first`). */
@@ -12,16 +12,16 @@ export interface AutoclusterOptions {
   /** The subset of `contexts` to create as DCB contexts (`autocluster.dcb`). */
   readonly dcbContexts?: readonly string[]
   /** Overrides how the cluster is bootstrapped. The default is to initialise it with `contexts`. */
-  readonly found?: () => Promise<void>
+  readonly bootstrap?: () => Promise<void>
   /** This node's internal address. */
   readonly own: PeerAddress
   readonly administration: {
     readonly isInitialised: boolean
     initialise(contexts: readonly string[], dcbContexts?: readonly string[]): Promise<void>
-    join(request: JoinRequest): Promise<void>
+    join(request: JoinOptions): Promise<void>
   }
-  readonly guard: Pick<FoundingGuard, 'findCluster' | 'foundProvisionally'>
-  readonly rules: FoundingPolicy
+  readonly guard: Pick<BootstrapGuard, 'findCluster' | 'bootstrapProvisionally'>
+  readonly policy: BootstrapPolicy
   readonly clock: Clock
   readonly log: Logger
   /** Called with the reason why the node has not joined yet, and with undefined once it has. */
@@ -43,12 +43,12 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
   const isOwn = ({ host, port }: PeerAddress) => isSameHost(host, own.host) && port === own.port
   const join = (through: PeerAddress) => administration.join({ first: through, contexts, isAutomatic: true })
   // Nodes that start together routinely wait for each other, which does not merit a warning.
-  if (!isOwn(first)) return untilInside(options, 'info', () => join(first))
-  const rules = { ...options.rules, peers: options.rules.peers.filter(peer => !isOwn(peer)) }
+  if (!isOwn(first)) return retryUntilJoined(options, 'info', () => join(first))
+  const policy = { ...options.policy, peers: options.policy.peers.filter(peer => !isOwn(peer)) }
   await sleep(clock, LISTEN_MS)
   // All other nodes depend on this one, so retry after any failure. The disk may be only temporarily full, for example.
-  await untilInside(options, 'warn', async () => {
-    const member = await guard.findCluster(rules)
+  await retryUntilJoined(options, 'warn', async () => {
+    const member = await guard.findCluster(policy)
     if (administration.isInitialised) return
     if (member !== undefined) {
       await join(member)
@@ -59,8 +59,8 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
       return
     }
     const names = contexts.filter(name => name !== ADMIN_CONTEXT)
-    await guard.foundProvisionally(
-      options.found ?? (() => administration.initialise(names, options.dcbContexts))
+    await guard.bootstrapProvisionally(
+      options.bootstrap ?? (() => administration.initialise(names, options.dcbContexts))
     )
   })
 }
@@ -68,13 +68,13 @@ export async function autocluster(options: AutoclusterOptions): Promise<void> {
 /**
  * Repeats `attempt` until this node is in a cluster. Failures are logged at `firstLevel` for the first minute, and as warnings after that.
  */
-async function untilInside(
+async function retryUntilJoined(
   { first, administration, clock, log, onWaiting }: AutoclusterOptions,
   firstLevel: 'info' | 'warn',
   attempt: () => Promise<void>
 ): Promise<void> {
   const startedMs = clock.monotonicMs()
-  let told = { reason: '', atMs: Number.NEGATIVE_INFINITY }
+  let logged = { reason: '', atMs: Number.NEGATIVE_INFINITY }
   while (!administration.isInitialised) {
     try {
       await attempt()
@@ -82,11 +82,11 @@ async function untilInside(
       const reason = reasonOf(error)
       const nowMs = clock.monotonicMs()
       onWaiting(reason)
-      if (reason !== told.reason || nowMs - told.atMs >= REPEAT_LOG_MS) {
+      if (reason !== logged.reason || nowMs - logged.atMs >= REPEAT_LOG_MS) {
         const level = nowMs - startedMs >= REPEAT_LOG_MS ? 'warn' : firstLevel
-        const place = formatAddress(first.host, first.port)
-        log[level]({ first: place, reason }, 'this node has not joined the cluster yet; retrying')
-        told = { reason, atMs: nowMs }
+        const address = formatAddress(first.host, first.port)
+        log[level]({ first: address, reason }, 'this node has not joined the cluster yet; retrying')
+        logged = { reason, atMs: nowMs }
       }
       await sleep(clock, RETRY_MS)
     }

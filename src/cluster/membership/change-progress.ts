@@ -1,9 +1,9 @@
 import type { Member } from '../../consensus/index.js'
-import type { FailingChange } from '../rpc/protocol.js'
-import { type GroupFacts, hasCaughtUp } from './next-step.js'
+import type { ContextFailure } from '../rpc/protocol.js'
+import { hasCaughtUp, type LeaderView } from './next-step.js'
 
 /** The leader's view of a pending membership change. */
-export interface ChangeFacts extends Omit<GroupFacts, 'sinceMs'> {
+export interface PendingChangeFacts extends Omit<LeaderView, 'sinceMs'> {
   /** Describes what the change is waiting for. */
   readonly waitsFor: string
   /** The members that cannot be removed yet, because they may hold the last copy of old events. */
@@ -15,15 +15,15 @@ export interface ChangeFacts extends Omit<GroupFacts, 'sinceMs'> {
 }
 
 /** The most recent progress of a membership change. */
-export interface Progress {
+export interface ChangeProgress {
   /** A fingerprint that changes whenever the membership change advances. */
-  readonly mark: string
+  readonly fingerprint: string
   /** When the fingerprint last changed, on the monotonic clock. */
   readonly atMs: number
 }
 
 /** Why a membership change is stuck, and what to do about it. */
-export type Stall = Required<Pick<FailingChange, 'reason' | 'remedy'>>
+export type ChangeStall = Required<Pick<ContextFailure, 'reason' | 'remedy'>>
 
 const TRANSFER_FAILURES_TO_REPORT = 3
 /** Proposals are retried several times a second and also fail during elections, so only sustained failure is reported. */
@@ -31,34 +31,38 @@ const FAILING_PROPOSALS_MS = 10_000
 const NO_PROGRESS_MS = 60_000
 /** A longer timeout, because fetching old events shows progress only once per segment. */
 const NO_OLD_EVENTS_MS = 5 * 60_000
-const TAKE_BACK = 'or revert the change'
+const OR_REVERT = 'or revert the change'
 
 /** Returns `before` if the change has not advanced since then, and otherwise a new progress record at `nowMs`. */
-export function progressAfter(before: Progress | undefined, facts: ChangeFacts, nowMs: number): Progress {
+export function trackProgress(
+  before: ChangeProgress | undefined,
+  facts: PendingChangeFacts,
+  nowMs: number
+): ChangeProgress {
   const { membership, peers, oldEventsHeld } = facts
   // Ignore members that are caught up: their match index advances with every append, regardless of the change.
   const behind = peers.filter(peer => !hasCaughtUp(peer, facts) && peer.isActive).map(({ match }) => match)
-  const mark = JSON.stringify([membership.members, membership.conf.outgoing, behind, oldEventsHeld])
+  const fingerprint = JSON.stringify([membership.members, membership.conf.outgoing, behind, oldEventsHeld])
   // A state transfer counts as progress. A stalled one times out and counts as a failure; one that has not started is queued behind other
   // contexts.
   const isCatchingUp = peers.some(({ isActive, state }) => isActive && state !== 'replicate')
-  return before?.mark === mark && !isCatchingUp ? before : { mark, atMs: nowMs }
+  return before?.fingerprint === fingerprint && !isCatchingUp ? before : { fingerprint, atMs: nowMs }
 }
 
 /** Returns why the change is stuck and what to do, or undefined if it is not stuck. `idleMs` is the time since it last made progress. */
-export function stallOf(facts: ChangeFacts, idleMs: number): Stall | undefined {
+export function detectStall(facts: PendingChangeFacts, idleMs: number): ChangeStall | undefined {
   const { peers, needed, proposalFailure, waitsFor } = facts
   for (const { node, state, transferFailures } of peers) {
     if (state === 'replicate' || (transferFailures?.count ?? 0) < TRANSFER_FAILURES_TO_REPORT) continue
     return {
       reason: `the state transfer to ${node} keeps failing: ${transferFailures!.message}`,
-      remedy: `Fix the cause on ${node} or on the leader, ${TAKE_BACK}`
+      remedy: `Fix the cause on ${node} or on the leader, ${OR_REVERT}`
     }
   }
   if (proposalFailure !== undefined && idleMs >= FAILING_PROPOSALS_MS) {
     return {
       reason: `the membership change keeps failing: ${proposalFailure}`,
-      remedy: `Check that the context's members are running and can reach each other, ${TAKE_BACK}`
+      remedy: `Check that the context's members are running and can reach each other, ${OR_REVERT}`
     }
   }
   if (idleMs < (needed.length > 0 ? NO_OLD_EVENTS_MS : NO_PROGRESS_MS)) return undefined
@@ -66,7 +70,7 @@ export function stallOf(facts: ChangeFacts, idleMs: number): Stall | undefined {
     reason: `the membership change is making no progress while waiting for ${waitsFor}`,
     remedy:
       needed.length > 0
-        ? `Check that ${needed.map(({ node }) => node).join(' and ')} and the remaining members are running and that the remaining members have free disk space, ${TAKE_BACK}`
-        : `Resolve what the change is waiting for, ${TAKE_BACK}`
+        ? `Check that ${needed.map(({ node }) => node).join(' and ')} and the remaining members are running and that the remaining members have free disk space, ${OR_REVERT}`
+        : `Resolve what the change is waiting for, ${OR_REVERT}`
   }
 }

@@ -3,9 +3,9 @@ import type { PeerAddress, RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { NodeDescription } from '../metadata/records.js'
-import { CLUSTER_PROTOCOL, ClusterRpc, type JoinAnswer } from '../rpc/protocol.js'
+import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, type JoinResponse } from '../rpc/protocol.js'
 
-export interface JoinRequest {
+export interface JoinOptions {
   /** The internal address of any node that is already in the cluster. */
   readonly first: PeerAddress
   /** The contexts to join. `all` includes `_admin`. With an empty list, the node joins the cluster but no context. */
@@ -37,21 +37,21 @@ export class Joiner {
   constructor(private readonly options: JoinerOptions) {}
 
   /** Joins the cluster. Retries for up to 10 s if this node was just removed and has not finished leaving. */
-  async join(request: JoinRequest): Promise<void> {
+  async join(request: JoinOptions): Promise<void> {
     const { clock } = this.options
-    const untilMs = clock.monotonicMs() + LEAVING_MS_MAX
+    const deadlineMs = clock.monotonicMs() + LEAVING_MS_MAX
     for (;;) {
       try {
-        return await this.#ask(request)
+        return await this.#register(request)
       } catch (error) {
         const isLeaving = error instanceof ServerError && error.code === 'AXONIQ-2307'
-        if (!isLeaving || clock.monotonicMs() >= untilMs) throw error
+        if (!isLeaving || clock.monotonicMs() >= deadlineMs) throw error
       }
       await sleep(clock, RETRY_MS)
     }
   }
 
-  async #ask({ first, contexts, isAutomatic }: JoinRequest): Promise<void> {
+  async #register({ first, contexts, isAutomatic }: JoinOptions): Promise<void> {
     const { admin, rpc, describe, log, admitted } = this.options
     const node = describe()
     const address = formatAddress(first.host, first.port)
@@ -66,9 +66,9 @@ export class Joiner {
     const { cluster, initialised } = admin.metadata
     const own = admin.membershipState?.kind === 'joining' ? admin.membershipState.cluster : cluster
     await this.#checkHost(first.host)
-    const answer = await rpc
+    const response = await rpc
       .call(first, ClusterRpc.join, {
-        protocol: CLUSTER_PROTOCOL,
+        protocol: CLUSTER_PROTOCOL_VERSION,
         rulesMax: admin.featureVersionMax,
         node,
         contexts,
@@ -76,16 +76,18 @@ export class Joiner {
         isAutomatic
       })
       .catch((error: unknown) => {
-        throw own === undefined && !initialised ? notAdmitted(address, error) : hasCluster(error)
+        throw own === undefined && !initialised
+          ? explainJoinFailure(address, error)
+          : alreadyInClusterError(error)
       })
-    if (answer.cluster === own) return
-    if (own !== undefined || initialised) throw hasCluster(undefined)
-    await this.#enter(answer)
-    admitted(answer.cluster, answer.nodes)
-    log.info({ through: address, member: answer.member }, 'joined a cluster')
+    if (response.cluster === own) return
+    if (own !== undefined || initialised) throw alreadyInClusterError(undefined)
+    await this.#enter(response)
+    admitted(response.cluster, response.nodes)
+    log.info({ through: address, member: response.member }, 'joined a cluster')
   }
 
-  #enter({ cluster, member, nodes }: JoinAnswer): Promise<void> {
+  #enter({ cluster, member, nodes }: JoinResponse): Promise<void> {
     return this.options.admin.join({ kind: 'joining', cluster, member, nodes })
   }
 
@@ -102,7 +104,7 @@ export class Joiner {
 }
 
 /** Adds a hint to a connection failure, since the address may be wrong. Errors returned by the remote node pass through unchanged. */
-function notAdmitted(address: string, error: unknown): unknown {
+function explainJoinFailure(address: string, error: unknown): unknown {
   if (!(error instanceof ServerError) || error.code !== 'AXONIQ-1500') return error
   return new ServerError(
     'AXONIQ-2502',
@@ -110,7 +112,7 @@ function notAdmitted(address: string, error: unknown): unknown {
   )
 }
 
-function hasCluster(cause: unknown): ServerError {
+function alreadyInClusterError(cause: unknown): ServerError {
   if (cause instanceof ServerError && (cause.code === 'AXONIQ-2306' || cause.code === 'AXONIQ-2307'))
     return cause
   return new ServerError(

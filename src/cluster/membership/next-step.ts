@@ -2,7 +2,7 @@ import type { Member, MemberChange, Membership, PeerStatus } from '../../consens
 import { storesEvents } from '../metadata/records.js'
 
 /** A leader's view of its Raft group. */
-export interface GroupFacts {
+export interface LeaderView {
   readonly membership: Membership
   /** The index of the last entry in the leader's log. */
   readonly last: number
@@ -12,7 +12,7 @@ export interface GroupFacts {
 }
 
 /** The reconciler's next action for a Raft group. */
-export type Step =
+export type MembershipStep =
   | { readonly kind: 'change'; readonly changes: readonly MemberChange[] }
   /** No change is possible yet. `for` describes what the reconciler is waiting for. */
   | { readonly kind: 'wait'; readonly for: string }
@@ -35,18 +35,18 @@ const WEIGHTS = { PRIMARY: 2, ACTIVE_BACKUP: 1, PASSIVE_BACKUP: 0, SECONDARY: 0.
  * New primaries and active backups start as PASSIVE_BACKUP, which the group never waits for: they may have a large store to copy, or may
  * never start.
  */
-export function nextStep(desired: readonly Member[], facts: GroupFacts): Step {
-  const { membership, peers } = facts
+export function nextStep(desired: readonly Member[], view: LeaderView): MembershipStep {
+  const { membership, peers } = view
   if (membership.conf.outgoing.length > 0) return { kind: 'wait', for: 'the previous membership change' }
   const isDead = ({ id }: Member) =>
     id !== membership.self && !peers.some(peer => peer.id === id && peer.isActive)
-  const leavers = membership.members.filter(member => !desired.some(({ id }) => id === member.id))
+  const departing = membership.members.filter(member => !desired.some(({ id }) => id === member.id))
   const steps = [
     () => renames(desired, membership),
-    () => removalOfDead(leavers.filter(isDead), desired, facts),
+    () => removalOfDead(departing.filter(isDead), desired, view),
     () => joins(desired, membership),
-    () => promotion(desired, facts),
-    () => (isAnybodyComing(desired, facts) ? undefined : departure(desired, leavers, facts))
+    () => promotion(desired, view),
+    () => (isPrimaryJoining(desired, view) ? undefined : departure(desired, departing, view))
   ]
   for (const step of steps) {
     const changes = step()
@@ -54,31 +54,31 @@ export function nextStep(desired: readonly Member[], facts: GroupFacts): Step {
   }
   const missing =
     desired.find(member => roleOf(membership, member) !== member.role) ??
-    (leavers.length === 0 ? desired.find(member => isCatchingUp(member, facts)) : undefined)
-  if (missing === undefined && leavers.length === 0) return { kind: 'settled' }
+    (departing.length === 0 ? desired.find(member => isCatchingUp(member, view)) : undefined)
+  if (missing === undefined && departing.length === 0) return { kind: 'settled' }
   return {
     kind: 'wait',
-    for: missing === undefined ? 'a quorum of the other primaries' : progressOf(missing, facts)
+    for: missing === undefined ? 'a quorum of the other primaries' : describeProgress(missing, view)
   }
 }
 
 /** Like `nextStep`, but leaves the `needed` members unchanged. All other changes still proceed. */
-export function nextStepKeeping(
+export function nextStepRetaining(
   needed: readonly Member[],
   desired: readonly Member[],
-  facts: GroupFacts
-): Step {
-  const { membership } = facts
+  view: LeaderView
+): MembershipStep {
+  const { membership } = view
   // `nextStep` cannot apply this rule itself, because each needed member replaces its node's desired member in the list passed below.
   const mustStay = (member: Member) =>
     needed.length > 0 &&
     !needed.some(({ id }) => id === member.id) &&
     mustLeadMeanwhile(member, desired, membership)
-  const kept = [...needed, ...membership.members.filter(mustStay)]
+  const retained = [...needed, ...membership.members.filter(mustStay)]
   const others = desired.filter(
-    ({ id, node }) => !kept.some(member => member.id === id || member.node === node)
+    ({ id, node }) => !retained.some(member => member.id === id || member.node === node)
   )
-  const step = nextStep([...others, ...kept], facts)
+  const step = nextStep([...others, ...retained], view)
   if (step.kind !== 'settled' || needed.length === 0) return step
   return {
     kind: 'wait',
@@ -97,15 +97,15 @@ function renames(desired: readonly Member[], { members }: Membership): MemberCha
 function removalOfDead(
   dead: readonly Member[],
   desired: readonly Member[],
-  facts: GroupFacts
+  view: LeaderView
 ): MemberChange[] | undefined {
-  const { membership } = facts
-  const gone = dead.find(member => mayGo(member, desired, facts))
-  if (gone === undefined) return undefined
+  const { membership } = view
+  const removed = dead.find(member => mayLeave(member, desired, view))
+  if (removed === undefined) return undefined
   const successor = desired.find(
-    ({ node, id }) => node === gone.node && roleOf(membership, { id }) === undefined
+    ({ node, id }) => node === removed.node && roleOf(membership, { id }) === undefined
   )
-  return [{ kind: 'remove', id: gone.id }, ...(successor === undefined ? [] : [addition(successor)])]
+  return [{ kind: 'remove', id: removed.id }, ...(successor === undefined ? [] : [addition(successor)])]
 }
 
 /** Adds the missing members. A node has at most one member per group, so a new member waits until its predecessor has been removed. */
@@ -116,15 +116,15 @@ function joins(desired: readonly Member[], { members }: Membership): MemberChang
 }
 
 /** Promotes one member at a time, because each change needs a quorum that includes the promoted member. */
-function promotion(desired: readonly Member[], facts: GroupFacts): MemberChange[] | undefined {
-  const next = desired.find(member => rise(facts.membership, member) > 0 && hasCaughtUp(member, facts))
+function promotion(desired: readonly Member[], view: LeaderView): MemberChange[] | undefined {
+  const next = desired.find(member => rankChange(view.membership, member) > 0 && hasCaughtUp(member, view))
   return next === undefined ? undefined : [{ kind: 'role', id: next.id, role: next.role }]
 }
 
 /**
  * Returns whether an active member is waiting to become a PRIMARY. Removals wait for it, because it may be replacing a departing member.
  */
-function isAnybodyComing(desired: readonly Member[], { membership, peers }: GroupFacts): boolean {
+function isPrimaryJoining(desired: readonly Member[], { membership, peers }: LeaderView): boolean {
   return desired.some(
     member =>
       member.role === 'PRIMARY' &&
@@ -136,24 +136,24 @@ function isAnybodyComing(desired: readonly Member[], { membership, peers }: Grou
 /** Removes or demotes one member. The leader goes last, because it has to transfer its leadership first. */
 function departure(
   desired: readonly Member[],
-  leavers: readonly Member[],
-  facts: GroupFacts
+  departing: readonly Member[],
+  view: LeaderView
 ): MemberChange[] | undefined {
-  const { membership } = facts
+  const { membership } = view
   const { self } = membership
-  const demoted = desired.filter(member => rise(membership, member) < 0)
-  const going = [...leavers, ...demoted].filter(member => mayGo(member, desired, facts))
+  const demoted = desired.filter(member => rankChange(membership, member) < 0)
+  const candidates = [...departing, ...demoted].filter(member => mayLeave(member, desired, view))
   const primaries = desired.filter(({ role }) => role === 'PRIMARY')
   // A member that became the last primary could never be replaced by a new member on the same node, so remove it while others remain.
   const urgent = primaries.some(member => roleOf(membership, member) === 'PRIMARY')
     ? undefined
-    : going.find(({ node }) => primaries.some(member => member.node === node))
-  const next = urgent ?? going.find(({ id }) => id !== self) ?? going[0]
+    : candidates.find(({ node }) => primaries.some(member => member.node === node))
+  const next = urgent ?? candidates.find(({ id }) => id !== self) ?? candidates[0]
   if (next === undefined) return undefined
   // Demote a dead member to PASSIVE_BACKUP, because an active backup would have to catch up first.
-  const isThere = next.id === self || facts.peers.some(({ id, isActive }) => id === next.id && isActive)
+  const isResponding = next.id === self || view.peers.some(({ id, isActive }) => id === next.id && isActive)
   if (demoted.includes(next))
-    return [{ kind: 'role', id: next.id, role: isThere ? next.role : 'PASSIVE_BACKUP' }]
+    return [{ kind: 'role', id: next.id, role: isResponding ? next.role : 'PASSIVE_BACKUP' }]
   const successor = desired.find(
     ({ node, id }) => node === next.node && roleOf(membership, { id }) === undefined
   )
@@ -162,11 +162,11 @@ function departure(
 
 /** Adds a member. A future primary or active backup starts as PASSIVE_BACKUP, and is promoted once it has caught up. */
 function addition(member: Member): MemberChange {
-  return { kind: 'add', member: isCounting(member) ? { ...member, role: 'PASSIVE_BACKUP' } : member }
+  return { kind: 'add', member: affectsCommit(member) ? { ...member, role: 'PASSIVE_BACKUP' } : member }
 }
 
-function mayGo(member: Member, desired: readonly Member[], facts: GroupFacts): boolean {
-  return staysUsable(facts, member) && !mustLeadMeanwhile(member, desired, facts.membership)
+function mayLeave(member: Member, desired: readonly Member[], view: LeaderView): boolean {
+  return hasQuorumWithout(view, member) && !mustLeadMeanwhile(member, desired, view.membership)
 }
 
 /**
@@ -184,23 +184,23 @@ function mustLeadMeanwhile(member: Member, desired: readonly Member[], membershi
  * Returns whether the group would still have a quorum without this member, that is, whether a majority of the other primaries is
  * responding.
  */
-function staysUsable({ membership, peers, sinceMs }: GroupFacts, { id, role }: Member): boolean {
+function hasQuorumWithout({ membership, peers, sinceMs }: LeaderView, { id, role }: Member): boolean {
   if (role !== 'PRIMARY' && roleOf(membership, { id }) !== 'PRIMARY') return true
   const others = membership.members.filter(member => member.role === 'PRIMARY' && member.id !== id)
-  const isThere = (member: Member) =>
+  const isResponding = (member: Member) =>
     member.id === membership.self ||
     peers.some(
       ({ id: peer, isActive, lastContactMs = 0 }) => peer === member.id && isActive && lastContactMs > sinceMs
     )
-  return others.filter(isThere).length * 2 > others.length
+  return others.filter(isResponding).length * 2 > others.length
 }
 
-function isCounting({ role }: Member): boolean {
+function affectsCommit({ role }: Member): boolean {
   return role === 'PRIMARY' || role === 'ACTIVE_BACKUP'
 }
 
 /** Returns a positive number if reaching the desired role is a promotion, a negative number if it is a demotion, and otherwise 0. */
-function rise(membership: Membership, member: Member): number {
+function rankChange(membership: Membership, member: Member): number {
   const role = roleOf(membership, member)
   return role === undefined || !storesEvents(role) ? 0 : WEIGHTS[member.role] - WEIGHTS[role]
 }
@@ -208,14 +208,14 @@ function rise(membership: Membership, member: Member): number {
 /**
  * Returns whether a member is still receiving the events, so that its role is not yet in effect. A dead member does not delay the change.
  */
-function isCatchingUp({ id }: Member, { peers }: GroupFacts): boolean {
+function isCatchingUp({ id }: Member, { peers }: LeaderView): boolean {
   return peers.some(peer => peer.id === id && peer.isActive && peer.state !== 'replicate')
 }
 
 /** Returns whether a member is the leader, or is actively replicating and at most 1,000 entries behind. */
 export function hasCaughtUp(
   { id }: Pick<Member, 'id'>,
-  { membership, last, peers }: Omit<GroupFacts, 'sinceMs'>
+  { membership, last, peers }: Omit<LeaderView, 'sinceMs'>
 ): boolean {
   if (id === membership.self) return true
   return peers.some(
@@ -227,7 +227,7 @@ function roleOf({ members }: Membership, { id }: Pick<Member, 'id'>): Member['ro
   return members.find(member => member.id === id)?.role
 }
 
-function progressOf({ id, node, role }: Member, { membership, peers, last }: GroupFacts): string {
+function describeProgress({ id, node, role }: Member, { membership, peers, last }: LeaderView): string {
   const primaries = membership.members.filter(member => member.role === 'PRIMARY')
   if (role === 'PRIMARY' && primaries.every(member => member.node === node && member.id !== id))
     return `another PRIMARY: ${node} was removed and added again, so another node must lead while its replica is rebuilt`

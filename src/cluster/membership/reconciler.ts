@@ -3,9 +3,15 @@ import { type Clock, type Logger, reasonOf, type Timer } from '../../kernel/inde
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import type { ContextRecord } from '../metadata/records.js'
-import type { FailingChange } from '../rpc/protocol.js'
-import { type ChangeFacts, type Progress, progressAfter, type Stall, stallOf } from './change-progress.js'
-import { nextStepKeeping, type Step } from './next-step.js'
+import type { ContextFailure } from '../rpc/protocol.js'
+import {
+  type ChangeProgress,
+  type ChangeStall,
+  detectStall,
+  type PendingChangeFacts,
+  trackProgress
+} from './change-progress.js'
+import { type MembershipStep, nextStepRetaining } from './next-step.js'
 
 export interface MembershipReconcilerOptions {
   readonly metadata: () => ClusterMetadata
@@ -29,12 +35,12 @@ interface PendingChange {
   readonly sinceMs: number
   waitsFor?: string | undefined
   proposalFailure?: string | undefined
-  progress?: Progress | undefined
-  stall?: Stall | undefined
+  progress?: ChangeProgress | undefined
+  stall?: ChangeStall | undefined
 }
 
-const LAST_CHANGE: Step = { kind: 'wait', for: 'the previous membership change' }
-const NEWEST_CONFIGURATION: Step = {
+const PREVIOUS_CHANGE: MembershipStep = { kind: 'wait', for: 'the previous membership change' }
+const STALE_METADATA: MembershipStep = {
   kind: 'wait',
   for: 'the leader to receive the latest cluster configuration'
 }
@@ -70,7 +76,7 @@ export class MembershipReconciler {
   }
 
   /** The membership changes that keep failing or are stalled, in the groups that this node leads. */
-  get failures(): FailingChange[] {
+  get failures(): ContextFailure[] {
     return [...this.#pending.values()].flatMap(({ context, stall }) =>
       stall === undefined ? [] : [{ context, work: 'members', ...stall }]
     )
@@ -99,15 +105,15 @@ export class MembershipReconciler {
   }
 
   #changeOf({ contextId, name }: ContextRecord, revision: number, term: number): PendingChange {
-    const known = this.#pending.get(contextId)
-    if (known?.revision === revision && known.term === term) return known
+    const existing = this.#pending.get(contextId)
+    if (existing?.revision === revision && existing.term === term) return existing
     return { context: name, revision, term, sinceMs: this.options.clock.monotonicMs() }
   }
 
   /** Takes the next step. Returns true if the actual members match the desired ones. */
   #advance(context: ContextRecord, status: GroupStatus, change: PendingChange): boolean {
     const { step, needed = [] } = this.#nextStep(context, status, change)
-    if (step !== LAST_CHANGE) {
+    if (step !== PREVIOUS_CHANGE) {
       change.waitsFor = step.kind === 'wait' ? step.for : undefined
       if (step.kind !== 'change') change.proposalFailure = undefined
     }
@@ -128,20 +134,20 @@ export class MembershipReconciler {
     context: ContextRecord,
     status: GroupStatus,
     { sinceMs }: PendingChange
-  ): { step: Step; needed?: readonly Member[] } {
+  ): { step: MembershipStep; needed?: readonly Member[] } {
     const metadata = this.options.metadata()
-    if (this.#changing.has(context.group)) return { step: LAST_CHANGE }
+    if (this.#changing.has(context.group)) return { step: PREVIOUS_CHANGE }
     // This node's metadata is stale. Acting on it would remove members that were added later, and a removed id can never rejoin.
-    if (status.membership.members.some(({ id }) => !metadata.hasGivenId(id)))
-      return { step: NEWEST_CONFIGURATION }
+    if (status.membership.members.some(({ id }) => !metadata.hasAssignedId(id)))
+      return { step: STALE_METADATA }
     const needed = this.options.needed(context, status.membership.members)
-    return { step: nextStepKeeping(needed, metadata.membersOf(context), { sinceMs, ...status }), needed }
+    return { step: nextStepRetaining(needed, metadata.membersOf(context), { sinceMs, ...status }), needed }
   }
 
-  #watch(change: PendingChange, facts: ChangeFacts): void {
+  #watch(change: PendingChange, facts: PendingChangeFacts): void {
     const nowMs = this.options.clock.monotonicMs()
-    change.progress = progressAfter(change.progress, facts, nowMs)
-    const stall = stallOf(facts, nowMs - change.progress.atMs)
+    change.progress = trackProgress(change.progress, facts, nowMs)
+    const stall = detectStall(facts, nowMs - change.progress.atMs)
     if (stall !== undefined && change.stall === undefined)
       this.options.log.warn({ context: change.context, reason: stall.reason }, 'membership change is stuck')
     change.stall = stall

@@ -34,13 +34,13 @@ export class RecoveryFile {
     try {
       entries = JSON.parse(text.trim())
     } catch (error) {
-      throw this.#mistake(`it is not valid JSON (${reasonOf(error)})`)
+      throw this.#error(`it is not valid JSON (${reasonOf(error)})`)
     }
     if (!Array.isArray(entries))
-      throw this.#mistake('it must be an array with one entry for each node that moves')
+      throw this.#error('it must be an array with one entry for each node that moves')
     for (const [i, entry] of entries.entries()) {
-      const problem = problemOf(entry)
-      if (problem !== undefined) throw this.#mistake(`entry ${i + 1} ${problem}`)
+      const problem = validateEntry(entry)
+      if (problem !== undefined) throw this.#error(`entry ${i + 1} ${problem}`)
     }
     this.#entries = entries
   }
@@ -54,12 +54,12 @@ export class RecoveryFile {
     for (const { name, oldName = name, internalHostName, grpcInternalPort } of this.#entries) {
       const [node, second] = nodes.filter(other => other.name === oldName || other.name === name)
       if (node === undefined)
-        throw this.#mistake(
+        throw this.#error(
           `node ${oldName} does not exist in this cluster, whose nodes are ${nodes.map(other => other.name).join(', ')}`
         )
       if (second !== undefined)
-        throw this.#mistake(`${oldName} cannot be renamed to ${name}, because another node has that name`)
-      if (addresses.has(node.member)) throw this.#mistake(`${node.name} is listed twice`)
+        throw this.#error(`${oldName} cannot be renamed to ${name}, because another node has that name`)
+      if (addresses.has(node.member)) throw this.#error(`${node.name} is listed twice`)
       addresses.set(node.member, {
         name,
         internalHost: bareHost(internalHostName ?? node.internalHost),
@@ -72,9 +72,9 @@ export class RecoveryFile {
     for (const address of all) {
       const others = all.filter(other => other !== address)
       if (others.some(({ name }) => name === address.name))
-        throw this.#mistake(`two nodes would be named ${address.name}`)
+        throw this.#error(`two nodes would be named ${address.name}`)
       if (others.some(other => isSameAddress(other, address)))
-        throw this.#mistake(
+        throw this.#error(
           `two nodes would have the address ${formatAddress(address.internalHost, address.internalPort)}`
         )
     }
@@ -89,16 +89,16 @@ export class RecoveryFile {
       const written = entry?.[key as keyof Entry] ?? value
       const isSame = typeof value === 'string' ? isSameHost(String(written), value) : written === value
       if (!isSame)
-        throw this.#mistake(`${key} of ${node.name} is ${written}, but the node is configured with ${value}`)
+        throw this.#error(`${key} of ${node.name} is ${written}, but the node is configured with ${value}`)
     }
   }
 
-  #mistake(what: string): Error {
+  #error(what: string): Error {
     return new Error(`Cannot apply ${this.path}: ${what}. Correct or remove the file`)
   }
 }
 
-function problemOf(entry: unknown): string | undefined {
+function validateEntry(entry: unknown): string | undefined {
   if (typeof entry !== 'object' || entry === null || !('name' in entry)) return 'has no name'
   for (const [key, value] of Object.entries(entry)) {
     const isName = typeof value === 'string' && value.trim() !== ''

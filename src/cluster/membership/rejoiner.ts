@@ -3,7 +3,7 @@ import { type Clock, DelayedTask, type Logger, reasonOf } from '../../kernel/ind
 import type { RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { asSuccessor, isOwnMember } from '../metadata/positions.js'
+import { includesSelf, withMemberId } from '../metadata/positions.js'
 import type { NodeDescription } from '../metadata/records.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
@@ -21,7 +21,7 @@ export interface RejoinerOptions {
 
 const RETRY_MS = 250
 /** A healthy cluster responds within this time, so the log suggests quorum-loss recovery only after it has passed. */
-const PATIENCE_MS = 5000
+const FIRST_LOG_DELAY_MS = 5000
 const REPEAT_LOG_MS = 60_000
 
 /**
@@ -29,7 +29,7 @@ const REPEAT_LOG_MS = 60_000
  * `_admin` has assigned the id, no group runs on this node and its state and events are left untouched, because they may be the last copy.
  */
 export class Rejoiner {
-  #obstacle = 'no other node has responded yet'
+  #lastFailure = 'no other node has responded yet'
   #roundRobin = 0
   #logAtMs = 0
   /** The position of the last `_admin` checkpoint. Undefined until `start` is called. */
@@ -44,14 +44,14 @@ export class Rejoiner {
   get reason(): string | undefined {
     const { isJournalLost, metadata } = this.options.admin
     if (!isJournalLost) return undefined
-    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#obstacle}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see "When nodes are lost" in docs/operations.md)`
+    return `its journal was lost, so it needs a new member id from a quorum of the nodes (${this.#lastFailure}). Start the other nodes, and do not delete any data. If a majority of the nodes have lost their journals, run "myelin continue-alone" against the node with the most events, or start that node with myelin.cluster.continue-alone=${metadata.cluster} (see "When nodes are lost" in docs/operations.md)`
   }
 
   /** Whether the new id has yet to take effect in some group. Continuing a rolling restart before then would cost the quorum. */
-  get isUnderWay(): boolean {
+  get isInProgress(): boolean {
     const { isJournalLost, metadata, ownId } = this.options.admin
     if (this.#position === undefined || ownId === undefined) return false
-    if (isJournalLost || !metadata.hasGivenId(ownId)) return true
+    if (isJournalLost || !metadata.hasAssignedId(ownId)) return true
     return [metadata.admin, ...metadata.contexts].some(context => {
       const { revision, members } = metadata.groupOf(context)
       return context.settled < revision && members.some(({ id }) => id === ownId)
@@ -65,7 +65,7 @@ export class Rejoiner {
       "the journal was lost, including this node's votes; keeping the events and requesting a new member id from the other nodes"
     )
     this.#position = position
-    this.#logAtMs = clock.monotonicMs() + PATIENCE_MS
+    this.#logAtMs = clock.monotonicMs() + FIRST_LOG_DELAY_MS
     void this.#attempt(position)
   }
 
@@ -77,10 +77,10 @@ export class Rejoiner {
     const { admin, connected, clock, log } = this.options
     const nodes = connected()
     const node = nodes[this.#roundRobin++ % nodes.length]
-    if (node === undefined) this.#obstacle = 'no other node is connected'
+    if (node === undefined) this.#lastFailure = 'no other node is connected'
     else
-      await this.#ask(node, position).catch((error: unknown) => {
-        this.#obstacle = `${node}: ${reasonOf(error)}`
+      await this.#requestId(node, position).catch((error: unknown) => {
+        this.#lastFailure = `${node}: ${reasonOf(error)}`
       })
     if (this.#retry.isStopped || !admin.isJournalLost) return
     if (clock.monotonicMs() >= this.#logAtMs) {
@@ -90,7 +90,7 @@ export class Rejoiner {
     this.#retry.schedule(RETRY_MS)
   }
 
-  async #ask(node: string, position: GroupPosition): Promise<void> {
+  async #requestId(node: string, position: GroupPosition): Promise<void> {
     const { admin, rpc, consensus, describe, leave, log } = this.options
     const before = position.membership!.self
     const { member } = await rpc.call(node, ClusterRpc.rejoin, {
@@ -100,10 +100,10 @@ export class Rejoiner {
     })
     if (this.#retry.isStopped) return
     if (member === null) return leave()
-    const renewed = asSuccessor(position, member)
-    if (isOwnMember(renewed))
+    const renewed = withMemberId(position, member)
+    if (includesSelf(renewed))
       throw new Error('the journal is an outdated copy. Move the whole journal directory away')
-    await admin.renew(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
+    await admin.resumeWithNewId(renewed, () => consensus.recoveredLog.resumeAt(ADMIN_GROUP, renewed))
     log.info({ through: node, member, before }, 'received a new member id; catching up')
   }
 }

@@ -35,7 +35,7 @@ export class Relocation {
   /** The members that are currently dialled at their old address, because they may not have moved yet. */
   readonly #atOldAddress = new Set<number>()
   #polls = 0
-  #isAsking = false
+  #isSubmitting = false
 
   constructor(private readonly options: RelocationOptions) {}
 
@@ -59,7 +59,7 @@ export class Relocation {
     const own = this.#addresses.get(admin.ownId!)
     if (own !== undefined && isSameNodeAddress(own, describe())) file.checkClientAddress(describe())
     else this.#atOldAddress.add(admin.ownId!)
-    link.onHandshake(greeting => this.#greeted(greeting))
+    link.onHandshake(handshake => this.#onHandshake(handshake))
     const nodes = this.#pending().map(({ name }) => name)
     if (nodes.length > 0)
       log.info(
@@ -93,7 +93,7 @@ export class Relocation {
     const { admin, connected, changed } = this.options
     const pending = this.#pending()
     if (pending.length === 0) void this.#finish()
-    else if (this.isMoving) void this.#ask()
+    else if (this.isMoving) void this.#submitMove()
     if (++this.#polls % POLLS_PER_ADDRESS !== 0) return
     const missing = pending.filter(
       node => node.member !== admin.ownId && !connected().includes(this.addressOf(node).name)
@@ -108,7 +108,7 @@ export class Relocation {
     )
   }
 
-  #greeted({ node: name, address, cluster }: PeerHandshake): void {
+  #onHandshake({ node: name, address, cluster }: PeerHandshake): void {
     if (cluster !== this.options.admin.metadata.cluster) return
     const caller = { name, internalHost: address.host, internalPort: address.port }
     for (const [member, address] of this.#addresses)
@@ -119,26 +119,26 @@ export class Relocation {
    * Sends the idempotent `moveNode` change to every connected node, because a leader that knows only the old address cannot reach this
    * node.
    */
-  async #ask(): Promise<void> {
+  async #submitMove(): Promise<void> {
     const { admin, changes, rpc, connected, log } = this.options
     const member = admin.ownId!
     const change = { kind: 'moveNode' as const, member, ...this.#addresses.get(member)! }
-    if (this.#isAsking || admin.unsupportedFieldsIn(change).length > 0) return
-    this.#isAsking = true
+    if (this.#isSubmitting || admin.unsupportedFieldsIn(change).length > 0) return
+    this.#isSubmitting = true
     await Promise.any([
-      changes.take(change),
+      changes.proposeLocally(change),
       ...connected().map(node => rpc.call(node, ClusterRpc.change, change))
     ]).catch(({ errors }: AggregateError) =>
       log.debug({ reasons: errors.map(reasonOf) }, "failed to record this node's new address; retrying")
     )
-    this.#isAsking = false
+    this.#isSubmitting = false
   }
 
   /** Takes a checkpoint before announcing completion, because a restart needs the file until a checkpoint has the new addresses. */
   async #finish(): Promise<void> {
     const { admin, eventStore, recoveryFile, log } = this.options
     this.#addresses = new Map()
-    await admin.carriedOut()
+    await admin.reconciled()
     await eventStore.checkpointer.reach(ADMIN_GROUP, admin.appliedIndex).then(
       () => log.info({ file: recoveryFile!.path }, 'all nodes have moved; the file can be removed'),
       (error: unknown) => log.error({ error }, 'failed to checkpoint the new node addresses')

@@ -19,7 +19,7 @@ import type { MetadataChange } from './change.js'
 import { ClusterMetadata } from './cluster-metadata.js'
 import { metadataDigest } from './metadata-digest.js'
 import { ADMIN_GROUP } from './names.js'
-import { waitingMember } from './positions.js'
+import { pendingMembership } from './positions.js'
 import type { ContextRecord, MetadataState } from './records.js'
 import { type ChangeSchema, fieldsNewerThan, newestFeatureVersion } from './schema.js'
 
@@ -50,9 +50,11 @@ export interface AdminGroupOptions {
   /** The metadata changes that this node supports. */
   readonly schema: ChangeSchema
   /** Reconciles this node with the changed metadata. If this node proposed the change, the proposer waits for the returned promise. */
-  readonly changed: () => Promise<void>
+  readonly onChange: () => Promise<void>
   /** Called synchronously with the contexts that a change has deleted, including during log replay at startup. */
-  readonly deleted: (contexts: readonly (ContextRecord & { readonly cluster: string | undefined })[]) => void
+  readonly onContextsDeleted: (
+    contexts: readonly (ContextRecord & { readonly cluster: string | undefined })[]
+  ) => void
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
@@ -61,7 +63,7 @@ const START: GroupPosition = { index: 0, term: 0 }
 export class AdminGroup {
   #metadata = new ClusterMetadata()
   #membershipState: MembershipState | undefined
-  #damage: string | undefined
+  #corruption: string | undefined
   /** The position of the last checkpoint. Set only while the log is corrupt or lost. */
   #corruptAt: GroupPosition | undefined
   #isJournalLost = false
@@ -69,7 +71,7 @@ export class AdminGroup {
   #featureVersion = 1
   #isRunning = false
   #isOpen = false
-  #carrying: Promise<void> = Promise.resolve()
+  #reconciling: Promise<void> = Promise.resolve()
   readonly #accessListeners: (() => void)[] = []
 
   constructor(private readonly options: AdminGroupOptions) {
@@ -85,8 +87,8 @@ export class AdminGroup {
   }
 
   /** Describes the corruption in the log, if any. While the log is corrupt, the metadata is read-only and may lack some contexts. */
-  get damage(): string | undefined {
-    return this.#damage
+  get corruption(): string | undefined {
+    return this.#corruption
   }
 
   /** Whether the journal is lost. If so, the metadata is that of the last checkpoint, and the group is stopped until `resumeWithNewId`. */
@@ -137,8 +139,8 @@ export class AdminGroup {
   }
 
   /** Resolves when this node has been reconciled with all changes applied so far. */
-  carriedOut(): Promise<void> {
-    return this.#carrying
+  reconciled(): Promise<void> {
+    return this.#reconciling
   }
 
   /** Restores the metadata from the last checkpoint, and replays the log entries after it. */
@@ -154,18 +156,18 @@ export class AdminGroup {
     const position = restored?.position ?? START
     this.#checkpointedIndex = position.index
     if (here?.kind === 'left') this.options.sequencer.remove(ADMIN_GROUP)
-    else if (opened?.corruption !== undefined) this.#refuse(opened.corruption, restored)
+    else if (opened?.corruption !== undefined) this.#markCorrupt(opened.corruption, restored)
     else if (isJournalLost && here?.kind !== 'leaving') {
       this.#isJournalLost = true
       this.#corruptAt = position
     } else if (here?.kind !== 'leaving' && (restored !== undefined || opened !== undefined))
       await this.#start(position)
     this.#isOpen = true
-    if (!this.#metadata.initialised && this.#membershipState === undefined) this.#forgetEmpty()
+    if (!this.#metadata.initialised && this.#membershipState === undefined) this.#removeEmptyLog()
   }
 
   /** Resets the state so that `open` can be called again. The Raft group must already be stopped. */
-  closed(): void {
+  markClosed(): void {
     this.#isRunning = false
     this.#isJournalLost = false
     this.#corruptAt = undefined
@@ -173,7 +175,7 @@ export class AdminGroup {
   }
 
   /** Starts the log of a new cluster with this node as its only member. */
-  async found(): Promise<void> {
+  async bootstrap(): Promise<void> {
     if (this.#isRunning) return
     // Clear the stored state, or the next startup would mistake the new log for a leftover of the cluster that this node has left.
     if (this.#membershipState !== undefined) await this.#write(START, {})
@@ -185,7 +187,7 @@ export class AdminGroup {
    * cluster.
    */
   async join(membershipState: Extract<MembershipState, { kind: 'joining' }>): Promise<void> {
-    const position = { ...START, membership: waitingMember(membershipState.member) }
+    const position = { ...START, membership: pendingMembership(membershipState.member) }
     await this.#write(position, { here: membershipState })
     await this.#start(position)
   }
@@ -194,9 +196,9 @@ export class AdminGroup {
    * Restarts the group under a new member id after the journal was lost. The id is persisted before the log is created, because a restart
    * that found a log would otherwise use the old id.
    */
-  async renew(position: GroupPosition, beginLog: () => Promise<void>): Promise<void> {
+  async resumeWithNewId(position: GroupPosition, createLog: () => Promise<void>): Promise<void> {
     await this.#write(position, this.options.eventStore.checkpointer.newest(ADMIN_GROUP)!.payload as Payload)
-    await beginLog()
+    await createLog()
     await this.#start(position)
     this.#isJournalLost = false
     this.#corruptAt = undefined
@@ -225,13 +227,13 @@ export class AdminGroup {
 
   /** Proposes a change, and resolves with its log index once it is applied. Rejects with a `ServerError` if the change is invalid. */
   async propose(change: MetadataChange): Promise<number> {
-    if (this.#damage !== undefined) throw new ServerError('AXONIQ-9000', this.#damage)
-    const answer = await this.options.sequencer.propose(
+    if (this.#corruption !== undefined) throw new ServerError('AXONIQ-9000', this.#corruption)
+    const result = await this.options.sequencer.propose(
       ADMIN_GROUP,
       Buffer.from(JSON.stringify(change), 'utf8')
     )
-    if (answer instanceof ServerError) throw answer
-    return answer as number
+    if (result instanceof ServerError) throw result
+    return result as number
   }
 
   async #start(position: GroupPosition): Promise<void> {
@@ -240,18 +242,18 @@ export class AdminGroup {
   }
 
   /** Removes the empty log of a node that was started but never initialised. That log would prevent it from joining a cluster. */
-  #forgetEmpty(): void {
+  #removeEmptyLog(): void {
     if (!this.#isRunning) return
     this.#isRunning = false
     this.options.sequencer.remove(ADMIN_GROUP)
   }
 
-  #refuse(damage: string, restored: GroupCheckpoint | undefined): void {
+  #markCorrupt(corruption: string, restored: GroupCheckpoint | undefined): void {
     // Without a checkpoint there is no metadata at all, and the node would report that none of its contexts exist.
-    if (restored === undefined) throw new ServerError('AXONIQ-9000', damage)
-    this.#damage = damage
+    if (restored === undefined) throw new ServerError('AXONIQ-9000', corruption)
+    this.#corruption = corruption
     this.#corruptAt = restored.position
-    this.options.log.error({ reason: damage }, 'the _admin log is corrupt; contexts cannot be changed')
+    this.options.log.error({ reason: corruption }, 'the _admin log is corrupt; contexts cannot be changed')
   }
 
   #machine(): StateMachine {
@@ -278,13 +280,13 @@ export class AdminGroup {
   /** Applies a committed change. Every node then reconciles itself, and the proposer's response waits until its own node has done so. */
   #apply({ index, data }: CommittedEntry): Promise<number> | ServerError | number {
     const { cluster, contexts, access } = this.#metadata
-    const refused = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
-    if (refused !== undefined) return refused
+    const rejection = this.#metadata.apply(JSON.parse(data.toString('utf8')) as MetadataChange)
+    if (rejection !== undefined) return rejection
     if (this.#metadata.access !== access) this.#notifyAccess()
     if (this.#membershipState?.kind === 'joining' && this.#metadata.initialised)
       this.#membershipState = undefined
     this.#reportDeleted({ cluster, contexts })
-    return this.#isOpen ? this.#carryOut().then(() => index) : index
+    return this.#isOpen ? this.#reconcile().then(() => index) : index
   }
 
   /** Replaces the metadata with a snapshot received from a peer. */
@@ -295,7 +297,7 @@ export class AdminGroup {
     this.#checkpointedIndex = index
     this.#notifyAccess()
     this.#reportDeleted(before)
-    void this.#carryOut()
+    void this.#reconcile()
   }
 
   #notifyAccess(): void {
@@ -305,16 +307,16 @@ export class AdminGroup {
   #reportDeleted({ cluster, contexts }: Pick<ClusterMetadata, 'cluster' | 'contexts'>): void {
     if (contexts === this.#metadata.contexts) return
     const deleted = contexts.filter(({ contextId }) => this.#metadata.findById(contextId) === undefined)
-    this.options.deleted(deleted.map(record => ({ ...record, cluster })))
+    this.options.onContextsDeleted(deleted.map(record => ({ ...record, cluster })))
   }
 
-  #carryOut(): Promise<void> {
-    this.#carrying = this.options
-      .changed()
+  #reconcile(): Promise<void> {
+    this.#reconciling = this.options
+      .onChange()
       .catch((error: unknown) =>
         this.options.log.error({ error }, 'failed to reconcile this node with a cluster configuration change')
       )
-    return this.#carrying
+    return this.#reconciling
   }
 
   #cut(): CheckpointCut | undefined {

@@ -1,5 +1,5 @@
 import type { AccessChange, AccessState } from '../../access/index.js'
-import type { ContextRecord, NodeAndRole, NodeDescription, RecoveryOrder } from './records.js'
+import type { ContextRecord, NodeAndRole, NodeDescription, RecoveryDecision } from './records.js'
 
 /** The initial groups, contexts, applications and users of a new cluster. Tokens and passwords are already hashed. */
 export interface ClusterTemplate {
@@ -9,7 +9,7 @@ export interface ClusterTemplate {
 }
 
 /** The preserved event store from which a new context is initialised. */
-export interface FirstStore {
+export interface InitialStore {
   /** The nodes that hold the store. */
   readonly nodes: readonly string[]
   /** The id of the context that the store belonged to. */
@@ -84,7 +84,7 @@ export type MetadataChange =
       readonly atMs?: number
       /** The id of the preserved context that previously had this name. */
       readonly follows?: number
-      readonly firstStore?: FirstStore
+      readonly firstStore?: InitialStore
     }
   | {
       readonly kind: 'updateContext'
@@ -110,7 +110,7 @@ export type MetadataChange =
       readonly node?: string
       /** The survivor's member ids, by Raft group, in contexts that it was being removed from but still has a replica of. */
       readonly copies?: Readonly<Record<number, number>>
-      readonly recovery?: RecoveryOrder
+      readonly recovery?: RecoveryDecision
     }
   /** Quorum-loss recovery of the contexts in `recovery`, which all belong to `group`: this member becomes their only replica. */
   | {
@@ -118,7 +118,7 @@ export type MetadataChange =
       readonly group: string
       readonly node: string
       readonly member: number
-      readonly recovery: RecoveryOrder
+      readonly recovery: RecoveryDecision
     }
   /** A leader reports that these membership revisions have taken effect. Context id 0 is `_admin`. */
   | {

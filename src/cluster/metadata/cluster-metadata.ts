@@ -17,9 +17,9 @@ import {
   adoptNode,
   continueAlone,
   describeNode,
-  forgetLeavers,
   initialise,
   moveNode,
+  pruneRemovedNodes,
   registerNode,
   unregisterNode
 } from './node-changes.js'
@@ -29,10 +29,10 @@ import {
   type GroupRecord,
   type MetadataState,
   type NodeRecord,
-  type Recovery
+  type RecoveryRecord
 } from './records.js'
 import { continueContexts } from './recovery-changes.js'
-import { applyTemplate, takePlannedRoles } from './template-changes.js'
+import { applyTemplate, assignPlannedRoles } from './template-changes.js'
 
 const NO_GROUP: GroupRecord = { name: '', members: [], revision: 0, changedAtMs: 0, isImplicit: false }
 
@@ -42,7 +42,8 @@ export class ClusterMetadata {
 
   /** Creates the metadata from a checkpointed `snapshot()`, which an earlier release may have written, or empty if there is none. */
   constructor(restored?: unknown) {
-    this.#state = restored === undefined ? EMPTY_STATE : upgraded(restored as Partial<MetadataState>)
+    this.#state =
+      restored === undefined ? EMPTY_STATE : upgradeLegacyState(restored as Partial<MetadataState>)
   }
 
   get initialised(): boolean {
@@ -72,7 +73,7 @@ export class ClusterMetadata {
     return this.#state.access ?? EMPTY_ACCESS_STATE
   }
 
-  get recoveries(): readonly Recovery[] {
+  get recoveries(): readonly RecoveryRecord[] {
     return this.#state.recoveries ?? []
   }
 
@@ -94,14 +95,14 @@ export class ClusterMetadata {
   }
 
   findById(contextId: number): ContextRecord | undefined {
-    return indexOf(this.#state.contexts).get(contextId)
+    return indexById(this.#state.contexts).get(contextId)
   }
 
   /**
    * Returns whether an operator has requested that the replica with this member id be erased or preserved. Returns undefined if there is no
    * such request, or if the metadata does not know the context yet.
    */
-  orderFor(contextId: number, member: number | undefined): 'erase' | 'preserve' | undefined {
+  dispositionOf(contextId: number, member: number | undefined): 'erase' | 'preserve' | undefined {
     const { nextId, preservedIds = [], preservedMembers = [] } = this.#state
     const record = this.findById(contextId)
     if (record !== undefined)
@@ -118,7 +119,7 @@ export class ClusterMetadata {
    * quarantine note is not enough to identify a tombstone: a node that has lost its journal may have metadata older than its event files,
    * and then assigns the same id again.
    */
-  hasHad(name: string, directory?: string): boolean {
+  hasEverHad(name: string, directory?: string): boolean {
     const generations = Object.hasOwn(this.#state.generations, name) ? this.#state.generations[name]! : 0
     const generation = Number(/\.(\d+)$/.exec(directory ?? '')?.[1] ?? 1)
     return generation <= generations
@@ -145,17 +146,17 @@ export class ClusterMetadata {
   }
 
   /** Returns whether this member id has been assigned. If not, it comes from a change that this node has not applied yet. */
-  hasGivenId(member: number): boolean {
+  hasAssignedId(member: number): boolean {
     return member < this.#state.nextMember
   }
 
   /**
    * Returns whether the node was registered under this id and has since been removed, even if it never became a Raft member of `_admin`.
    */
-  hasRemoved(name: string, id: number): boolean {
+  wasNodeRemoved(name: string, id: number): boolean {
     // The bootstrap member's id counts as assigned from the outset, even on a node that has no metadata yet.
     if (this.nodes.length === 0) return false
-    return this.hasGivenId(id) && !this.nodes.some(node => node.member === id || node.name === name)
+    return this.hasAssignedId(id) && !this.nodes.some(node => node.member === id || node.name === name)
   }
 
   snapshot(): MetadataState {
@@ -179,7 +180,7 @@ export class ClusterMetadata {
 
 function tryChange(state: MetadataState, change: MetadataChange): MetadataState | ServerError {
   try {
-    return changed(state, change)
+    return applyChange(state, change)
   } catch (error) {
     if (error instanceof ServerError) return error
     throw error
@@ -187,16 +188,16 @@ function tryChange(state: MetadataState, change: MetadataChange): MetadataState 
 }
 
 /** Returns the state after `change`. Throws a `ServerError` if the change is invalid. */
-function changed(state: MetadataState, change: MetadataChange): MetadataState {
+function applyChange(state: MetadataState, change: MetadataChange): MetadataState {
   switch (change.kind) {
     case 'initialise':
-      return state.initialised ? state : withFirstContexts(initialise(state, change), change)
+      return state.initialised ? state : withInitialContexts(initialise(state, change), change)
     case 'applyTemplate':
       return state.initialised ? state : applyTemplate(state, change)
     case 'adoptNode':
       return adoptNode(state, change)
     case 'registerNode':
-      return takePlannedRoles(registerNode(state, change), change)
+      return assignPlannedRoles(registerNode(state, change), change)
     case 'describeNode':
       return describeNode(state, change)
     case 'moveNode':
@@ -206,7 +207,7 @@ function changed(state: MetadataState, change: MetadataChange): MetadataState {
     case 'createGroup':
       return createGroup(state, change)
     case 'deleteGroup':
-      return forgetLeavers(deleteGroup(state, change))
+      return pruneRemovedNodes(deleteGroup(state, change))
     case 'setMember':
       return setMember(state, change)
     case 'removeMember':
@@ -218,9 +219,9 @@ function changed(state: MetadataState, change: MetadataChange): MetadataState {
     case 'updateContext':
       return updateContext(state, change)
     case 'deleteContext':
-      return forgetLeavers(deleteContext(state, change))
+      return pruneRemovedNodes(deleteContext(state, change))
     case 'purgeContext':
-      return forgetLeavers(purgeContext(state, change))
+      return pruneRemovedNodes(purgeContext(state, change))
     case 'balanceProcessor':
       return balanceProcessor(state, change)
     case 'access': {
@@ -246,7 +247,7 @@ function changed(state: MetadataState, change: MetadataChange): MetadataState {
   }
 }
 
-function withFirstContexts(
+function withInitialContexts(
   state: MetadataState,
   { contexts = [], dcbContexts = [] }: Extract<MetadataChange, { kind: 'initialise' }>
 ): MetadataState {
@@ -264,16 +265,16 @@ function withFirstContexts(
 }
 
 function settle(state: MetadataState, revisions: ReadonlyMap<number, number>): MetadataState {
-  const now = ({ contextId, settled }: ContextRecord) => Math.max(settled, revisions.get(contextId) ?? 0)
+  const latest = ({ contextId, settled }: ContextRecord) => Math.max(settled, revisions.get(contextId) ?? 0)
   const contexts = state.contexts.map(context =>
-    now(context) === context.settled ? context : { ...context, settled: now(context) }
+    latest(context) === context.settled ? context : { ...context, settled: latest(context) }
   )
   const adminSettled = Math.max(state.adminSettled, revisions.get(ADMIN_GROUP) ?? 0)
-  return forgetLeavers({ ...state, contexts, adminSettled })
+  return pruneRemovedNodes({ ...state, contexts, adminSettled })
 }
 
 /** Upgrades the state of an early single-node release, which had no node or group records. That node was the only member of every group. */
-function upgraded(restored: Partial<MetadataState>): MetadataState {
+function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   const state = { ...EMPTY_STATE, ...restored }
   if (restored.groups !== undefined) return state
   const names = [...new Set(state.contexts.map(({ replicationGroup }) => replicationGroup))]
@@ -286,7 +287,7 @@ function upgraded(restored: Partial<MetadataState>): MetadataState {
 
 const indexes = new WeakMap<readonly ContextRecord[], ReadonlyMap<number, ContextRecord>>()
 
-function indexOf(contexts: readonly ContextRecord[]): ReadonlyMap<number, ContextRecord> {
+function indexById(contexts: readonly ContextRecord[]): ReadonlyMap<number, ContextRecord> {
   if (!indexes.has(contexts))
     indexes.set(contexts, new Map(contexts.map(record => [record.contextId, record])))
   return indexes.get(contexts)!

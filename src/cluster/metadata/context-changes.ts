@@ -2,9 +2,9 @@ import { withoutContext } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
 import { directoryName, nextGeneration } from './context-directory.js'
-import { createGroup, refuseInternal } from './group-changes.js'
+import { checkNotInternal, createGroup } from './group-changes.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
-import { withFirstStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
+import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, MetadataState } from './records.js'
 
 type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
@@ -26,7 +26,7 @@ export function createContext(state: MetadataState, change: Change<'createContex
   if (state.contexts.some(context => context.name === name))
     throw new ServerError('AXONIQ-1304', `Context ${name} already exists`)
   const added = addContext(withGroupFor(withoutPreserved(state, name, follows), change), change)
-  return firstStore ? withFirstStore(added, name, { ...firstStore, atMs }) : added
+  return firstStore ? withInitialStore(added, name, { ...firstStore, atMs }) : added
 }
 
 /** Sets the given properties of a context, and leaves the others unchanged. */
@@ -34,37 +34,37 @@ export function updateContext(
   state: MetadataState,
   { name, metaData }: Change<'updateContext'>
 ): MetadataState {
-  const found = findContext(state, name)
-  const updated = { ...found, metaData: { ...found.metaData, ...metaData } }
-  return { ...state, contexts: state.contexts.map(context => (context === found ? updated : context)) }
+  const record = findContext(state, name)
+  const updated = { ...record, metaData: { ...record.metaData, ...metaData } }
+  return { ...state, contexts: state.contexts.map(context => (context === record ? updated : context)) }
 }
 
 /** Converts a context to a DCB context. This is irreversible. */
 export function convertContext(state: MetadataState, { name }: Change<'convertContext'>): MetadataState {
-  const found = findContext(state, name)
+  const record = findContext(state, name)
   return {
     ...state,
-    contexts: state.contexts.map(context => (context === found ? { ...found, dcb: true } : context))
+    contexts: state.contexts.map(context => (context === record ? { ...record, dcb: true } : context))
   }
 }
 
 /** Turns automatic load balancing on or off for an event processor. */
 export function balanceProcessor(state: MetadataState, change: Change<'balanceProcessor'>): MetadataState {
   const { name, tokenStoreIdentifier, isBalanced } = change
-  const found = findContext(state, change.context)
+  const record = findContext(state, change.context)
   if (name.length + tokenStoreIdentifier.length > PROCESSOR_CHARACTERS_MAX)
     throw new ServerError(
       'AXONIQ-2311',
       `The name and token store identifier of a balanced event processor must not exceed ${PROCESSOR_CHARACTERS_MAX} characters in total`
     )
-  const others = (found.balanced ?? []).filter(
+  const others = (record.balanced ?? []).filter(
     one => one.name !== name || one.tokenStoreIdentifier !== tokenStoreIdentifier
   )
   // Evict the oldest entry: an in-memory token store gets a new identifier on every start, and stale entries are never removed otherwise.
   const balanced = isBalanced ? [...others, { name, tokenStoreIdentifier }].slice(-BALANCED_MAX) : others
   return {
     ...state,
-    contexts: state.contexts.map(context => (context === found ? { ...found, balanced } : context))
+    contexts: state.contexts.map(context => (context === record ? { ...record, balanced } : context))
   }
 }
 
@@ -91,9 +91,9 @@ export function purgeContext(state: MetadataState, { name }: Change<'purgeContex
 }
 
 function findContext(state: MetadataState, name: string): ContextRecord {
-  refuseInternal(name)
-  const found = state.contexts.find(context => context.name === name)
-  if (found !== undefined) return found
+  checkNotInternal(name)
+  const record = state.contexts.find(context => context.name === name)
+  if (record !== undefined) return record
   throw new ServerError('AXONIQ-1302', `Context ${name} does not exist`)
 }
 

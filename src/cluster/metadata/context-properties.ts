@@ -24,11 +24,11 @@ const FORMATS = new Map<string, { parse(text: string): unknown; readonly expecte
 /** The effective retention settings of a context. */
 export interface RetentionPolicy {
   /** The retention time. Infinity means that every member keeps all events. */
-  readonly keptMs: number
+  readonly retentionMs: number
   /** Whether expired events are deleted on all members. If false, primaries offload them to the secondaries. */
   readonly deletes: boolean
   /** Explains why the requested deletion is disabled, and how to fix the properties. */
-  readonly fault?: string
+  readonly configError?: string
   /** Whether reads and append conditions treat deleted events as if they had never existed. */
   readonly ignoresDeleted: boolean
 }
@@ -47,13 +47,13 @@ export function checkProperties(properties: Properties, stored: Properties = {})
     )
   }
   const merged = { ...stored, ...properties }
-  const fault =
-    RETENTION_TIME in properties || DELETES_LAST_COPY in properties ? deletionFault(merged) : undefined
-  if (fault !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${fault}`)
+  const configError =
+    RETENTION_TIME in properties || DELETES_LAST_COPY in properties ? deletionConfigError(merged) : undefined
+  if (configError !== undefined) throw new ServerError('AXONIQ-2311', `Nothing was changed: ${configError}`)
 }
 
 /** Returns the keys of the properties that are stored but have no effect. */
-export function unreadProperties(properties: Properties): string[] {
+export function ignoredProperties(properties: Properties): string[] {
   return Object.keys(properties).filter(
     key => ![RETENTION_TIME, DELETES_LAST_COPY, DELETED_EVENTS].includes(key)
   )
@@ -69,22 +69,29 @@ export function retentionPolicy(
   defaultMs: number
 ): RetentionPolicy {
   const time = properties[RETENTION_TIME] ?? ''
-  const keptMs = parseRetentionMs(time) ?? Number.POSITIVE_INFINITY
+  const retentionMs = parseRetentionMs(time) ?? Number.POSITIVE_INFINITY
   const ignoresDeleted = properties[DELETED_EVENTS] === 'ignore'
-  if (hasSecondary) return { keptMs: time === '' ? defaultMs : keptMs, deletes: false, ignoresDeleted }
-  const fault = deletionFault(properties)
-  if (fault === undefined && asksForDeletion(properties)) return { keptMs, deletes: true, ignoresDeleted }
-  return { keptMs: Number.POSITIVE_INFINITY, deletes: false, ignoresDeleted, ...(fault && { fault }) }
+  if (hasSecondary)
+    return { retentionMs: time === '' ? defaultMs : retentionMs, deletes: false, ignoresDeleted }
+  const configError = deletionConfigError(properties)
+  if (configError === undefined && requestsDeletion(properties))
+    return { retentionMs, deletes: true, ignoresDeleted }
+  return {
+    retentionMs: Number.POSITIVE_INFINITY,
+    deletes: false,
+    ignoresDeleted,
+    ...(configError && { configError })
+  }
 }
 
 /** Returns whether the properties set a retention time and enable deletion of the last copy. */
-export function asksForDeletion(properties: Properties): boolean {
+export function requestsDeletion(properties: Properties): boolean {
   return Boolean(properties[RETENTION_TIME]) && parseBoolean(properties[DELETES_LAST_COPY] ?? '') === true
 }
 
 /** Checks the deletion settings regardless of member roles, because the last SECONDARY can be removed at any time. */
-function deletionFault(properties: Properties): string | undefined {
-  if (!asksForDeletion(properties)) return undefined
+function deletionConfigError(properties: Properties): string | undefined {
+  if (!requestsDeletion(properties)) return undefined
   const time = properties[RETENTION_TIME]!
   if (parseRetentionMs(time) !== undefined && parseList(time).every(item => /\d[a-z]/i.test(item)))
     return undefined

@@ -3,7 +3,7 @@ import type { ClusterMetadata } from './cluster-metadata.js'
 import type { ContextRecord } from './records.js'
 
 /** What the connected nodes report about a context's replicas, as far as its first election is concerned. */
-export interface FoundingFacts {
+export interface FirstElectionFacts {
   /** Whether any replica has an entry from an elected leader. */
   readonly hasHadLeader: boolean
   /** The nodes on which a replica is running. */
@@ -18,18 +18,20 @@ export interface FoundingFacts {
 export function findStrandedContext(
   before: ClusterMetadata,
   after: ClusterMetadata,
-  factsOf: (context: ContextRecord) => FoundingFacts
+  factsOf: (context: ContextRecord) => FirstElectionFacts
 ): { readonly context: string; readonly needed: readonly string[] } | undefined {
   for (const context of after.contexts) {
     const voters = (context.founders ?? []).filter(({ role }) => role === 'PRIMARY')
     const desiredIn = (metadata: ClusterMetadata, { id }: Member) =>
       metadata.membersOf(context).find(member => member.id === id)
-    const leavers = voters.flatMap(voter => (desiredIn(after, voter) ? [] : (desiredIn(before, voter) ?? [])))
-    if (leavers.length === 0) continue
+    const departing = voters.flatMap(voter =>
+      desiredIn(after, voter) ? [] : (desiredIn(before, voter) ?? [])
+    )
+    if (departing.length === 0) continue
     const { hasHadLeader, running } = factsOf(context)
-    const able = voters.filter(voter => desiredIn(after, voter) || running.includes(voter.node))
-    const needed = leavers.map(({ node }) => node).filter(node => !running.includes(node))
-    if (!hasHadLeader && needed.length > 0 && able.length * 2 <= voters.length)
+    const available = voters.filter(voter => desiredIn(after, voter) || running.includes(voter.node))
+    const needed = departing.map(({ node }) => node).filter(node => !running.includes(node))
+    if (!hasHadLeader && needed.length > 0 && available.length * 2 <= voters.length)
       return { context: context.name, needed }
   }
   return undefined

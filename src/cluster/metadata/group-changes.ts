@@ -3,12 +3,12 @@ import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
 import {
   checkNode,
-  checkPrimaryLeft,
+  checkNotLastPrimary,
   checkRole,
   checkRoles,
+  createMembers,
   findGroup,
-  membersOf,
-  replace,
+  replaceItem,
   withMember,
   withoutMember
 } from './members.js'
@@ -29,24 +29,24 @@ export function createGroup(
     throw new ServerError('AXONIQ-1305', `Replication group ${name} already exists`)
   checkRoles(state, name, roles)
   const { nextMember } = state
-  const members = membersOf(roles, nextMember)
+  const members = createMembers(roles, nextMember)
   const group: GroupRecord = { name, members, revision: 0, changedAtMs: atMs, isImplicit }
   return withGroups({ ...state, nextMember: nextMember + roles.length }, [...state.groups, group])
 }
 
 /** Deletes a replication group, its contexts, and the roles granted in them. */
 export function deleteGroup(state: MetadataState, { name, preserve }: Change<'deleteGroup'>): MetadataState {
-  refuseInternal(name)
+  checkNotInternal(name)
   const group = findGroup(state, name)
-  const isGone = ({ replicationGroup }: ContextRecord) => replicationGroup === name
+  const isInGroup = ({ replicationGroup }: ContextRecord) => replicationGroup === name
   const { access } = state
   const remaining =
     access &&
-    state.contexts.filter(isGone).reduce((before, context) => withoutContext(before, context.name), access)
+    state.contexts.filter(isInGroup).reduce((before, context) => withoutContext(before, context.name), access)
   return {
-    ...withTombstones(state, state.contexts.filter(isGone), preserve),
+    ...withTombstones(state, state.contexts.filter(isInGroup), preserve),
     ...(remaining && { access: remaining }),
-    contexts: state.contexts.filter(context => !isGone(context)),
+    contexts: state.contexts.filter(context => !isInGroup(context)),
     groups: state.groups.filter(other => other !== group)
   }
 }
@@ -59,7 +59,7 @@ export function setMember(
   const group = findGroup(state, name)
   const role = checkRole(desired)
   checkNode(state, node)
-  if (role !== 'PRIMARY') checkPrimaryLeft(group, node)
+  if (role !== 'PRIMARY') checkNotLastPrimary(group, node)
   if (name === ADMIN_CONTEXT && role === 'MESSAGING_ONLY')
     throw new ServerError(
       'AXONIQ-2311',
@@ -72,7 +72,7 @@ export function setMember(
   return {
     ...state,
     nextMember: Math.max(state.nextMember, id + 1),
-    groups: replace(state.groups, group, changed)
+    groups: replaceItem(state.groups, group, changed)
   }
 }
 
@@ -86,14 +86,14 @@ export function removeMember(
   const changed = withoutMember(group, node, atMs)
   if (changed === group)
     throw new ServerError('AXONIQ-2307', `${node} is not a member of replication group ${name}`)
-  checkPrimaryLeft(group, node)
+  checkNotLastPrimary(group, node)
   const { id } = group.members.find(member => member.node === node)!
   const preserving = preserve && { preserving: [...(group.preserving ?? []), id] }
-  return { ...state, groups: replace(state.groups, group, { ...changed, ...preserving }) }
+  return { ...state, groups: replaceItem(state.groups, group, { ...changed, ...preserving }) }
 }
 
 /** Throws AXONIQ-2304 if the name is reserved for the server, that is, if it starts with an underscore. */
-export function refuseInternal(name: string): void {
+export function checkNotInternal(name: string): void {
   if (name.startsWith('_'))
     throw new ServerError(
       'AXONIQ-2304',

@@ -37,8 +37,8 @@ export function checkRoles(state: MetadataState, group: string, roles: readonly 
 
 /** Throws AXONIQ-1301 if the node is not in the cluster or is being removed. */
 export function checkNode(state: MetadataState, name: string): void {
-  const found = state.nodes.find(node => node.name === name)
-  if (found !== undefined && found.leaving === undefined) return
+  const record = state.nodes.find(node => node.name === name)
+  if (record !== undefined && record.leaving === undefined) return
   const names = state.nodes.filter(({ leaving }) => leaving === undefined).map(node => node.name)
   throw new ServerError(
     'AXONIQ-1301',
@@ -48,13 +48,13 @@ export function checkNode(state: MetadataState, name: string): void {
 
 /** Returns a replication group by name. Throws AXONIQ-2108 if it does not exist. */
 export function findGroup(state: MetadataState, name: string): GroupRecord {
-  const found = state.groups.find(group => group.name === name)
-  if (found !== undefined) return found
+  const record = state.groups.find(group => group.name === name)
+  if (record !== undefined) return record
   throw new ServerError('AXONIQ-2108', `Replication group ${name} does not exist`)
 }
 
 /** Creates a member for each role, with consecutive ids starting at `firstId`. */
-export function membersOf(roles: readonly NodeAndRole[], firstId: number): Member[] {
+export function createMembers(roles: readonly NodeAndRole[], firstId: number): Member[] {
   return roles.map(({ node, role }, i) => ({
     id: firstId + i,
     node,
@@ -72,17 +72,18 @@ export function withMember(
   if (before?.role === role) return group
   const keepsId = before !== undefined && storesEvents(before.role) === storesEvents(role)
   const member = { id: keepsId ? before.id : id, node, role, priority: before?.priority ?? PRIORITY }
-  const members = before === undefined ? [...group.members, member] : replace(group.members, before, member)
-  return revised(group, members, atMs)
+  const members =
+    before === undefined ? [...group.members, member] : replaceItem(group.members, before, member)
+  return withNewRevision(group, members, atMs)
 }
 
 export function withoutMember(group: GroupRecord, node: string, atMs: number): GroupRecord {
   const members = group.members.filter(member => member.node !== node)
-  return members.length === group.members.length ? group : revised(group, members, atMs)
+  return members.length === group.members.length ? group : withNewRevision(group, members, atMs)
 }
 
 /** Throws AXONIQ-2310 if `without` is the group's only primary. A group without a primary could never commit again. */
-export function checkPrimaryLeft(group: GroupRecord, without: string): void {
+export function checkNotLastPrimary(group: GroupRecord, without: string): void {
   const primaries = group.members.filter(({ role }) => role === 'PRIMARY')
   if (primaries.length !== 1 || primaries[0]!.node !== without) return
   const what = group.name === ADMIN_CONTEXT ? group.name : `replication group ${group.name}`
@@ -93,10 +94,10 @@ export function checkPrimaryLeft(group: GroupRecord, without: string): void {
 }
 
 /** Returns the group with the given members and the next revision number. */
-export function revised(group: GroupRecord, members: readonly Member[], atMs: number): GroupRecord {
+export function withNewRevision(group: GroupRecord, members: readonly Member[], atMs: number): GroupRecord {
   return { ...group, members, revision: group.revision + 1, changedAtMs: atMs }
 }
 
-export function replace<T>(list: readonly T[], old: T, now: T): T[] {
-  return list.map(item => (item === old ? now : item))
+export function replaceItem<T>(list: readonly T[], old: T, replacement: T): T[] {
+  return list.map(item => (item === old ? replacement : item))
 }

@@ -2,18 +2,25 @@ import { withoutContext } from '../../access/index.js'
 import { formatAddress, isSameHost } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
-import { checkNode, checkPrimaryLeft, replace, revised, withMember, withoutMember } from './members.js'
+import {
+  checkNode,
+  checkNotLastPrimary,
+  replaceItem,
+  withMember,
+  withNewRevision,
+  withoutMember
+} from './members.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
+  BOOTSTRAP_MEMBER_ID,
   type ContextRecord,
-  FOUNDER,
   type GroupRecord,
   type MetadataState,
   type NodeDescription,
   type NodeRecord,
   storesEvents
 } from './records.js'
-import { asRescued, withRecovery } from './recovery-changes.js'
+import { asRecovered, withRecovery } from './recovery-changes.js'
 
 const PORT_MAX = 65_535
 
@@ -32,12 +39,12 @@ export function adoptNode(state: MetadataState, { cluster, node }: Change<'adopt
 
 /** Creates the record of the only node, and makes it the sole member of every group under `BOOTSTRAP_MEMBER_ID`. */
 function adopt(state: MetadataState, cluster: string, node: NodeDescription): MetadataState {
-  const members = [{ id: FOUNDER, node: node.name, role: 'PRIMARY' as const, priority: 0 }]
+  const members = [{ id: BOOTSTRAP_MEMBER_ID, node: node.name, role: 'PRIMARY' as const, priority: 0 }]
   const admin: GroupRecord = { name: ADMIN_CONTEXT, members, revision: 0, changedAtMs: 0, isImplicit: true }
   return {
     ...state,
     cluster,
-    nodes: [{ ...node, member: FOUNDER }],
+    nodes: [{ ...node, member: BOOTSTRAP_MEMBER_ID }],
     groups: [admin, ...state.groups.map(group => ({ ...group, members }))]
   }
 }
@@ -49,21 +56,21 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
 export function registerNode(state: MetadataState, change: Change<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
   checkDescription(node)
-  const known = state.nodes.find(({ name }) => name === node.name)
+  const existing = state.nodes.find(({ name }) => name === node.name)
   checkAddress(state, node)
-  if (known !== undefined && known.leaving === undefined) {
-    if (!isSameAddress(known, node)) throw nameIsTaken(known, node)
-    return known.disk === node.disk ? state : withNewDisk(state, known, node, atMs)
+  if (existing !== undefined && existing.leaving === undefined) {
+    if (!isSameAddress(existing, node)) throw conflictError(existing, node)
+    return existing.disk === node.disk ? state : withNewDisk(state, existing, node, atMs)
   }
   const id = state.nextMember
-  const joined = groupsOf(state, contexts)
+  const joined = groupNamesFor(state, contexts)
   const member = { node: node.name, role: 'PRIMARY' as const, id, atMs }
   const groups = state.groups.map(group => {
     if (joined.has(group.name)) return withMember(group, member)
     // Every node replicates the `_admin` log, so each new node changes the membership of `_admin`.
-    return group.name === ADMIN_CONTEXT ? revised(group, group.members, atMs) : group
+    return group.name === ADMIN_CONTEXT ? withNewRevision(group, group.members, atMs) : group
   })
-  const nodes = state.nodes.filter(other => other !== known)
+  const nodes = state.nodes.filter(other => other !== existing)
   return { ...state, nextMember: id + 1, groups, nodes: sorted([...nodes, { ...node, member: id }]) }
 }
 
@@ -72,19 +79,23 @@ export function registerNode(state: MetadataState, change: Change<'registerNode'
  */
 export function describeNode(state: MetadataState, { name, node }: Change<'describeNode'>): MetadataState {
   checkDescription(node)
-  const known = state.nodes.find(other => other.name === name)
-  if (known === undefined) checkNode(state, name)
-  if (known === undefined || isSame(known, node)) return state
-  if ((known.name !== node.name || !isSameAddress(known, node)) && state.nodes.length > 1)
-    throw nameIsTaken(known, node)
+  const existing = state.nodes.find(other => other.name === name)
+  if (existing === undefined) checkNode(state, name)
+  if (existing === undefined || isSame(existing, node)) return state
+  if ((existing.name !== node.name || !isSameAddress(existing, node)) && state.nodes.length > 1)
+    throw conflictError(existing, node)
   const groups = state.groups.map(group => {
     const member = group.members.find(other => other.node === name)
     if (member === undefined || node.name === name) return group
-    return revised(group, replace(group.members, member, { ...member, node: node.name }), group.changedAtMs)
+    return withNewRevision(
+      group,
+      replaceItem(group.members, member, { ...member, node: node.name }),
+      group.changedAtMs
+    )
   })
-  const { member, leaving } = known
+  const { member, leaving } = existing
   const described = { ...node, member, ...(leaving && { leaving }) }
-  return { ...state, groups, nodes: sorted(replace(state.nodes, known, described)) }
+  return { ...state, groups, nodes: sorted(replaceItem(state.nodes, existing, described)) }
 }
 
 /**
@@ -95,19 +106,22 @@ export function moveNode(
   state: MetadataState,
   { member, name, internalHost, internalPort }: Change<'moveNode'>
 ): MetadataState {
-  const known = state.nodes.find(node => node.member === member)
-  if (known === undefined) throw new ServerError('AXONIQ-1301', `${name} is no longer in this cluster`)
-  const moved = { ...known, name, internalHost, internalPort }
+  const existing = state.nodes.find(node => node.member === member)
+  if (existing === undefined) throw new ServerError('AXONIQ-1301', `${name} is no longer in this cluster`)
+  const moved = { ...existing, name, internalHost, internalPort }
   checkDescription(moved)
-  const namesake = state.nodes.find(node => node !== known && node.name === name)
-  if (namesake !== undefined) throw nameIsTaken(namesake, moved)
+  const duplicate = state.nodes.find(node => node !== existing && node.name === name)
+  if (duplicate !== undefined) throw conflictError(duplicate, moved)
   const groups = state.groups.map(group => {
-    const isAffected = group.name === ADMIN_CONTEXT || group.members.some(({ node }) => node === known.name)
-    if (!isAffected || name === known.name) return group
-    const members = group.members.map(other => (other.node === known.name ? { ...other, node: name } : other))
-    return revised(group, members, group.changedAtMs)
+    const isAffected =
+      group.name === ADMIN_CONTEXT || group.members.some(({ node }) => node === existing.name)
+    if (!isAffected || name === existing.name) return group
+    const members = group.members.map(other =>
+      other.node === existing.name ? { ...other, node: name } : other
+    )
+    return withNewRevision(group, members, group.changedAtMs)
   })
-  return { ...state, groups, nodes: sorted(replace(state.nodes, known, moved)) }
+  return { ...state, groups, nodes: sorted(replaceItem(state.nodes, existing, moved)) }
 }
 
 /** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
@@ -116,20 +130,24 @@ export function unregisterNode(
   { name, atMs }: Change<'unregisterNode'>
 ): MetadataState {
   checkNode(state, name)
-  for (const group of state.groups) checkPrimaryLeft(group, name)
-  const known = state.nodes.find(node => node.name === name)!
+  for (const group of state.groups) checkNotLastPrimary(group, name)
+  const existing = state.nodes.find(node => node.name === name)!
   const groups = state.groups.map(group => withoutMember(group, name, atMs))
   const revisionOf = (groupName: string) => groups.find(group => group.name === groupName)?.revision ?? 0
-  const isLeft = (groupName: string) =>
+  const wasMember = (groupName: string) =>
     state.groups.some(
       ({ name: other, members }) => other === groupName && members.some(({ node }) => node === name)
     )
   const leaving = Object.fromEntries(
-    contextsOf(state)
-      .filter(([, groupName]) => isLeft(groupName))
+    settledRevisions(state)
+      .filter(([, groupName]) => wasMember(groupName))
       .map(([contextId, groupName]) => [contextId, revisionOf(groupName)])
   )
-  return forgetLeavers({ ...state, groups, nodes: replace(state.nodes, known, { ...known, leaving }) })
+  return pruneRemovedNodes({
+    ...state,
+    groups,
+    nodes: replaceItem(state.nodes, existing, { ...existing, leaving })
+  })
 }
 
 /**
@@ -166,13 +184,13 @@ export function continueAlone(
   })
   const stays = ({ group, replicationGroup }: ContextRecord) =>
     group in copies ||
-    state.groups.some(found => found.name === replicationGroup && ownIn(found) !== undefined)
+    state.groups.some(other => other.name === replicationGroup && ownIn(other) !== undefined)
   const contexts = state.contexts
     .filter(stays)
-    .map(context => ({ ...(recovery ? asRescued(context) : context), settled: 0 }))
-  const gone = state.contexts.filter(context => !stays(context))
+    .map(context => ({ ...(recovery ? asRecovered(context) : context), settled: 0 }))
+  const lost = state.contexts.filter(context => !stays(context))
   const access =
-    state.access && gone.reduce((before, context) => withoutContext(before, context.name), state.access)
+    state.access && lost.reduce((before, context) => withoutContext(before, context.name), state.access)
   const without = state.nodes.filter(node => node !== survivor).map(node => node.name)
   return {
     ...(recovery
@@ -189,22 +207,24 @@ export function continueAlone(
 }
 
 /** Deletes the records of unregistered nodes whose removal has taken effect in every group. */
-export function forgetLeavers(state: MetadataState): MetadataState {
-  const settled = new Map(contextsOf(state).map(([contextId, , revision]) => [contextId, revision]))
-  const isInForce = ([contextId, revision]: [string, number]) =>
+export function pruneRemovedNodes(state: MetadataState): MetadataState {
+  const settled = new Map(settledRevisions(state).map(([contextId, , revision]) => [contextId, revision]))
+  const isSettled = ([contextId, revision]: [string, number]) =>
     (settled.get(Number(contextId)) ?? revision) >= revision
   const nodes = state.nodes.filter(
-    ({ leaving }) => leaving === undefined || !Object.entries(leaving).every(isInForce)
+    ({ leaving }) => leaving === undefined || !Object.entries(leaving).every(isSettled)
   )
   if (nodes.length === state.nodes.length) return state
   const groups = state.groups.map(group =>
-    group.name === ADMIN_CONTEXT ? revised(group, group.members, group.changedAtMs) : group
+    group.name === ADMIN_CONTEXT ? withNewRevision(group, group.members, group.changedAtMs) : group
   )
   return { ...state, nodes, groups }
 }
 
 /** Returns the id, replication group and settled revision of every context, including `_admin`. */
-function contextsOf(state: MetadataState): (readonly [contextId: number, group: string, settled: number])[] {
+function settledRevisions(
+  state: MetadataState
+): (readonly [contextId: number, group: string, settled: number])[] {
   return [
     [ADMIN_GROUP, ADMIN_CONTEXT, state.adminSettled],
     ...state.contexts.map(
@@ -215,26 +235,27 @@ function contextsOf(state: MetadataState): (readonly [contextId: number, group: 
 
 function withNewDisk(
   state: MetadataState,
-  known: NodeRecord,
+  existing: NodeRecord,
   node: NodeDescription,
   atMs: number
 ): MetadataState {
   const id = state.nextMember
   const groups = state.groups.map(group => {
     const member = group.members.find(other => other.node === node.name)
-    if (member !== undefined) return revised(group, replace(group.members, member, { ...member, id }), atMs)
-    return group.name === ADMIN_CONTEXT ? revised(group, group.members, atMs) : group
+    if (member !== undefined)
+      return withNewRevision(group, replaceItem(group.members, member, { ...member, id }), atMs)
+    return group.name === ADMIN_CONTEXT ? withNewRevision(group, group.members, atMs) : group
   })
   return {
     ...state,
     nextMember: id + 1,
     groups,
-    nodes: replace(state.nodes, known, { ...node, member: id })
+    nodes: replaceItem(state.nodes, existing, { ...node, member: id })
   }
 }
 
 /** Returns the names of the replication groups of these contexts. Throws AXONIQ-1302 if a context does not exist. */
-function groupsOf(state: MetadataState, contexts: 'all' | readonly string[]): ReadonlySet<string> {
+function groupNamesFor(state: MetadataState, contexts: 'all' | readonly string[]): ReadonlySet<string> {
   if (contexts === 'all') return new Set(state.groups.map(({ name }) => name))
   return new Set(
     contexts.map(name => {
@@ -258,9 +279,9 @@ function checkDescription({ name, host, internalHost, internalPort }: NodeDescri
 
 function checkAddress(state: MetadataState, node: NodeDescription): void {
   const other = state.nodes.find(
-    known => known.name !== node.name && known.leaving === undefined && isSameAddress(known, node)
+    existing => existing.name !== node.name && existing.leaving === undefined && isSameAddress(existing, node)
   )
-  if (other !== undefined) throw nameIsTaken(other, node)
+  if (other !== undefined) throw conflictError(other, node)
 }
 
 type InternalAddress = Pick<NodeDescription, 'internalHost' | 'internalPort'>
@@ -270,15 +291,15 @@ export function isSameAddress(one: InternalAddress, other: InternalAddress): boo
   return isSameHost(one.internalHost, other.internalHost) && one.internalPort === other.internalPort
 }
 
-function isSame(known: NodeRecord, node: NodeDescription): boolean {
-  const { member: _member, leaving: _leaving, ...described } = known
+function isSame(existing: NodeRecord, node: NodeDescription): boolean {
+  const { member: _member, leaving: _leaving, ...described } = existing
   return JSON.stringify(described) === JSON.stringify(node)
 }
 
-function nameIsTaken(known: NodeDescription, node: NodeDescription): ServerError {
+function conflictError(existing: NodeDescription, node: NodeDescription): ServerError {
   return new ServerError(
     'AXONIQ-2500',
-    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} conflicts with ${known.name} at ${formatAddress(known.internalHost, known.internalPort)}, which is already in this cluster. Every node needs a unique name (axoniq.axonserver.name) and a unique internal address`
+    `${node.name} at ${formatAddress(node.internalHost, node.internalPort)} conflicts with ${existing.name} at ${formatAddress(existing.internalHost, existing.internalPort)}, which is already in this cluster. Every node needs a unique name (axoniq.axonserver.name) and a unique internal address`
   )
 }
 

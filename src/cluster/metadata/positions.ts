@@ -1,26 +1,26 @@
 import type { GroupPosition, Member, Membership } from '../../consensus/index.js'
-import { type ContextRecord, FOUNDER, storesEvents } from './records.js'
+import { BOOTSTRAP_MEMBER_ID, type ContextRecord, storesEvents } from './records.js'
 
-const NOBODY = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
+const EMPTY_CONF = { voters: [], outgoing: [], learners: [], learnersNext: [], autoLeave: false }
 
 /** Returns the membership of a new member that is waiting for a leader to add it, and knows no other members yet. */
-export function waitingMember(id: number): Membership {
-  return { self: id, conf: NOBODY, members: [] }
+export function pendingMembership(id: number): Membership {
+  return { self: id, conf: EMPTY_CONF, members: [] }
 }
 
 /**
  * Returns the membership with which a member starts its log. All initial members start with the same one, regardless of when they start;
  * later members wait for the leader to add them. Returns undefined if the context was created on a single node without a node record.
  */
-export function firstMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
-  if (founders === undefined) return id === FOUNDER ? undefined : waitingMember(id)
-  if (!founders.some(founder => founder.id === id)) return waitingMember(id)
+export function initialMembership({ founders }: ContextRecord, { id }: Member): Membership | undefined {
+  if (founders === undefined) return id === BOOTSTRAP_MEMBER_ID ? undefined : pendingMembership(id)
+  if (!founders.some(member => member.id === id)) return pendingMembership(id)
   const idsOf = (isDesired: (member: Member) => boolean) =>
-    founders.filter(isDesired).map(founder => founder.id)
+    founders.filter(isDesired).map(member => member.id)
   return {
     self: id,
     conf: {
-      ...NOBODY,
+      ...EMPTY_CONF,
       voters: idsOf(({ role }) => role === 'PRIMARY'),
       learners: idsOf(({ role }) => role !== 'PRIMARY' && storesEvents(role))
     },
@@ -29,19 +29,19 @@ export function firstMembership({ founders }: ContextRecord, { id }: Member): Me
 }
 
 /** Returns the same position for a new member id on the same node. That id is not in the group yet, so it waits for a leader to add it. */
-export function asSuccessor(position: GroupPosition, id: number): GroupPosition {
+export function withMemberId(position: GroupPosition, id: number): GroupPosition {
   return { ...position, membership: { ...position.membership!, self: id } }
 }
 
 /** Returns the same position with the given member as the only voter, so that it can elect itself. */
-export function asOnlyMember(
+export function asSoleMember(
   position: GroupPosition,
   { id, node }: Pick<Member, 'id' | 'node'>
 ): GroupPosition {
   const { rules, removed } = position.membership ?? {}
   const membership: Membership = {
     self: id,
-    conf: { ...NOBODY, voters: [id] },
+    conf: { ...EMPTY_CONF, voters: [id] },
     members: [{ id, node, role: 'PRIMARY', priority: 0 }],
     ...(rules !== undefined && { rules }),
     ...(removed !== undefined && { removed: removed.filter(other => other !== id) })
@@ -50,6 +50,6 @@ export function asOnlyMember(
 }
 
 /** Returns whether this node's member had been added to the group at this position. */
-export function isOwnMember({ membership }: GroupPosition): boolean {
+export function includesSelf({ membership }: GroupPosition): boolean {
   return membership?.members.some(({ id }) => id === membership.self) ?? false
 }

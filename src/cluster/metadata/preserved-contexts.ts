@@ -1,6 +1,6 @@
 import { ServerError } from '../../wire/index.js'
-import type { FirstStore } from './change.js'
-import { findGroup, replace, revised } from './members.js'
+import type { InitialStore } from './change.js'
+import { findGroup, replaceItem, withNewRevision } from './members.js'
 import { type ContextRecord, type MetadataState, type PreservedContext, storesEvents } from './records.js'
 
 /**
@@ -42,38 +42,38 @@ function withPreserved(state: MetadataState, contexts: readonly ContextRecord[])
  * proposer saw; throws AXONIQ-2107 if that is out of date.
  */
 export function withoutPreserved(state: MetadataState, name: string, follows?: number): MetadataState {
-  const found = state.preserved?.find(context => context.name === name)
-  if (found?.contextId !== follows)
+  const existing = state.preserved?.find(context => context.name === name)
+  if (existing?.contextId !== follows)
     throw new ServerError(
       'AXONIQ-2107',
       `Context ${name} was deleted concurrently. Nothing was changed; try again`
     )
-  return found ? { ...state, preserved: state.preserved!.filter(other => other !== found) } : state
+  return existing ? { ...state, preserved: state.preserved!.filter(other => other !== existing) } : state
 }
 
 /** Makes a node that holds the preserved store the only initial member of a new context. The others are then added like any new member. */
-export function withFirstStore(
+export function withInitialStore(
   state: MetadataState,
   name: string,
-  { nodes, contextId, atMs }: FirstStore & { readonly atMs: number }
+  { nodes, contextId, atMs }: InitialStore & { readonly atMs: number }
 ): MetadataState {
   const record = state.contexts.find(context => context.name === name)!
   const group = findGroup(state, record.replicationGroup)
-  const able = group.members.filter(({ node, role }) => nodes.includes(node) && storesEvents(role))
-  const founder = able.find(({ role }) => role === 'PRIMARY') ?? able[0]
-  if (founder === undefined)
+  const holders = group.members.filter(({ node, role }) => nodes.includes(node) && storesEvents(role))
+  const initialMember = holders.find(({ role }) => role === 'PRIMARY') ?? holders[0]
+  if (initialMember === undefined)
     throw new ServerError(
       'AXONIQ-2311',
       `The newest event store of ${name} is on ${nodes.join(', ')}. Nothing was changed: create the context with ${nodes.join(' or ')} as a PRIMARY`
     )
-  const begun: ContextRecord = {
+  const updated: ContextRecord = {
     ...record,
-    founders: [{ ...founder, role: 'PRIMARY' }],
+    founders: [{ ...initialMember, role: 'PRIMARY' }],
     firstStore: contextId
   }
   return {
     ...state,
-    contexts: replace(state.contexts, record, begun),
-    groups: replace(state.groups, group, revised(group, group.members, atMs))
+    contexts: replaceItem(state.contexts, record, updated),
+    groups: replaceItem(state.groups, group, withNewRevision(group, group.members, atMs))
   }
 }

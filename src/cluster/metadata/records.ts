@@ -2,7 +2,7 @@ import type { AccessState } from '../../access/index.js'
 import type { GroupRole, Member } from '../../consensus/index.js'
 
 /** The member id of the node that bootstrapped the cluster, in `_admin` and in every group that existed before the node had a record. */
-export const FOUNDER = 1
+export const BOOTSTRAP_MEMBER_ID = 1
 
 /** A node name, and the node's role in a replication group. */
 export interface NodeAndRole {
@@ -74,7 +74,7 @@ export interface ContextRecord {
   /** The latest membership revision of the replication group that is known to have taken effect in this context. */
   readonly settled: number
   /** Set if the context has been recovered from quorum loss. */
-  readonly continued?: Continuation
+  readonly continued?: ContextRecovery
   /** The event processors whose segments are balanced automatically. */
   readonly balanced?: readonly { readonly name: string; readonly tokenStoreIdentifier: string }[]
 }
@@ -90,7 +90,7 @@ export interface PreservedContext {
 }
 
 /** The record that a context was recovered from quorum loss, leaving a single replica. */
-export interface Continuation {
+export interface ContextRecovery {
   /** The member id of the surviving replica. */
   readonly member: number
   /** The first member id assigned after the recovery. */
@@ -100,7 +100,7 @@ export interface Continuation {
 }
 
 /** An operator's decision to recover from quorum loss. */
-export interface RecoveryOrder {
+export interface RecoveryDecision {
   /** The time of the decision, in milliseconds since the epoch. */
   readonly atMs: number
   readonly by: string
@@ -109,7 +109,7 @@ export interface RecoveryOrder {
 }
 
 /** A completed quorum-loss recovery, in which `node` survived and the nodes in `without` were removed. */
-export interface Recovery extends RecoveryOrder {
+export interface RecoveryRecord extends RecoveryDecision {
   readonly node: string
   readonly without: readonly string[]
   /** The cluster's previous id. Absent if only individual contexts were recovered. */
@@ -150,7 +150,7 @@ export interface MetadataState {
   /** Removed members whose replicas were to be preserved, in contexts that have since been deleted. Those replicas are still preserved. */
   readonly preservedMembers?: readonly { readonly contextId: number; readonly members: readonly number[] }[]
   /** The most recent quorum-loss recoveries, oldest first. */
-  readonly recoveries?: readonly Recovery[]
+  readonly recoveries?: readonly RecoveryRecord[]
   /** The number of contexts that have had each name, so that each one gets its own directory. */
   readonly generations: Readonly<Record<string, number>>
 }

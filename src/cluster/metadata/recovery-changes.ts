@@ -1,8 +1,8 @@
 import { ServerError } from '../../wire/index.js'
 import type { MetadataChange } from './change.js'
 import { DELETES_LAST_COPY } from './context-properties.js'
-import { checkNode, findGroup, replace, revised } from './members.js'
-import type { ContextRecord, Continuation, GroupRecord, MetadataState, Recovery } from './records.js'
+import { checkNode, findGroup, replaceItem, withNewRevision } from './members.js'
+import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
 
 /** Applies separately to cluster and context recoveries, so that context recoveries never evict the id of a lost cluster. */
 const RECOVERIES_MAX = 20
@@ -26,20 +26,20 @@ export function continueContexts(
       'AXONIQ-2107',
       `The contexts of ${name} were changed concurrently. Check their status and try again`
     )
-  const revision = revised(group, [{ id: member, node, role: 'PRIMARY', priority: 0 }], recovery.atMs)
+  const revision = withNewRevision(group, [{ id: member, node, role: 'PRIMARY', priority: 0 }], recovery.atMs)
   const isWhole = chosen.length === all.length
   const alone = isWhole
     ? revision
-    : { ...revision, name: freeName(state.groups, chosen[0]!.name), isImplicit: true }
+    : { ...revision, name: unusedGroupName(state.groups, chosen[0]!.name), isImplicit: true }
   const dropped = group.members.filter(({ id }) => id !== member)
   const continued = { member, firstNewId: state.nextMember, dropped: dropped.map(({ id }) => id) }
   return {
     ...withRecovery(state, { ...recovery, node, without: dropped.map(other => other.node) }),
     groups: isWhole
-      ? replace(state.groups, group, alone)
+      ? replaceItem(state.groups, group, alone)
       : [...state.groups, alone].sort((a, b) => (a.name < b.name ? -1 : 1)),
     contexts: state.contexts.map(context =>
-      names.has(context.name) ? { ...asRescued(context), replicationGroup: alone.name, continued } : context
+      names.has(context.name) ? { ...asRecovered(context), replicationGroup: alone.name, continued } : context
     )
   }
 }
@@ -47,7 +47,7 @@ export function continueContexts(
 /**
  * Returns whether quorum-loss recovery has superseded the replica with this member id. Its events may have diverged from the survivor's.
  */
-export function isSuperseded(continued: Continuation | undefined, id: number | undefined): boolean {
+export function isSuperseded(continued: ContextRecovery | undefined, id: number | undefined): boolean {
   return continued !== undefined && id !== undefined && id !== continued.member && id < continued.firstNewId
 }
 
@@ -55,13 +55,13 @@ export function isSuperseded(continued: Continuation | undefined, id: number | u
  * Returns the record of a context that is down to one replica, which is valid under any member id. Deletion by age is turned off: without a
  * SECONDARY, or on an old replica, it could immediately delete the events that were just recovered.
  */
-export function asRescued({ continued: _, ...context }: ContextRecord): ContextRecord {
+export function asRecovered({ continued: _, ...context }: ContextRecord): ContextRecord {
   const { [DELETES_LAST_COPY]: _deletes, ...metaData } = context.metaData
   return { ...context, metaData }
 }
 
 /** Adds a recovery to the history, and evicts the oldest of its kind if there are too many. */
-export function withRecovery(state: MetadataState, recovery: Recovery): MetadataState {
+export function withRecovery(state: MetadataState, recovery: RecoveryRecord): MetadataState {
   const all = [...(state.recoveries ?? []), recovery]
   const sameKind = all.filter(
     ({ lostCluster }) => (lostCluster === undefined) === (recovery.lostCluster === undefined)
@@ -70,7 +70,7 @@ export function withRecovery(state: MetadataState, recovery: Recovery): Metadata
   return { ...state, recoveries: all.filter(other => other !== oldest) }
 }
 
-function freeName(groups: readonly GroupRecord[], desired: string): string {
+function unusedGroupName(groups: readonly GroupRecord[], desired: string): string {
   let name = desired
   for (let i = 2; groups.some(group => group.name === name); i++) name = `${desired}-${i}`
   return name

@@ -1,23 +1,23 @@
 import type { AccessState, Grants } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
-import { ownIdAt } from './admin-checkpoint.js'
+import { memberIdAt } from './admin-checkpoint.js'
 import { deleteContext } from './context-changes.js'
 import { directoryName, nextGeneration } from './context-directory.js'
 import { ADMIN_CONTEXT, checkName } from './names.js'
 import { adoptNode } from './node-changes.js'
-import { asOnlyMember } from './positions.js'
+import { asSoleMember } from './positions.js'
 import {
+  BOOTSTRAP_MEMBER_ID,
   type ContextRecord,
-  FOUNDER,
   type MetadataState,
   type NodeDescription,
   storesEvents
 } from './records.js'
-import { asRescued } from './recovery-changes.js'
+import { asRecovered } from './recovery-changes.js'
 
 /** The single-node cluster that a backup is restored into. */
-export interface Refounding {
+export interface RestoreTarget {
   /** A new cluster id, so that nodes of the original cluster never mistake the restored node for a peer. */
   readonly cluster: string
   readonly node: NodeDescription
@@ -38,7 +38,7 @@ export class SavedCluster {
       ...state
     } = payload as MetadataState & { here?: unknown; removed?: unknown }
     this.state = state
-    this.member = ownIdAt(position)
+    this.member = memberIdAt(position)
   }
 
   /** The contexts that the node which wrote the checkpoint should have a replica of. */
@@ -52,7 +52,7 @@ export class SavedCluster {
   }
 
   /** Returns the metadata as if `node` had bootstrapped the cluster and were its only node. Throws AXONIQ-2308 if a new name is invalid. */
-  refounded({ cluster, node, names }: Refounding): MetadataState {
+  toSingleNode({ cluster, node, names }: RestoreTarget): MetadataState {
     let { state } = this
     for (const { name } of this.state.contexts)
       if (!names.has(name)) state = deleteContext(state, { kind: 'deleteContext', name })
@@ -67,7 +67,7 @@ export class SavedCluster {
         .filter(({ name }) => name !== ADMIN_CONTEXT)
         .map(({ preserving: _, ...group }) => ({ ...group, revision: 0 })),
       contexts: state.contexts.map(({ founders: _, firstStore: _store, ...context }) => ({
-        ...asRescued(context),
+        ...asRecovered(context),
         settled: 0
       }))
     }
@@ -76,8 +76,8 @@ export class SavedCluster {
 }
 
 /** Returns a group's position in a restored single-node cluster. Index and term are retained, because the event files refer to them. */
-export function refoundedPosition(position: GroupPosition, node: string): GroupPosition {
-  const { removed: _, ...membership } = asOnlyMember(position, { id: FOUNDER, node }).membership!
+export function toSingleNodePosition(position: GroupPosition, node: string): GroupPosition {
+  const { removed: _, ...membership } = asSoleMember(position, { id: BOOTSTRAP_MEMBER_ID, node }).membership!
   return { ...position, membership }
 }
 

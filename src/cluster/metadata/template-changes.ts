@@ -28,17 +28,17 @@ export function applyTemplate(
 }
 
 /** Assigns the template's roles to a node when it first joins. The first planned PRIMARY of a group takes over from the bootstrap node. */
-export function takePlannedRoles(
+export function assignPlannedRoles(
   joined: MetadataState,
   { node, atMs }: Change<'registerNode'>
 ): MetadataState {
   const { planned } = joined
   if (planned === undefined) return joined
   const own = planned.filter(plan => plan.node === node.name && !plan.isStandIn)
-  const relieved = planned.filter(
+  const replaced = planned.filter(
     plan => plan.isStandIn && own.some(({ group, role }) => group === plan.group && role === 'PRIMARY')
   )
-  const due = [...own, ...relieved]
+  const due = [...own, ...replaced]
   let state = joined
   for (const { group, node, role, isStandIn } of due) {
     // An operator may have deleted the group, or removed the bootstrap node from it.

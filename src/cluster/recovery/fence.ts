@@ -4,16 +4,16 @@ import type { RpcClient } from '../../peers/index.js'
 import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { Markers } from '../metadata/markers.js'
-import type { Continuation, NodeRecord } from '../metadata/records.js'
+import type { MarkerFiles } from '../metadata/marker-files.js'
+import type { ContextRecovery, NodeRecord } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
-import { type ClusterIdentityAnswer, type ClusterIdentityCall, ClusterRpc } from '../rpc/protocol.js'
+import { type ClusterIdentityRequest, type ClusterIdentityResponse, ClusterRpc } from '../rpc/protocol.js'
 
 export interface FenceOptions {
   readonly eventStore: EventStore
-  readonly markers: Markers
+  readonly markers: MarkerFiles
   /** Terminates the process with a fatal error. */
-  readonly end: (reason: string, error: unknown) => void
+  readonly exit: (reason: string, error: unknown) => void
   readonly log: Logger
   readonly admin: AdminGroup
   readonly rpc: RpcClient
@@ -29,7 +29,7 @@ const POLLS_PER_QUERY = 3
  */
 export class Fence {
   /** Context recoveries reported by peers, by group. This node may not have applied them yet. */
-  readonly #heard = new Map<number, Continuation>()
+  readonly #reported = new Map<number, ContextRecovery>()
   #polls = 0
   /** The members that reported being in a different cluster when they were last polled. */
   rivals: readonly string[] = []
@@ -42,8 +42,8 @@ export class Fence {
     const { cluster, nodes } = admin.metadata
     if (cluster === undefined) return
     try {
-      if (await markers.has('superseded', cluster)) throw this.#refusal(cluster, 'Another node')
-      await this.#ask(nodes)
+      if (await markers.has('superseded', cluster)) throw this.#fencedError(cluster, 'Another node')
+      await this.#query(nodes)
     } catch (error) {
       // The data can now be reached only with `myelin.cluster.continue-alone`, which reads the cluster id from the checkpoint.
       await eventStore.checkpointer.run()
@@ -54,42 +54,43 @@ export class Fence {
   /** Polls the disconnected nodes, and terminates the process if this node has been fenced. Call this once a second. */
   poll(): void {
     if (++this.#polls % POLLS_PER_QUERY !== 0) return
-    const { admin, connected, end } = this.options
+    const { admin, connected, exit } = this.options
     const missing = admin.metadata.nodes.filter(({ name }) => !connected().includes(name))
-    this.#ask(missing).catch((error: unknown) =>
-      end('shutting down, because the cluster was recovered without this node', error)
+    this.#query(missing).catch((error: unknown) =>
+      exit('shutting down, because the cluster was recovered without this node', error)
     )
   }
 
   /** Returns whether the replica with this member id is fenced, and must never run again. */
   excludes(
-    { group, continued }: { readonly group: number; readonly continued?: Continuation | undefined },
+    { group, continued }: { readonly group: number; readonly continued?: ContextRecovery | undefined },
     id: number | undefined
   ): boolean {
-    return isSuperseded(continued, id) || isSuperseded(this.#heard.get(group), id)
+    return isSuperseded(continued, id) || isSuperseded(this.#reported.get(group), id)
   }
 
-  async #ask(nodes: readonly NodeRecord[]): Promise<void> {
+  async #query(nodes: readonly NodeRecord[]): Promise<void> {
     const { admin, rpc, markers, log } = this.options
     const { cluster } = admin.metadata
     if (cluster === undefined) return
     const others = nodes.filter(({ member }) => member !== admin.ownId)
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       others.map(({ internalHost: host, internalPort: port }) =>
         rpc.call({ host, port }, ClusterRpc.clusterIdentity, { cluster }).catch(() => undefined)
       )
     )
     if (admin.metadata.cluster !== cluster) return
     const isRival = ({ name }: NodeRecord, i: number) => {
-      const { self, survivor } = answers[i] ?? {}
+      const { self, survivor } = responses[i] ?? {}
       return (
         self?.node === name && self.cluster !== null && self.cluster !== cluster && survivor === undefined
       )
     }
     this.rivals = others.filter(isRival).map(({ name }) => name)
-    for (const [group, continued] of answers.flatMap(answer => answer?.continued ?? []))
-      if (continued.firstNewId >= (this.#heard.get(group)?.firstNewId ?? 0)) this.#heard.set(group, continued)
-    const survivor = answers.find(answer => answer?.survivor !== undefined)?.survivor
+    for (const [group, continued] of responses.flatMap(response => response?.continued ?? []))
+      if (continued.firstNewId >= (this.#reported.get(group)?.firstNewId ?? 0))
+        this.#reported.set(group, continued)
+    const survivor = responses.find(response => response?.survivor !== undefined)?.survivor
     if (survivor === undefined) return
     await markers
       .set('superseded', cluster)
@@ -99,7 +100,7 @@ export class Fence {
           'failed to record that this node is fenced; the next start will have to learn it from a peer'
         )
       )
-    throw this.#refusal(cluster, survivor)
+    throw this.#fencedError(cluster, survivor)
   }
 
   /**
@@ -107,11 +108,11 @@ export class Fence {
    * one.
    */
   forget(): void {
-    this.#heard.clear()
+    this.#reported.clear()
     this.rivals = []
   }
 
-  #refusal(cluster: string, survivor: string): ServerError {
+  #fencedError(cluster: string, survivor: string): ServerError {
     return new ServerError(
       'AXONIQ-2307',
       `${survivor} has recovered this cluster from quorum loss without this node, so this node is fenced and must not run with its old state (${this.options.markers.pathOf('superseded', cluster)}). Nothing was deleted. Move its directories aside, start it empty, and register it again. Keep the old directories, because they may hold events that the survivor lacks (see "A majority lost for good" in docs/operations.md)`
@@ -120,10 +121,10 @@ export class Fence {
 }
 
 /** Returns what this node knows about quorum-loss recoveries in the requesting node's cluster. */
-export function identityOf(
-  { cluster }: ClusterIdentityCall,
+export function describeRecoveries(
+  { cluster }: ClusterIdentityRequest,
   metadata: ClusterMetadata
-): ClusterIdentityAnswer {
+): ClusterIdentityResponse {
   if (cluster !== metadata.cluster)
     return { survivor: metadata.recoveries.find(({ lostCluster }) => lostCluster === cluster)?.node }
   return {

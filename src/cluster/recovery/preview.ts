@@ -15,12 +15,12 @@ export interface RecoveryPreview {
 }
 
 /** The state of this node's replicas, and of those on the nodes that a recovery would remove. */
-export interface Comparison {
+export interface ReplicaComparison {
   /** The contexts that would be recovered or lost. */
   readonly contexts: readonly string[]
   /** The subset of `contexts` that still has a quorum. */
   readonly working: readonly string[]
-  readonly copies: readonly ReplicaSummary[]
+  readonly replicas: readonly ReplicaSummary[]
   /** Returns the contexts whose replicas on a node are closed by an I/O error or corruption. These have no replica summary. */
   readonly stoppedOn: (node: string) => readonly string[]
   /** The contexts in which this node has corrupt events. */
@@ -31,10 +31,10 @@ export interface Comparison {
 }
 
 /** Compares this node's replicas with those of the other nodes, and returns warnings for the operator. */
-export function warningsOf(comparison: Comparison): string[] {
-  const { contexts, working, copies, others, stoppedOn, corrupt } = comparison
+export function recoveryWarnings(comparison: ReplicaComparison): string[] {
+  const { contexts, working, replicas, others, stoppedOn, corrupt } = comparison
   const stopped = stoppedOn(comparison.node)
-  const own = new Map(copies.map(replica => [replica.context, replica]))
+  const own = new Map(replicas.map(replica => [replica.context, replica]))
   const about = (names: readonly string[], text: (list: string) => string) =>
     names.length === 0 ? [] : [text(formatList(names))]
   const namesOf = (some: readonly ReplicaSummary[]) => some.map(({ context }) => context)
@@ -42,11 +42,11 @@ export function warningsOf(comparison: Comparison): string[] {
     own.has(replica.context)
       ? isAhead(replica, own.get(replica.context)!)
       : contexts.includes(replica.context)
-  const silent = [...others.keys()].filter(node => others.get(node) === undefined)
+  const unreachable = [...others.keys()].filter(node => others.get(node) === undefined)
   return [
     'The other nodes may have acknowledged events after these tokens. Those events will be lost, and their tokens will be reused.',
     ...about(
-      silent,
+      unreachable,
       nodes =>
         `No response from ${nodes}. If this is only a network partition, stop now: both sides would accept events.`
     ),
@@ -78,7 +78,7 @@ export function warningsOf(comparison: Comparison): string[] {
       names => `This node has no usable replica of ${names}: ALL of those events will be lost.`
     ),
     ...about(
-      namesOf(copies.filter(replica => replica.hasDroppedEvents)),
+      namesOf(replicas.filter(replica => replica.hasDroppedEvents)),
       names =>
         `The OLD events of ${names} were offloaded to a SECONDARY, and will be unreadable until it rejoins with its files. Consider choosing the SECONDARY as the survivor.`
     ),
@@ -88,7 +88,7 @@ export function warningsOf(comparison: Comparison): string[] {
         `These contexts still have a quorum, but will also lose their replicas on all other nodes: ${names}.`
     ),
     ...about(
-      namesOf(copies.filter(replica => replica.isJournalLost)),
+      namesOf(replicas.filter(replica => replica.isJournalLost)),
       names =>
         `The journal of ${names} is lost. Any later events in the event files will be recovered as well.`
     )

@@ -6,11 +6,11 @@ import { ServerError } from '../../wire/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { findGroup } from '../metadata/members.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
-import type { ContextRecord, Recovery, RecoveryOrder } from '../metadata/records.js'
+import type { ContextRecord, RecoveryDecision, RecoveryRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import { ClusterRpc, type ReplicaSummary } from '../rpc/protocol.js'
-import { type RecoveryPreview, warningsOf } from './preview.js'
+import { type RecoveryPreview, recoveryWarnings } from './preview.js'
 
 export interface QuorumRecoveryOptions {
   readonly consensus: Pick<Consensus, 'leaderOf' | 'membershipOf'>
@@ -22,9 +22,9 @@ export interface QuorumRecoveryOptions {
   readonly changes: MetadataWriter
   readonly reports: NodeReports
   readonly rpc: RpcClient
-  readonly copies: () => readonly ReplicaSummary[]
+  readonly replicaSummaries: () => readonly ReplicaSummary[]
   /** Reopens this node as a single-node cluster. */
-  readonly reopenAlone: (order: RecoveryOrder) => Promise<void>
+  readonly reopenAlone: (order: RecoveryDecision) => Promise<void>
 }
 
 /**
@@ -50,7 +50,7 @@ export class QuorumRecovery {
   constructor(private readonly options: QuorumRecoveryOptions) {}
 
   /** The past recoveries, oldest first. */
-  get records(): readonly Recovery[] {
+  get records(): readonly RecoveryRecord[] {
     return this.options.admin.metadata.recoveries
   }
 
@@ -61,33 +61,33 @@ export class QuorumRecovery {
       admin: { metadata },
       rpc
     } = this.options
-    const { records, copies } = this.#plan(scope)
+    const { records, replicas } = this.#plan(scope)
     const members = metadata.membersOf(isCluster(scope) ? metadata.admin : records[0]!)
     const without = members
       .map(member => member.node)
       .filter(name => name !== node)
       .sort()
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       without.map(name => rpc.call(name, ClusterRpc.replicas, {}).catch(() => undefined))
     )
-    const warnings = warningsOf({
+    const warnings = recoveryWarnings({
       contexts: records.map(({ name }) => name),
-      working: this.#working(records).map(({ name }) => name),
+      working: this.#withQuorum(records).map(({ name }) => name),
       node,
-      copies,
+      replicas,
       stoppedOn: name => records.filter(record => this.#isStoppedOn(name, record)).map(({ name }) => name),
       corrupt: records.filter(record => this.#corruptionOn(node, record)).map(({ name }) => name),
-      others: new Map(without.map((name, i) => [name, answers[i]]))
+      others: new Map(without.map((name, i) => [name, responses[i]]))
     })
     const group = records[0]?.replicationGroup
     const staying = metadata.contexts.filter(
-      other => other.replicationGroup === group && !copies.some(replica => replica.context === other.name)
+      other => other.replicationGroup === group && !replicas.some(replica => replica.context === other.name)
     )
     if (!isCluster(scope) && staying.length > 0)
       warnings.push(
         `The recovered contexts will move to a new replication group. Nothing changes for ${formatList(staying.map(({ name }) => name))} in ${group}.`
       )
-    return { node, cluster: metadata.cluster!, without, copies, warnings }
+    return { node, cluster: metadata.cluster!, without, copies: replicas, warnings }
   }
 
   /**
@@ -96,12 +96,12 @@ export class QuorumRecovery {
    */
   async recover(request: RecoveryRequest): Promise<readonly ReplicaSummary[]> {
     const { node, admin, changes, clock, reopenAlone } = this.options
-    const { records, copies } = this.#plan(request)
+    const { records, replicas } = this.#plan(request)
     if (request.node !== node || request.cluster !== admin.metadata.cluster)
-      throw refusal(
+      throw rejection(
         `this is node ${node} of cluster ${admin.metadata.cluster}, but the request names a different node or cluster`
       )
-    const contexts = copies.map(({ context: name, lastToken }) => ({ name, lastToken }))
+    const contexts = replicas.map(({ context: name, lastToken }) => ({ name, lastToken }))
     const recovery = { atMs: clock.now(), by: request.by, contexts }
     this.#isBusy = true
     try {
@@ -115,7 +115,7 @@ export class QuorumRecovery {
           member: this.#ownIdIn(first)!,
           recovery
         })
-        await this.#untilLeading(records)
+        await this.#waitUntilLeader(records)
       }
     } finally {
       this.#isBusy = false
@@ -123,43 +123,43 @@ export class QuorumRecovery {
     return this.#summariesOf(records)
   }
 
-  async #untilLeading(records: readonly ContextRecord[]): Promise<void> {
+  async #waitUntilLeader(records: readonly ContextRecord[]): Promise<void> {
     const { node, consensus, eventStore, reports, clock } = this.options
-    const untilMs = clock.monotonicMs() + LEADING_MS_MAX
+    const deadlineMs = clock.monotonicMs() + LEADING_MS_MAX
     while (!records.every(({ name, group }) => consensus.leaderOf(group) === node && eventStore.has(name))) {
-      if (clock.monotonicMs() >= untilMs)
+      if (clock.monotonicMs() >= deadlineMs)
         throw new ServerError(
           'AXONIQ-10003',
           `The recovery is recorded, but ${node} has not become leader yet. It keeps retrying; see its log`
         )
-      await reports.changed(POLL_MS)
+      await reports.waitForChange(POLL_MS)
     }
   }
 
   #plan(scope: RecoveryScope) {
     const {
-      admin: { metadata, damage, isOpen },
+      admin: { metadata, corruption, isOpen },
       eventStore
     } = this.options
     if (this.#isBusy || !isOpen)
-      throw refusal(
+      throw rejection(
         'this node is still starting, or a recovery is already in progress. Wait for it to finish'
       )
     if (metadata.cluster === undefined)
-      throw refusal('this node is not in a cluster. Send the request to a node that still has its data')
-    const obstacle = damage ?? eventStore.writesRefused
-    if (obstacle !== undefined) throw refusal(obstacle)
-    const isAdminWorking = this.#working([metadata.admin]).length > 0
+      throw rejection('this node is not in a cluster. Send the request to a node that still has its data')
+    const obstacle = corruption ?? eventStore.writesRefused
+    if (obstacle !== undefined) throw rejection(obstacle)
+    const isAdminWorking = this.#withQuorum([metadata.admin]).length > 0
     if (isCluster(scope) && isAdminWorking)
-      throw refusal(
+      throw rejection(
         `${ADMIN_CONTEXT} still has a quorum. If a context has lost its quorum, specify it with -c`
       )
     if (!isCluster(scope) && !isAdminWorking)
-      throw refusal(
+      throw rejection(
         `${ADMIN_CONTEXT} has no quorum. Start its nodes, or omit -c and -g to recover the whole cluster`
       )
     const records = isCluster(scope) ? metadata.contexts : this.#lostContexts(scope)
-    return { records, copies: this.#summariesOf(records) }
+    return { records, replicas: this.#summariesOf(records) }
   }
 
   #lostContexts({ context, replicationGroup }: RecoveryScope): ContextRecord[] {
@@ -168,23 +168,23 @@ export class QuorumRecovery {
       admin: { metadata }
     } = this.options
     if (context !== undefined && replicationGroup !== undefined)
-      throw refusal('specify either a context or a replication group, not both')
+      throw rejection('specify either a context or a replication group, not both')
     if (replicationGroup !== undefined) findGroup(metadata.snapshot(), replicationGroup)
     else if (context !== ADMIN_CONTEXT && metadata.find(context!) === undefined)
       throw new ServerError('AXONIQ-1302', `Context ${context} does not exist`)
     const named = metadata.contexts.filter(
       other => other.name === context || other.replicationGroup === replicationGroup
     )
-    const working = new Set(this.#working(named))
+    const working = new Set(this.#withQuorum(named))
     const lost = named.filter(record => !working.has(record))
     if (lost.length === 0)
-      throw refusal(
+      throw rejection(
         `${context ?? replicationGroup} still has a quorum. Remove lost nodes with unregister-node`
       )
     const stored = new Set(this.#summariesOf(lost).map(replica => replica.context))
     const usable = lost.filter(record => stored.has(record.name) && this.#ownIdIn(record) !== undefined)
     if (usable.length === 0)
-      throw refusal(
+      throw rejection(
         `${node} has no usable replica of ${context ?? replicationGroup}. Use -S to send the request to a node that has one`
       )
     // A node has a single member id per replication group.
@@ -192,7 +192,7 @@ export class QuorumRecovery {
   }
 
   /** Returns the contexts that have a leader, or enough running primaries to elect one. */
-  #working(records: readonly ContextRecord[]): ContextRecord[] {
+  #withQuorum(records: readonly ContextRecord[]): ContextRecord[] {
     const { admin, reports } = this.options
     const all = [reports.ownReport(), ...admin.metadata.nodes.map(({ name }) => reports.reportOf(name))]
     return records.filter(({ group }) => {
@@ -216,7 +216,7 @@ export class QuorumRecovery {
 
   #summariesOf(records: readonly ContextRecord[]): ReplicaSummary[] {
     const names = new Set(records.map(({ name }) => name))
-    return this.options.copies().filter(({ context }) => names.has(context))
+    return this.options.replicaSummaries().filter(({ context }) => names.has(context))
   }
 
   /**
@@ -235,6 +235,6 @@ function isCluster({ context, replicationGroup }: RecoveryScope): boolean {
   return context === undefined && replicationGroup === undefined
 }
 
-function refusal(reason: string): ServerError {
+function rejection(reason: string): ServerError {
   return new ServerError('AXONIQ-2311', `Nothing was changed: ${reason}`)
 }

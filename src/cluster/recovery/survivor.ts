@@ -2,11 +2,16 @@ import type { Consensus, GroupPosition, OpenedGroup } from '../../consensus/inde
 import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
 import { type Logger, reasonOf } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
-import { isOfLostJournal, ownIdAt } from '../metadata/admin-checkpoint.js'
+import { memberIdAt, predatesJournal } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { asOnlyMember, isOwnMember } from '../metadata/positions.js'
-import { FOUNDER, type MetadataState, type RecoveryOrder, storesEvents } from '../metadata/records.js'
+import { asSoleMember, includesSelf } from '../metadata/positions.js'
+import {
+  BOOTSTRAP_MEMBER_ID,
+  type MetadataState,
+  type RecoveryDecision,
+  storesEvents
+} from '../metadata/records.js'
 
 export interface SurvivorOptions {
   /** The name of this node. */
@@ -18,7 +23,7 @@ export interface SurvivorOptions {
 }
 
 /** A recovery decision whose `contexts` may be missing, because their tokens are not known yet at startup. */
-export type SurvivorOrder = Omit<RecoveryOrder, 'contexts'> & Partial<RecoveryOrder>
+export type SurvivorDecision = Omit<RecoveryDecision, 'contexts'> & Partial<RecoveryDecision>
 
 const START = { index: 0, term: 0 }
 
@@ -26,7 +31,10 @@ const START = { index: 0, term: 0 }
  * Makes this node the only member of all its groups after a permanent quorum loss. Does nothing and returns false unless `lostCluster` is
  * the id of this node's cluster. The caller then runs `assignNewClusterId`, so that the property cannot take effect twice.
  */
-export async function continueAlone(lostCluster: string, options: SurvivorOptions): Promise<boolean> {
+export async function forceSingleNodeCluster(
+  lostCluster: string,
+  options: SurvivorOptions
+): Promise<boolean> {
   const { groups, checkpointer, consensus, log } = options
   const admin = checkpointer.newest(ADMIN_GROUP)
   const { cluster } = (admin?.payload ?? {}) as Partial<MetadataState>
@@ -46,8 +54,8 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
   const ordered = isJournalLost ? [...groups].sort((a, b) => b - a) : groups
   for (const group of ordered) {
     const position = checkpointer.newest(group)?.position ?? START
-    const hasLog = !isJournalLost && !isOfLostJournal(position, ownIdAt(admin!.position))
-    const hasState = position.index > 0 || isOwnMember(position)
+    const hasLog = !isJournalLost && !predatesJournal(position, memberIdAt(admin!.position))
+    const hasState = position.index > 0 || includesSelf(position)
     const surviving =
       !hasLog && hasState ? surviveWithoutLog(group, options) : consensus.forceSingleMember(group, position)
     await surviving.catch((error: unknown) => {
@@ -63,14 +71,14 @@ export async function continueAlone(lostCluster: string, options: SurvivorOption
 }
 
 /** Completes a cluster recovery: records the new cluster id in `_admin`, and removes all other nodes. */
-export async function renameCluster(
+export async function assignNewClusterId(
   admin: AdminGroup,
   {
     cluster,
     node,
     checkpointer,
-    order
-  }: { cluster: string; order: SurvivorOrder } & Pick<SurvivorOptions, 'node' | 'checkpointer'>,
+    decision
+  }: { cluster: string; decision: SurvivorDecision } & Pick<SurvivorOptions, 'node' | 'checkpointer'>,
   log: Logger
 ): Promise<void> {
   const { ownId } = admin
@@ -84,10 +92,10 @@ export async function renameCluster(
       member: ownId,
       node,
       ...copies,
-      recovery: { contexts: checkpointedTokens(admin, checkpointer), ...order }
+      recovery: { contexts: checkpointedTokens(admin, checkpointer), ...decision }
     })
   log.warn(
-    { cluster, by: order.by },
+    { cluster, by: decision.by },
     'recovered the cluster with this node as its only member; data that only other nodes had is lost, and they cannot rejoin with their data'
   )
   const contexts = before.filter(name => admin.metadata.find(name) === undefined)
@@ -99,7 +107,7 @@ export async function renameCluster(
 }
 
 /** Lists the Raft logs of a running node in the form in which startup would find them. */
-export function foundLogs(
+export function listLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'recoveredLog'> }
 ): OpenedGroup[] {
@@ -123,7 +131,7 @@ export function foundLogs(
 function checkpointedTokens(
   { metadata }: AdminGroup,
   checkpointer: EventStore['checkpointer']
-): RecoveryOrder['contexts'] {
+): RecoveryDecision['contexts'] {
   return metadata.contexts.map(({ name, group }) => {
     const payload = checkpointer.newest(group)?.payload as Partial<ContextCheckpoint> | undefined
     return { name, lastToken: (payload?.segments?.nextToken ?? 0) - 1 }
@@ -136,7 +144,7 @@ function undesiredReplicas(
   checkpointer: EventStore['checkpointer']
 ): [group: number, member: number][] {
   return metadata.contexts.flatMap(record => {
-    const id = ownIdAt(checkpointer.newest(record.group)?.position)
+    const id = memberIdAt(checkpointer.newest(record.group)?.position)
     if (id === undefined || checkpointer.isBeingRemoved(record.group)) return []
     const isDesired = metadata.membersOf(record).some(member => member.id === id && storesEvents(member.role))
     return isDesired ? [] : [[record.group, id]]
@@ -148,6 +156,9 @@ function undesiredReplicas(
  */
 function surviveWithoutLog(group: number, { node, checkpointer }: SurvivorOptions): Promise<void> {
   const { position, payload } = checkpointer.newest(group)!
-  const alone = asOnlyMember(position as GroupPosition, { id: ownIdAt(position) ?? FOUNDER, node })
+  const alone = asSoleMember(position as GroupPosition, {
+    id: memberIdAt(position) ?? BOOTSTRAP_MEMBER_ID,
+    node
+  })
   return checkpointer.put(group, { position: alone, payload }, [])
 }

@@ -15,10 +15,10 @@ import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { IntegrityReport } from '../rpc/protocol.js'
-import type { ContextName } from '../tiering/local-replica.js'
 import type { RemoteReads } from '../tiering/remote-reads.js'
+import type { ContextName } from '../tiering/replica-view.js'
 import type { RetentionOptions } from '../tiering/retention-options.js'
-import { MemberSource, repairMethods } from './repair-calls.js'
+import { MemberSource, repairMethods } from './repair-rpc.js'
 
 export interface ClusterRepairOptions extends RetentionOptions {
   /** The name of this node. */
@@ -122,13 +122,13 @@ export class ClusterRepair {
    * Repairs this node's replica immediately, and returns the repaired tokens. Optionally also reads from a local directory: a backup, or
    * any directory with the context's event files.
    */
-  async repair(context: string, folder?: string): Promise<TokenRange[]> {
+  async repair(context: string, path?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
-    return this.integrity.repairNow(record, await this.#folderAt(folder, record))
+    return this.integrity.repairNow(record, await this.#locateSource(path, record))
   }
 
   /** Stops using the directories that were previously supplied as repair sources for this context. */
-  async forgetFolders(context: string): Promise<void> {
+  async forgetDirectories(context: string): Promise<void> {
     await this.integrity.forgetFolders(this.#replicaOf(context).contextId)
   }
 
@@ -136,9 +136,9 @@ export class ClusterRepair {
    * Like `repair`, but replaces events that no source has intact with placeholders, first locally and then on the other members. Returns
    * their tokens.
    */
-  async acceptLoss(context: string, folder?: string): Promise<TokenRange[]> {
+  async acceptLoss(context: string, path?: string): Promise<TokenRange[]> {
     const record = this.#replicaOf(context)
-    const lost = await this.integrity.acceptLoss(record, await this.#folderAt(folder, record))
+    const lost = await this.integrity.acceptLoss(record, await this.#locateSource(path, record))
     if (lost.length === 0) return []
     for (const member of this.#members(record)) lost.push(...(await member.acceptLoss()))
     // Members that have offloaded these events update their stubs. A member that misses this call does so when a read fails.
@@ -149,13 +149,13 @@ export class ClusterRepair {
   /**
    * Locates a context's files in a backup by directory name. The bare context name could refer to an earlier context with different events.
    */
-  async #folderAt(
-    folder: string | undefined,
+  async #locateSource(
+    path: string | undefined,
     { name, directory }: ContextRecord
   ): Promise<NamedFolder | undefined> {
-    if (folder === undefined) return undefined
-    const directories = [join(folder, 'contexts', directory), folder]
-    if (await this.integrity.hasEventFiles(directories)) return { path: folder, directories }
+    if (path === undefined) return undefined
+    const directories = [join(path, 'contexts', directory), path]
+    if (await this.integrity.hasEventFiles(directories)) return { path: path, directories }
     throw new ServerError(
       'AXONIQ-2100',
       `${this.options.node} found no event files in ${directories.join(' or ')}. Specify a backup of ${name}, or a directory with its event files, as a path on that node`
@@ -205,7 +205,7 @@ export class ClusterRepair {
         return supplies
       },
       stubs: async range => (await Promise.all(records.map(member => member.stubs(range)))).flat(),
-      summaries: (...wanted) => findSummaries(context, ...wanted)
+      summaries: (...args) => findSummaries(context, ...args)
     }
   }
 

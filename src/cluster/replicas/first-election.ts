@@ -21,17 +21,17 @@ const ATTEMPTS_MAX = 20
 export function startFirstElection(record: ContextRecord, self: Member, options: FirstElectionOptions): void {
   const { group, founders = [] } = record
   const { consensus, clock, isConnected, isStopped } = options
-  const able = founders.filter(
+  const candidates = founders.filter(
     ({ id, node, role }) => role === 'PRIMARY' && (id === self.id || isConnected(node))
   )
-  if (able[group % able.length]?.id !== self.id) return
+  if (candidates[group % candidates.length]?.id !== self.id) return
   const firstTerm = consensus.status(group)?.term
-  const attempt = (left: number) => {
+  const attempt = (remaining: number) => {
     const status = consensus.status(group)
     if (isStopped() || status === undefined || status.failure !== undefined) return
     if (status.leader !== undefined || status.term !== firstTerm) return
     consensus.campaign(group)
-    if (left > 1) clock.after(RETRY_MS, () => attempt(left - 1))
+    if (remaining > 1) clock.after(RETRY_MS, () => attempt(remaining - 1))
   }
   attempt(ATTEMPTS_MAX)
 }

@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { RpcClient } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { ContextRecord } from '../metadata/records.js'
-import { ClusterRpc, type HistoryAnswer } from '../rpc/protocol.js'
+import { ClusterRpc, type HistoryResponse } from '../rpc/protocol.js'
 
 export interface LeaderHistoryOptions {
   readonly rpc: RpcClient
@@ -13,19 +13,19 @@ export interface LeaderHistoryOptions {
 export type HistoryRelation = 'contained' | 'longer' | 'different' | 'unknown'
 
 /** Fetches the leader's transaction at a token. Throws if the context has no leader, and rejects if the leader does not respond. */
-export function askLeader(
+export function queryLeaderHistory(
   { name, group }: ContextRecord,
   token: number,
   { rpc, leaderOf }: LeaderHistoryOptions
-): Promise<HistoryAnswer> {
+): Promise<HistoryResponse> {
   const leader = leaderOf(group)
   if (leader === undefined) throw new Error(`${name} has no leader`)
   return rpc.call(leader, ClusterRpc.history, { name, group, token })
 }
 
 /** Compares `last`, the transaction with the last local event, with the leader's transaction at that token (log matching, Raft §5.3). */
-export function relationTo(
-  { nextToken, stamp }: HistoryAnswer,
+export function compareWithLeader(
+  { nextToken, stamp }: HistoryResponse,
   token: number,
   last: TransactionStamp | undefined
 ): HistoryRelation {

@@ -4,16 +4,16 @@ import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
 import { type Clock, DelayedTask, KeyedQueue, type Logger, reasonOf, sleep } from '../../kernel/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { firstMembership } from '../metadata/positions.js'
+import { initialMembership } from '../metadata/positions.js'
 import type { ContextRecord } from '../metadata/records.js'
-import type { FailingChange } from '../rpc/protocol.js'
+import type { ContextFailure } from '../rpc/protocol.js'
 import type { OrphanedReplicas } from './orphaned-replicas.js'
 import { planReplica, type ReplicaAction } from './plan.js'
-import type { ReturningStores } from './preserved/returning-stores.js'
+import type { PreservedStoreVerifier } from './preserved/store-verifier.js'
 import {
+  collectReplicaFacts,
   desiredMember,
   type FactSources,
-  factsOf,
   type KnownContext,
   type TrackedReplica
 } from './replica-facts.js'
@@ -27,9 +27,9 @@ export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly clock: Clock
   readonly log: Logger
   readonly orphans: OrphanedReplicas
-  readonly returning: Pick<ReturningStores, 'isReady' | 'created' | 'keepOnly'>
+  readonly storeVerifier: Pick<PreservedStoreVerifier, 'isReady' | 'created' | 'retainOnly'>
   /** Completes quorum-loss recovery if this replica is the chosen survivor. Resolves with true if the replica was reopened. */
-  readonly continueReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
+  readonly recoverReplica: (record: ContextRecord, desired: Member | undefined) => Promise<boolean>
   readonly stopGroup: (group: number) => Promise<void>
   /**
    * Like `stopGroup`, for a group that continues on its other members. Makes the log start after the newest checkpoint, as startup does.
@@ -45,7 +45,7 @@ export interface LocalReplicasOptions extends Pick<FactSources, 'isFenced'> {
   readonly failuresChanged: () => void
 }
 
-interface Failure extends FailingChange {
+interface Failure extends ContextFailure {
   readonly action: ReplicaAction['kind']
   isDue: boolean
 }
@@ -101,7 +101,7 @@ export class LocalReplicas {
   }
 
   /** The replicas stopped by an I/O error, and the changes that this node has failed to apply. */
-  get failures(): FailingChange[] {
+  get failures(): ContextFailure[] {
     const failed = this.options.eventStore.unavailable.list('failed')
     const changes = [...this.#failures.values()].filter(
       ({ context, action }) => !failed.has(context) || !['create', 'open'].includes(action)
@@ -138,7 +138,7 @@ export class LocalReplicas {
   async discover(logs: readonly OpenedGroup[]): Promise<void> {
     const { eventStore, metadata, ownIdIn, orphans } = this.options
     const { checkpointer } = eventStore
-    const corruptions = new Map(logs.map(({ group, corruption: damage }) => [group, damage]))
+    const corruptions = new Map(logs.map(({ group, corruption }) => [group, corruption]))
     const groups = new Set([...checkpointer.positions().keys(), ...corruptions.keys()])
     groups.delete(ADMIN_GROUP)
     const records = metadata().contexts.filter(({ group }) => groups.has(group))
@@ -147,7 +147,8 @@ export class LocalReplicas {
     const own = new Map(
       labels
         .filter(
-          ({ cluster, name, directory }) => clusters.includes(cluster) && metadata().hasHad(name, directory)
+          ({ cluster, name, directory }) =>
+            clusters.includes(cluster) && metadata().hasEverHad(name, directory)
         )
         .map(label => [label.contextId, label])
     )
@@ -157,10 +158,10 @@ export class LocalReplicas {
         context: this.#replicas.get(group)?.context ?? (label && { ...label, group }),
         phase: checkpointer.isBeingRemoved(group) ? 'removing' : 'closed',
         member: ownIdIn(group) ?? label?.member,
-        damage: corruptions.get(group)
+        corruption: corruptions.get(group)
       })
     }
-    for (const record of records) if (orphans.has(record)) orphans.announce(record)
+    for (const record of records) if (orphans.has(record)) orphans.logPosition(record)
     this.#markDiscovered()
   }
 
@@ -173,7 +174,7 @@ export class LocalReplicas {
   /** Runs one reconciliation pass over all contexts. Never rejects; errors are reported in `failures`. */
   async reconcile(): Promise<void> {
     if (!this.#isOpen || this.#isStopped) return
-    const { metadata, returning, clock } = this.options
+    const { metadata, storeVerifier, clock } = this.options
     this.#claimDirectories()
     const names = new Set<string>()
     const missing: ContextRecord[] = []
@@ -187,7 +188,7 @@ export class LocalReplicas {
       const hasWork = action.kind !== 'keep' || record?.continued !== undefined || this.#needsConversion(id)
       if (hasWork ? !this.#isBackingOff(id, action) : this.#failures.has(id)) names.add(this.#nameOf(id))
     }
-    returning.keepOnly(missing)
+    storeVerifier.retainOnly(missing)
     const isSlow = (name: string) =>
       clock.monotonicMs() - (this.#busySinceMs.get(name) ?? Infinity) >= SLOW_MS
     const runs = [...names].map(name => ({ isSlow: isSlow(name), done: this.#queue.run(name) }))
@@ -233,7 +234,7 @@ export class LocalReplicas {
   }
 
   #plan(id: number): ReplicaAction {
-    return planReplica(...factsOf(id, this.#replicas.get(id), this.#sources()))
+    return planReplica(...collectReplicaFacts(id, this.#replicas.get(id), this.#sources()))
   }
 
   #sources(): FactSources {
@@ -284,7 +285,7 @@ export class LocalReplicas {
     let action = this.#plan(id)
     if (this.#isBackingOff(id, action)) return
     try {
-      await this.#continueIfChosen(id)
+      await this.#recoverIfChosen(id)
       for (let steps = 1; this.#isOpen && !this.#isStopped; steps++) {
         assert(steps <= STEPS_MAX, `reconciliation step "${action.kind}" had no effect`)
         action = this.#plan(id)
@@ -299,7 +300,7 @@ export class LocalReplicas {
       if (this.#failures.delete(id)) this.options.failuresChanged()
     } catch (error) {
       this.#noteNewId(id)
-      this.#failed(
+      this.#recordFailure(
         id,
         { context: name, reason: reasonOf(error), action: this.#plan(id).kind, isDue: false },
         error
@@ -319,14 +320,14 @@ export class LocalReplicas {
       this.#replicas.set(id, { context: replica.context, phase: 'closed', member })
   }
 
-  async #continueIfChosen(id: number): Promise<void> {
+  async #recoverIfChosen(id: number): Promise<void> {
     const sources = this.#sources()
     const record = sources.metadata.findById(id)
     if (record?.continued === undefined || sources.node !== 'member') return
     if (this.#plan(id).kind === 'open') await this.#execute(id, { kind: 'open' })
     if (this.#plan(id).kind === 'close') return
     const labelled = { ...record, cluster: sources.metadata.cluster }
-    if (await this.options.continueReplica(labelled, desiredMember(record, sources))) this.#opened(id)
+    if (await this.options.recoverReplica(labelled, desiredMember(record, sources))) this.#markOpen(id)
   }
 
   /** Executes one action. Resolves with `wait` if no further progress is possible for now. */
@@ -356,16 +357,16 @@ export class LocalReplicas {
   }
 
   async #create(id: number): Promise<'wait' | undefined> {
-    const { eventStore, returning, created, log } = this.options
+    const { eventStore, storeVerifier, created, log } = this.options
     const sources = this.#sources()
     const record = { ...sources.metadata.findById(id)!, cluster: sources.metadata.cluster }
     const member = desiredMember(record, sources)!
-    const membership = firstMembership(record, member)
+    const membership = initialMembership(record, member)
     const definition = { ...record, ...(membership && { membership }) }
-    if (!(await returning.isReady(definition, member))) return 'wait'
+    if (!(await storeVerifier.isReady(definition, member))) return 'wait'
     await eventStore.createContext(definition)
-    this.#opened(id)
-    returning.created(record, member)
+    this.#markOpen(id)
+    storeVerifier.created(record, member)
     created(record, member)
     // Test containers wait for the start of this line, so its wording must not change.
     log.info(`${record.replicationGroup}: context ${record.name} created, my role ${member.role}`)
@@ -379,17 +380,17 @@ export class LocalReplicas {
     const member = desiredMember(record, sources)
     if (how === 'open') {
       // Until the first checkpoint, the member names come from the log. A single node may have been renamed since.
-      const membership = member && sources.metadata.nodes.length === 1 && firstMembership(record, member)
+      const membership = member && sources.metadata.nodes.length === 1 && initialMembership(record, member)
       await eventStore.openContext(
         { ...record, ...(membership && { membership }) },
-        this.#replicas.get(id)!.damage
+        this.#replicas.get(id)!.corruption
       )
     } else if (how === 'openAlone') await orphans.openAlone(record, member!)
     else {
       const reason = await orphans.openAsSuccessor(record, member!)
       if (reason !== undefined) return void (await this.#remove(id, { kind: 'quarantine', reason }))
     }
-    this.#opened(id)
+    this.#markOpen(id)
     return undefined
   }
 
@@ -404,7 +405,7 @@ export class LocalReplicas {
     return undefined
   }
 
-  #opened(id: number): void {
+  #markOpen(id: number): void {
     const context = this.#replicas.get(id)?.context
     this.#replicas.set(id, {
       context: this.#contextOf(id) ?? context,
@@ -438,7 +439,7 @@ export class LocalReplicas {
     if (
       action.kind === 'quarantine' &&
       replica.context &&
-      metadata().orderFor(id, replica.member) === 'erase' &&
+      metadata().dispositionOf(id, replica.member) === 'erase' &&
       replica.context.cluster === metadata().cluster
     )
       this.noteDeleted([replica.context])
@@ -465,7 +466,7 @@ export class LocalReplicas {
     return this.#retry.isStopped
   }
 
-  #failed(id: number, failure: Failure, error: unknown): void {
+  #recordFailure(id: number, failure: Failure, error: unknown): void {
     const { log, failuresChanged } = this.options
     if (this.#isStopped) return
     if (this.#failures.get(id)?.reason !== failure.reason)

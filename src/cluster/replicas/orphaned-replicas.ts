@@ -1,11 +1,11 @@
 import type { Consensus, GroupPosition, Member } from '../../consensus/index.js'
 import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
-import { isOfLostJournal } from '../metadata/admin-checkpoint.js'
+import { predatesJournal } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
-import { asOnlyMember, asSuccessor, isOwnMember } from '../metadata/positions.js'
+import { asSoleMember, includesSelf, withMemberId } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
-import { askLeader, type LeaderHistoryOptions, relationTo } from './leader-history.js'
+import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
 export interface OrphanedReplicasOptions extends LeaderHistoryOptions {
   readonly admin: Pick<AdminGroup, 'isJournalLost' | 'ownId'>
@@ -26,11 +26,11 @@ export class OrphanedReplicas {
     const { admin, eventStore } = this.options
     const position = this.#positionOf(group)
     if (position === undefined || eventStore.checkpointer.isBeingRemoved(group)) return false
-    return admin.isJournalLost || isOfLostJournal(position, admin.ownId)
+    return admin.isJournalLost || predatesJournal(position, admin.ownId)
   }
 
   /** Logs an orphaned replica's last entry. Operators compare these lines to choose a survivor for quorum-loss recovery. */
-  announce({ name, group }: ContextRecord): void {
+  logPosition({ name, group }: ContextRecord): void {
     this.options.log.info(
       { context: name, lastEntry: this.#positionOf(group)?.index },
       'retaining the events of a context until this node has rejoined'
@@ -44,7 +44,7 @@ export class OrphanedReplicas {
     const position = this.#positionOf(group)!
     const isOne = (members: readonly Member[]) =>
       members.filter(({ role }) => storesEvents(role)).length === 1
-    return isOwnMember(position) && isOne(position.membership!.members) && isOne(desired)
+    return includesSelf(position) && isOne(position.membership!.members) && isOne(desired)
   }
 
   /**
@@ -56,8 +56,11 @@ export class OrphanedReplicas {
     const { payload } = eventStore.checkpointer.newest(record.group)!
     const before = this.#positionOf(record.group)!
     const { members, removed = [] } = before.membership!
-    const gone = [...new Set([...removed, ...dropped, ...members.map(({ id }) => id)])]
-    const position = asOnlyMember({ ...before, membership: { ...before.membership!, removed: gone } }, member)
+    const removedIds = [...new Set([...removed, ...dropped, ...members.map(({ id }) => id)])]
+    const position = asSoleMember(
+      { ...before, membership: { ...before.membership!, removed: removedIds } },
+      member
+    )
     await eventStore.checkpointer.put(record.group, { position, payload }, [])
     await eventStore.openContext(record)
   }
@@ -74,7 +77,7 @@ export class OrphanedReplicas {
     if (role === 'SECONDARY') await eventStore.files.requireMounted(record)
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.recoveredLog.resumeAt(record.group, position)
-    await eventStore.openContext({ ...record, resumeAt: asSuccessor(position, id) })
+    await eventStore.openContext({ ...record, resumeAt: withMemberId(position, id) })
     return eventStore.refused.has(record.name) ? 'removed' : undefined
   }
 
@@ -86,7 +89,7 @@ export class OrphanedReplicas {
     const last = await this.options.eventStore.files.newestAfterCheckpoint(record)
     if (last === undefined) return false
     const token = last.firstToken + last.count - 1
-    const relation = relationTo(await askLeader(record, token, this.options), token, last)
+    const relation = compareWithLeader(await queryLeaderHistory(record, token, this.options), token, last)
     return relation === 'longer' || relation === 'different'
   }
 

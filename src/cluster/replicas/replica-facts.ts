@@ -1,13 +1,18 @@
 import type { Member } from '../../consensus/index.js'
 import type { ContextDefinition, EventStore } from '../../eventstore/index.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import { type ContextRecord, type Continuation, FOUNDER, storesEvents } from '../metadata/records.js'
+import {
+  BOOTSTRAP_MEMBER_ID,
+  type ContextRecord,
+  type ContextRecovery,
+  storesEvents
+} from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import type { DesiredReplica, LocalReplicaFacts } from './plan.js'
 
 /** The last known definition of a context, from the metadata or from its directory label. */
 export interface KnownContext extends ContextDefinition {
-  readonly continued?: Continuation | undefined
+  readonly continued?: ContextRecovery | undefined
 }
 
 /** The reconciler's record of one local replica. */
@@ -17,7 +22,7 @@ export interface TrackedReplica {
   phase: 'files' | 'closed' | 'open' | 'removing'
   member: number | undefined
   /** Describes the corruption in the replica's log, if any. */
-  damage?: string | undefined
+  corruption?: string | undefined
   isRemovedByGroup?: boolean
   isInquiring?: boolean
   /** Whether the event store has been notified that this is a DCB context. */
@@ -48,7 +53,7 @@ export function desiredMember(
 }
 
 /** Collects the input of `planReplica` for one context. */
-export function factsOf(
+export function collectReplicaFacts(
   contextId: number,
   replica: TrackedReplica | undefined,
   sources: FactSources
@@ -57,34 +62,34 @@ export function factsOf(
   const record = metadata.findById(contextId)
   const context = record ?? replica?.context
   // Only the bootstrap node can have a replica without a checkpoint, and therefore without a stored id.
-  const idOnDisk = replica?.member ?? FOUNDER
-  const order = metadata.orderFor(contextId, idOnDisk)
+  const idOnDisk = replica?.member ?? BOOTSTRAP_MEMBER_ID
+  const disposition = metadata.dispositionOf(contextId, idOnDisk)
   // Quorum-loss recovery deletes the contexts that the survivor cannot recover. That must not be mistaken for a request to erase their
   // files.
-  const wasGivenUp =
+  const wasAbandoned =
     record === undefined &&
     replica?.context?.cluster !== undefined &&
     replica.context.cluster !== metadata.cluster
   const member = record && desiredMember(record, sources)?.id
   const members = record ? metadata.membersOf(record) : []
   const desired: DesiredReplica = {
-    context: record ? 'live' : order === undefined ? 'unknown' : 'deleted',
+    context: record ? 'live' : disposition === undefined ? 'unknown' : 'deleted',
     node,
     member,
     isMemberFenced: record !== undefined && isFenced(record, member),
-    isPreserved: order === 'preserve' || wasGivenUp,
+    isPreserved: disposition === 'preserve' || wasAbandoned,
     isSettled: record !== undefined && record.settled >= metadata.groupOf(record).revision,
     hasOtherReplicas: members.some(other => other.node !== ownName && storesEvents(other.role))
   }
   if (replica === undefined) return [desired, undefined]
   const isOrphaned = replica.phase === 'closed' && record !== undefined && orphans.has(record)
-  const isCommitted = wasGivenUp || isSuperseded(context?.continued, idOnDisk)
+  const isCommitted = wasAbandoned || isSuperseded(context?.continued, idOnDisk)
   const isReported = context !== undefined && isFenced(context, idOnDisk)
   const local: LocalReplicaFacts = {
     state: isOrphaned ? 'orphaned' : replica.phase,
     hasFailed: context !== undefined && eventStore.hasFailed(context),
     member: replica.member,
-    isMemberKnown: replica.member === undefined || metadata.hasGivenId(replica.member),
+    isMemberKnown: replica.member === undefined || metadata.hasAssignedId(replica.member),
     hasDirectory: context !== undefined,
     fenced: isCommitted ? 'committed' : isReported ? 'reported' : undefined,
     isOnlyReplica: isOrphaned && orphans.isOnlyReplica(record, members),

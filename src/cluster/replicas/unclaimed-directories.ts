@@ -51,7 +51,7 @@ export class UnclaimedDirectories {
    */
   claim(metadata: ClusterMetadata, tracked: () => readonly KnownContext[]): LabelledContext[] {
     const due = this.#contexts.filter(
-      ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasHad(name, directory)
+      ({ cluster, name, directory }) => cluster === metadata.cluster && metadata.hasEverHad(name, directory)
     )
     if (due.length === 0) return []
     this.#contexts = this.#contexts.filter(context => !due.includes(context))

@@ -24,7 +24,7 @@ export interface ContextRouterOptions {
   readonly consensus: Pick<Consensus, 'membershipOf' | 'isStuck'>
   readonly isConnected: (node: string) => boolean
   /** Whether backup nodes also route messages (`force-connection-to-primary-or-messaging-node=false`). */
-  readonly backupsTakeMessages: boolean
+  readonly backupsServeMessages: boolean
 }
 
 /** Decides which calls this node serves for each context, and which node the remaining calls are forwarded to. */
@@ -36,12 +36,12 @@ export class ContextRouter implements RouteResolver, ContextGate {
     this.node = options.node
   }
 
-  nodeFor(context: string, place: CallRoute): string | undefined {
+  nodeFor(context: string, route: CallRoute): string | undefined {
     const record = this.options.metadata().find(context)
     if (record === undefined) return undefined
     if (this.#isCorruptAndAlone(record)) return this.node
     const leader = this.options.reports.leaderOf(record.group)
-    if (place === 'leader') return leader
+    if (route === 'leader') return leader
     const isHere = this.#storesHere(record)
     const { consensus, eventStore } = this.options
     if (isHere && !consensus.isStuck(record.group) && !eventStore.hasFailed(record)) return this.node
@@ -49,7 +49,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
   }
 
   changed(_context: string, timeoutMs: number): Promise<void> {
-    return this.options.reports.changed(timeoutMs)
+    return this.options.reports.waitForChange(timeoutMs)
   }
 
   refusal(context: string, use: ContextUse): ServerError | undefined {
@@ -59,7 +59,7 @@ export class ContextRouter implements RouteResolver, ContextGate {
     if (record === undefined) return unknownContextError(context)
     // A standalone node upgraded from an early release has no node record yet.
     if (metadata.nodes.length === 0) return undefined
-    if (use === 'messages' ? this.takesMessages(record) : this.#takesEvents(record)) return undefined
+    if (use === 'messages' ? this.servesMessages(record) : this.#servesEvents(record)) return undefined
     const role = this.#roleOf(record)
     const reason = role === undefined ? 'it is not a member' : `its role is ${role}`
     const others = this.messagingNodes(record)
@@ -74,28 +74,28 @@ export class ContextRouter implements RouteResolver, ContextGate {
   }
 
   /** Returns whether clients may connect to this node to send and handle the context's messages. */
-  takesMessages(record: ContextRecord): boolean {
+  servesMessages(record: ContextRecord): boolean {
     const role = this.#roleOf(record)
     return (
       role === 'PRIMARY' ||
       role === 'MESSAGING_ONLY' ||
-      (role !== undefined && this.options.backupsTakeMessages)
+      (role !== undefined && this.options.backupsServeMessages)
     )
   }
 
   /** Returns the names of all nodes that route the context's messages. */
   messagingNodes(record: ContextRecord): string[] {
-    const takes = (role: string) =>
-      role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsTakeMessages
+    const serves = (role: string) =>
+      role === 'PRIMARY' || role === 'MESSAGING_ONLY' || this.options.backupsServeMessages
     return this.options
       .metadata()
       .membersOf(record)
-      .filter(({ role }) => takes(role))
+      .filter(({ role }) => serves(role))
       .map(({ node }) => node)
   }
 
   /** A departing member may have to remain leader until the others can take over, so it serves events until its removal completes. */
-  #takesEvents(record: ContextRecord): boolean {
+  #servesEvents(record: ContextRecord): boolean {
     return this.#roleOf(record) !== undefined || this.#storesHere(record)
   }
 

@@ -30,7 +30,7 @@ export async function transferLeadership(
   options: LeadershipTransferOptions
 ): Promise<string> {
   const { node, consensus, reports, rpc, connected, clock, waitForLeaderMs } = options
-  const untilMs = clock.monotonicMs() + waitForLeaderMs
+  const deadlineMs = clock.monotonicMs() + waitForLeaderMs
   let hasWaited = false
   for (;;) {
     const leader = reports.leaderOf(group)
@@ -50,9 +50,9 @@ export async function transferLeadership(
         (to === undefined
           ? hasWaited && code === 'AXONIQ-2100'
           : code === 'AXONIQ-1500' && [node, ...connected()].includes(to))
-      if (!isEarly || clock.monotonicMs() >= untilMs) throw error
+      if (!isEarly || clock.monotonicMs() >= deadlineMs) throw error
     }
     hasWaited = true
-    await reports.changed(RETRY_MS)
+    await reports.waitForChange(RETRY_MS)
   }
 }

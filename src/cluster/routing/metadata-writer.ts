@@ -51,34 +51,34 @@ export class MetadataWriter {
   async sendUntilApplied(change: MetadataChange): Promise<boolean> {
     const { clock, waitForLeaderMs, reports, node, rpc } = this.options
     // Check on the sender, because a leader that runs an earlier release would not notice a new field.
-    await this.#understoodByAll(change)
-    const untilMs = clock.monotonicMs() + waitForLeaderMs
+    await this.#requireSupport(change)
+    const deadlineMs = clock.monotonicMs() + waitForLeaderMs
     for (;;) {
       // A single node always proposes locally: if it is not the leader, its own error is more informative than "no leader".
       const isAlone = this.options.admin.metadata.nodes.length <= 1
       const leader = isAlone ? node : reports.leaderOf(ADMIN_GROUP)
       try {
-        if (leader === node) return await this.#known(await this.take(change))
+        if (leader === node) return await this.#waitUntilApplied(await this.proposeLocally(change))
         if (leader !== undefined)
-          return await this.#known((await rpc.call(leader, ClusterRpc.change, change)).index)
+          return await this.#waitUntilApplied((await rpc.call(leader, ClusterRpc.change, change)).index)
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
         // `registerNode` is idempotent, so it can be retried even if the outcome is unknown.
-        if (isUnknown(error) && change.kind !== 'registerNode') throw this.#unknown(error)
-        if (!isUnknown(error) && !isUndone(error)) throw error
+        if (isIndeterminate(error) && change.kind !== 'registerNode') throw this.#indeterminateError(error)
+        if (!isIndeterminate(error) && !isRetryable(error)) throw error
       }
-      const leftMs = untilMs - clock.monotonicMs()
-      if (leftMs <= 0) throw this.#noLeader()
-      await reports.changed(Math.min(leftMs, leader === undefined ? leftMs : RETRY_MS))
+      const remainingMs = deadlineMs - clock.monotonicMs()
+      if (remainingMs <= 0) throw this.#noLeaderError()
+      await reports.waitForChange(Math.min(remainingMs, leader === undefined ? remainingMs : RETRY_MS))
     }
   }
 
   /** Validates and proposes a change on the leader, and resolves with its log index. An invalid change never reaches the log. */
-  async take(change: MetadataChange): Promise<number> {
-    if (REMOVALS.includes(change.kind)) await this.#untilSafe(change)
+  async proposeLocally(change: MetadataChange): Promise<number> {
+    if (REMOVALS.includes(change.kind)) await this.#waitUntilSafe(change)
     try {
-      const refused = this.options.admin.metadata.check(change)
-      if (refused !== undefined) throw refused
+      const rejection = this.options.admin.metadata.check(change)
+      if (rejection !== undefined) throw rejection
       return await this.options.admin.propose(change)
     } finally {
       this.#removals.delete(change)
@@ -86,15 +86,15 @@ export class MetadataWriter {
   }
 
   /** Waits until a removal would not cost any context its quorum. Rejects with AXONIQ-2107 on timeout. */
-  async #untilSafe(change: MetadataChange): Promise<void> {
+  async #waitUntilSafe(change: MetadataChange): Promise<void> {
     const { clock, reports } = this.options
-    const untilMs = clock.monotonicMs() + REMOVAL_MS_MAX
+    const deadlineMs = clock.monotonicMs() + REMOVAL_MS_MAX
     for (;;) {
       const obstacle = this.#pendingRemoval(change) ?? this.#pendingElection(change)
       if (obstacle === undefined) return void this.#removals.add(change)
-      if (clock.monotonicMs() >= untilMs)
+      if (clock.monotonicMs() >= deadlineMs)
         throw new ServerError('AXONIQ-2107', `Nothing was changed, because ${obstacle}`)
-      await reports.changed(RETRY_MS)
+      await reports.waitForChange(RETRY_MS)
     }
   }
 
@@ -123,7 +123,9 @@ export class MetadataWriter {
     const { admin, reports } = this.options
     const after = new ClusterMetadata(admin.metadata.snapshot())
     for (const removal of [...this.#removals, change]) after.apply(removal)
-    const stranded = findStrandedContext(admin.metadata, after, ({ group }) => reports.foundingOf(group))
+    const stranded = findStrandedContext(admin.metadata, after, ({ group }) =>
+      reports.firstElectionFacts(group)
+    )
     return (
       stranded &&
       `${stranded.context} needs ${formatList(stranded.needed)} to elect its first leader, and no connected node has seen a leader yet. Try again when the context has a leader; "myelin status" shows what it is waiting for`
@@ -134,54 +136,54 @@ export class MetadataWriter {
    * Rejects if any node may not support a kind or field of the change. Waits if the nodes have yet to agree on a version, as in a new
    * cluster.
    */
-  async #understoodByAll(change: MetadataChange): Promise<void> {
+  async #requireSupport(change: MetadataChange): Promise<void> {
     const { admin, clock, reports, node, connected } = this.options
-    const untilMs = clock.monotonicMs() + AGREED_MS_MAX
+    const deadlineMs = clock.monotonicMs() + AGREED_MS_MAX
     while (admin.unsupportedFieldsIn(change).length > 0) {
       const others = admin.metadata.nodes.map(({ name }) => name).filter(name => name !== node)
       const older = others.filter(name => reports.isOlder(name))
-      if (older.length > 0 || clock.monotonicMs() >= untilMs) {
+      if (older.length > 0 || clock.monotonicMs() >= deadlineMs) {
         const missing = others.filter(name => !connected().includes(name))
-        throw tooNew(admin.unsupportedFieldsIn(change), older, missing)
+        throw unsupportedChangeError(admin.unsupportedFieldsIn(change), older, missing)
       }
-      await reports.changed(RETRY_MS)
+      await reports.waitForChange(RETRY_MS)
     }
   }
 
   /** Waits for this node to apply the change, so that a subsequent read sees it. Resolves with false on timeout. */
-  async #known(index: number): Promise<boolean> {
+  async #waitUntilApplied(index: number): Promise<boolean> {
     const { admin, clock } = this.options
-    const untilMs = clock.monotonicMs() + APPLIED_MS_MAX
-    while (admin.appliedIndex < index && clock.monotonicMs() < untilMs) {
+    const deadlineMs = clock.monotonicMs() + APPLIED_MS_MAX
+    while (admin.appliedIndex < index && clock.monotonicMs() < deadlineMs) {
       await sleep(clock, APPLIED_POLL_MS)
     }
-    await admin.carriedOut()
+    await admin.reconciled()
     return admin.appliedIndex >= index
   }
 
-  #noLeader(): ServerError {
+  #noLeaderError(): ServerError {
     return new ServerError(
       'AXONIQ-2100',
-      `The cluster configuration cannot be changed, because ${ADMIN_CONTEXT} has no leader. ${this.#whoIsMissing()}`
+      `The cluster configuration cannot be changed, because ${ADMIN_CONTEXT} has no leader. ${this.#describeQuorum()}`
     )
   }
 
   /** Creates the error for a change whose leader lost its quorum after accepting it. The next leader may still commit the change. */
-  #unknown(cause: ServerError): ServerError {
+  #indeterminateError(cause: ServerError): ServerError {
     return new ServerError(
       'AXONIQ-10003',
-      `The outcome of the change is unknown, because too few nodes acknowledged it in time. ${this.#whoIsMissing()}. Check whether the change was applied before you repeat it`,
+      `The outcome of the change is unknown, because too few nodes acknowledged it in time. ${this.#describeQuorum()}. Check whether the change was applied before you repeat it`,
       { cause }
     )
   }
 
   /** Describes how many nodes a quorum needs, which are missing, and what to do. */
-  #whoIsMissing(): string {
+  #describeQuorum(): string {
     const { admin, node, connected } = this.options
     const { members } = admin.metadata.groupOf(admin.metadata.admin)
     const primaries = members.filter(({ role }) => role === 'PRIMARY').map(member => member.node)
-    const there = new Set([node, ...connected()])
-    const missing = primaries.filter(name => !there.has(name))
+    const reachable = new Set([node, ...connected()])
+    const missing = primaries.filter(name => !reachable.has(name))
     const needed = `A quorum requires ${Math.floor(primaries.length / 2) + 1} of its ${primaries.length} nodes`
     return missing.length === 0
       ? `${needed}, and all are connected. Try again shortly; if the problem persists, run "myelin cluster" to see why`
@@ -189,24 +191,29 @@ export class MetadataWriter {
   }
 }
 
-function tooNew(words: readonly string[], older: readonly string[], missing: readonly string[]): ServerError {
+function unsupportedChangeError(
+  fields: readonly string[],
+  older: readonly string[],
+  missing: readonly string[]
+): ServerError {
   const steps = [
     ...(older.length > 0 ? [`upgrade ${formatList(older)}`] : []),
     ...(missing.length > 0 ? [`start ${formatList(missing)} with this version`] : [])
   ]
   return new ServerError(
     'AXONIQ-2502',
-    `Nothing was changed, because not all nodes have confirmed that they support ${formatList(words)}: ${steps.join(', ') || 'wait a moment'}, then try again`
+    `Nothing was changed, because not all nodes have confirmed that they support ${formatList(fields)}: ${steps.join(', ') || 'wait a moment'}, then try again`
   )
 }
 
 /** Returns whether the change may or may not have been committed: the quorum timed out, or the leader was lost before it responded. */
-function isUnknown(error: ServerError): boolean {
-  return error.code === 'AXONIQ-10003' || (error.code === 'AXONIQ-1500' && !isUndone(error))
+function isIndeterminate(error: ServerError): boolean {
+  return error.code === 'AXONIQ-10003' || (error.code === 'AXONIQ-1500' && !isRetryable(error))
 }
 
 /** Returns whether the change was definitely not stored: the target is no longer the leader, or the request never reached it. */
-function isUndone(error: ServerError): boolean {
-  const isUnheard = error instanceof NodeCallError && error.isUnprocessed && error.code === 'AXONIQ-1500'
-  return isUnheard || error.code === 'AXONIQ-1100' || error.code === 'AXONIQ-2100'
+function isRetryable(error: ServerError): boolean {
+  const wasNotDelivered =
+    error instanceof NodeCallError && error.isUnprocessed && error.code === 'AXONIQ-1500'
+  return wasNotDelivered || error.code === 'AXONIQ-1100' || error.code === 'AXONIQ-2100'
 }

@@ -1,14 +1,14 @@
 import { BOOTSTRAP_TERM, type Consensus, type GroupStatus } from '../../consensus/index.js'
 import { type Clock, DelayedTask, type Timer } from '../../kernel/index.js'
-import type { FoundingFacts } from '../metadata/first-quorum.js'
+import type { FirstElectionFacts } from '../metadata/first-quorum.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
 import type {
-  FailingChange,
+  ContextFailure,
   GroupReport,
-  HeldStore,
   IntegrityReport,
   NodeReport,
-  ReportAnswer,
+  PendingStore,
+  ReportResponse,
   RetentionReport
 } from '../rpc/protocol.js'
 
@@ -25,7 +25,7 @@ export interface NodeReportsOptions {
   readonly consensus: Pick<Consensus, 'status' | 'groups' | 'leaderOf' | 'isStuck' | 'subscribe'>
   readonly clock: Clock
   /** The highest `_admin` feature version that this node supports. */
-  readonly rulesMax: number
+  readonly featureVersionMax: number
   /** Returns what a group's pending membership change is waiting for, if this node is its leader. */
   readonly waitsFor: (group: number) => string | undefined
   /** Returns the lag of the other members of a group that this node leads. */
@@ -35,22 +35,22 @@ export interface NodeReportsOptions {
   /** Returns the retention state to report, by group. */
   readonly retention: () => ReadonlyMap<number, RetentionReport>
   /** Called when a peer reports fewer corrupt events than before. */
-  readonly peerHealed: () => void
+  readonly onPeerRepaired: () => void
   readonly integrity: () => IntegrityReport | undefined
-  readonly held: () => readonly HeldStore[]
-  readonly failing: () => readonly FailingChange[]
+  readonly pendingStores: () => readonly PendingStore[]
+  readonly failing: () => readonly ContextFailure[]
   readonly connected: () => readonly string[]
-  readonly send: (node: string, report: NodeReport) => Promise<ReportAnswer>
+  readonly send: (node: string, report: NodeReport) => Promise<ReportResponse>
 }
 
 /** Changes within this window are batched into one report. */
-const GATHER_MS = 10
+const BATCH_MS = 10
 /** A report lists every group, so the batching window grows with the number of groups. */
-const GATHER_MS_PER_GROUP = 0.5
+const BATCH_MS_PER_GROUP = 0.5
 /** The polling interval for resending lost reports, and for picking up changes that raise no event, such as `waitsFor`. */
 const REPEAT_MS = 1000
 /** The replication lag at which a member is reported as lagging, because it could not promptly take over from a failed leader. */
-export const LATE_MS = 10_000
+export const LAG_THRESHOLD_MS = 10_000
 
 /**
  * Exchanges status reports with the other nodes, to track which node leads and stores each group. The members of a group learn its leader
@@ -59,8 +59,8 @@ export const LATE_MS = 10_000
 export class NodeReports {
   readonly #reports = new Map<string, ReadonlyMap<number, GroupReport>>()
   readonly #older = new Set<string>()
-  readonly #held = new Map<string, readonly HeldStore[]>()
-  readonly #failing = new Map<string, readonly FailingChange[]>()
+  readonly #held = new Map<string, readonly PendingStore[]>()
+  readonly #failing = new Map<string, readonly ContextFailure[]>()
   readonly #integrity = new Map<string, IntegrityReport | undefined>()
   readonly #full = new Set<string>()
   /** Connected nodes that report that they are not in a cluster. */
@@ -84,7 +84,7 @@ export class NodeReports {
 
   /** Returns the name of the node that leads a group, or undefined if no leader is known. */
   leaderOf(group: number): string | undefined {
-    return this.options.consensus.leaderOf(group) ?? this.#newest(group)
+    return this.options.consensus.leaderOf(group) ?? this.#reportedLeader(group)
   }
 
   /** Returns the other nodes that report being primaries of a group. */
@@ -96,9 +96,9 @@ export class NodeReports {
   }
 
   /** Returns which nodes run a group and whether it has ever had a leader, according to the connected nodes. */
-  foundingOf(group: number): FoundingFacts {
+  firstElectionFacts(group: number): FirstElectionFacts {
     const { node, consensus } = this.options
-    const own = consensus.status(group) && reportOf(group, this.options)
+    const own = consensus.status(group) && createGroupReport(group, this.options)
     const members = [
       [node, own] as const,
       ...[...this.#reports].map(([other, groups]) => [other, groups.get(group)] as const)
@@ -118,13 +118,15 @@ export class NodeReports {
     if (members.length > 0) return members.some(member => member.node === node && member.role === 'PRIMARY')
     if (this.#reports.has(node)) return this.reportOf(node)!.get(group)?.role === 'PRIMARY'
     const reports = [...this.#reports.values()].flatMap(groups => groups.get(group) ?? [])
-    const answering = reports.filter(({ role }) => role === 'PRIMARY').length
-    return answering === 0 || reports.some(({ primaries = 0 }) => primaries > answering)
+    const reporting = reports.filter(({ role }) => role === 'PRIMARY').length
+    return reporting === 0 || reports.some(({ primaries = 0 }) => primaries > reporting)
   }
 
   /** Describes what a group's pending membership change is waiting for, according to any node. */
   waitsFor(group: number): string | undefined {
-    const holder = [this.options.node, ...this.#held.keys()].find(node => this.heldStore(node, group)?.remedy)
+    const holder = [this.options.node, ...this.#held.keys()].find(
+      node => this.pendingStore(node, group)?.remedy
+    )
     if (holder !== undefined) return `${holder}, whose preserved event store was rejected`
     const own = this.options.waitsFor(group)
     if (own !== undefined) return own
@@ -145,13 +147,13 @@ export class NodeReports {
     return new Map(this.#own().map(report => [report.group, report]))
   }
 
-  heldStore(node: string, group: number): HeldStore | undefined {
-    const held = node === this.options.node ? this.options.held() : this.#held.get(node)
+  pendingStore(node: string, group: number): PendingStore | undefined {
+    const held = node === this.options.node ? this.options.pendingStores() : this.#held.get(node)
     return held?.find(store => store.group === group)
   }
 
   /** Returns the work that is failing on a node. */
-  failingOn(node: string): readonly FailingChange[] {
+  failingOn(node: string): readonly ContextFailure[] {
     return node === this.options.node ? this.options.failing() : (this.#failing.get(node) ?? [])
   }
 
@@ -174,16 +176,17 @@ export class NodeReports {
   }
 
   /** Stores a report received from a peer. */
-  received(
+  receive(
     node: string,
     { groups, isFull, rulesMax = 1, held = [], failing = [], integrity, lacksReport }: NodeReport
   ): void {
     this.#failing.set(node, failing)
-    if (corruptEvents(integrity) < corruptEvents(this.#integrity.get(node))) this.options.peerHealed()
+    if (countCorruptEvents(integrity) < countCorruptEvents(this.#integrity.get(node)))
+      this.options.onPeerRepaired()
     this.#integrity.set(node, integrity)
     if (lacksReport) this.#sent.delete(node)
     this.#held.set(node, held)
-    if (rulesMax < this.options.rulesMax) this.#older.add(node)
+    if (rulesMax < this.options.featureVersionMax) this.#older.add(node)
     else this.#older.delete(node)
     this.#reports.set(node, new Map(groups.map(report => [report.group, report])))
     if (isFull) this.#full.add(node)
@@ -192,7 +195,7 @@ export class NodeReports {
   }
 
   /** Discards the last report of a node that has disconnected. */
-  lost(node: string): void {
+  forget(node: string): void {
     this.#sent.delete(node)
     this.#older.delete(node)
     this.#full.delete(node)
@@ -206,11 +209,11 @@ export class NodeReports {
   /** Wakes all waiters and schedules a report. Call this whenever the state of this node may have changed. */
   notify(): void {
     this.#wake()
-    if (!this.#nextReport.isScheduled) this.#nextReport.schedule(this.#gatherMs())
+    if (!this.#nextReport.isScheduled) this.#nextReport.schedule(this.#batchMs())
   }
 
   /** Resolves on the next local or remote change, or after `timeoutMs`. */
-  changed(timeoutMs: number): Promise<void> {
+  waitForChange(timeoutMs: number): Promise<void> {
     return new Promise(resolve => {
       const end = () => {
         this.#waiting.delete(end)
@@ -228,12 +231,12 @@ export class NodeReports {
     this.#wake()
   }
 
-  #gatherMs(): number {
-    return Math.max(GATHER_MS, this.options.consensus.groups().length * GATHER_MS_PER_GROUP)
+  #batchMs(): number {
+    return Math.max(BATCH_MS, this.options.consensus.groups().length * BATCH_MS_PER_GROUP)
   }
 
   /** Returns the node that claims leadership in the highest term. */
-  #newest(group: number): string | undefined {
+  #reportedLeader(group: number): string | undefined {
     let leader: string | undefined
     let newestTerm = 0
     for (const [node, groups] of this.#reports) {
@@ -247,11 +250,11 @@ export class NodeReports {
 
   #sendReports(): void {
     if (this.#nextReport.isStopped) return
-    const { connected, isFull, rulesMax } = this.options
+    const { connected, isFull, featureVersionMax } = this.options
     const report: NodeReport = {
       groups: this.#own(),
-      rulesMax,
-      held: this.options.held(),
+      rulesMax: featureVersionMax,
+      held: this.options.pendingStores(),
       failing: this.options.failing(),
       integrity: this.options.integrity(),
       ...(isFull() && { isFull: true })
@@ -269,7 +272,7 @@ export class NodeReports {
   #own(): GroupReport[] {
     const retention = this.options.retention()
     return this.options.consensus.groups().map(group => {
-      const report = reportOf(group, this.options)
+      const report = createGroupReport(group, this.options)
       return retention.has(group) ? { ...report, ...retention.get(group) } : report
     })
   }
@@ -293,12 +296,15 @@ export class NodeReports {
   }
 }
 
-function corruptEvents(report: IntegrityReport | undefined): number {
+function countCorruptEvents(report: IntegrityReport | undefined): number {
   const ranges = report?.corrupt.flatMap(({ ranges }) => ranges) ?? []
   return ranges.reduce((sum, [from, to]) => sum + to - from, 0)
 }
 
-function reportOf(group: number, { consensus, waitsFor, followers }: NodeReportsOptions): GroupReport {
+function createGroupReport(
+  group: number,
+  { consensus, waitsFor, followers }: NodeReportsOptions
+): GroupReport {
   const status = consensus.status(group)!
   const { role, term, self, membership, gateRequired, fork, stateDiffersAt } = status
   const namesOf = (some: readonly FollowerLag[]) =>
@@ -317,7 +323,7 @@ function reportOf(group: number, { consensus, waitsFor, followers }: NodeReports
     waitsFor: waitsFor(group),
     primaries: membership.members.filter(member => member.role === 'PRIMARY').length,
     silent: namesOf(others.filter(({ isAnswering }) => !isAnswering)),
-    late: namesOf(others.filter(({ isAnswering, behindMs }) => isAnswering && behindMs >= LATE_MS)),
+    late: namesOf(others.filter(({ isAnswering, behindMs }) => isAnswering && behindMs >= LAG_THRESHOLD_MS)),
     backupsNeeded: role === 'leader' && gateRequired > 0 ? gateRequired : undefined
   }
 }

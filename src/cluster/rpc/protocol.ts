@@ -2,45 +2,46 @@ import type { Fork, GroupRole } from '../../consensus/index.js'
 import { defineRpc, type PeerAddress } from '../../peers/index.js'
 import type { TransactionStamp } from '../../storage/index.js'
 import type { MetadataChange } from '../metadata/change.js'
-import type { Continuation, NodeDescription } from '../metadata/records.js'
+import type { ContextRecovery, NodeDescription } from '../metadata/records.js'
 
 /** A longer timeout, for calls in which the remote node may have to wait for a leader. */
-const CHANGE = { timeoutMs: 15_000 }
+const WAITS_FOR_LEADER = { timeoutMs: 15_000 }
 
 /** The node-to-node RPCs for cluster management, implemented in `peer-service.ts`. */
 export const ClusterRpc = {
-  join: defineRpc<JoinCall, JoinAnswer>('/myelin.Cluster/Join', CHANGE),
-  rejoin: defineRpc<RejoinCall, RejoinAnswer>('/myelin.Cluster/Rejoin', CHANGE),
+  join: defineRpc<JoinRequest, JoinResponse>('/myelin.Cluster/Join', WAITS_FOR_LEADER),
+  rejoin: defineRpc<RejoinRequest, RejoinResponse>('/myelin.Cluster/Rejoin', WAITS_FOR_LEADER),
   /** Proposes a metadata change, and returns its index in the `_admin` log. */
-  change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', CHANGE),
-  removal: defineRpc<RemovalCall, { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }>(
-    '/myelin.Cluster/Standing'
-  ),
-  store: defineRpc<StoreCall, StoreAnswer>('/myelin.Cluster/PreservedStore'),
+  change: defineRpc<MetadataChange, { readonly index: number }>('/myelin.Cluster/Change', WAITS_FOR_LEADER),
+  removal: defineRpc<
+    RemovalStatusRequest,
+    { readonly isRemoved: boolean; readonly hasConfiguration?: boolean }
+  >('/myelin.Cluster/Standing'),
+  store: defineRpc<PreservedStoreRequest, PreservedStoreResponse>('/myelin.Cluster/PreservedStore'),
   /** The timeout allows for the remote node scanning a whole segment. */
-  history: defineRpc<HistoryCall, HistoryAnswer>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
-  clusterIdentity: defineRpc<ClusterIdentityCall, ClusterIdentityAnswer>('/myelin.Cluster/Fate', {
+  history: defineRpc<HistoryRequest, HistoryResponse>('/myelin.Cluster/History', { timeoutMs: 60_000 }),
+  clusterIdentity: defineRpc<ClusterIdentityRequest, ClusterIdentityResponse>('/myelin.Cluster/Fate', {
     inAnyCluster: true
   }),
   /** The timeout allows for queueing behind another caller, and for reading a 2 GiB segment from a slow disk. */
-  attest: defineRpc<AttestCall, AttestAnswer>('/myelin.Cluster/Attest', {
+  attest: defineRpc<AttestRequest, AttestResponse>('/myelin.Cluster/Attest', {
     timeoutMs: 10 * 60_000,
     inAnyCluster: true
   }),
-  replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', CHANGE),
-  report: defineRpc<NodeReport, ReportAnswer>('/myelin.Cluster/Report'),
+  replicas: defineRpc<object, readonly ReplicaSummary[]>('/myelin.Cluster/Copies', WAITS_FOR_LEADER),
+  report: defineRpc<NodeReport, ReportResponse>('/myelin.Cluster/Report'),
   /** Transfers the leadership of a group. Must be sent to its current leader. */
-  transferLeadership: defineRpc<TransferCall, { readonly leader: string }>(
+  transferLeadership: defineRpc<TransferLeadershipRequest, { readonly leader: string }>(
     '/myelin.Cluster/TransferLeadership',
-    CHANGE
+    WAITS_FOR_LEADER
   )
 }
 
 /** The version of the join protocol. Increment it if a node of this release could not join a cluster of the previous release. */
-export const CLUSTER_PROTOCOL = 1
+export const CLUSTER_PROTOCOL_VERSION = 1
 
 /** Asks a cluster member to admit the calling node. */
-export interface JoinCall {
+export interface JoinRequest {
   readonly protocol: number
   /** The highest `_admin` feature version that the caller supports. Defaults to 1. */
   readonly rulesMax?: number
@@ -53,19 +54,19 @@ export interface JoinCall {
 }
 
 /** The cluster id, the caller's member id in `_admin`, and the addresses of the other nodes. */
-export interface JoinAnswer {
+export interface JoinResponse {
   readonly cluster: string
   readonly member: number
   readonly nodes: Readonly<Record<string, PeerAddress>>
 }
 
 /** Requests a new member id for a node that has lost its journal. */
-export interface RejoinCall extends Pick<JoinCall, 'node' | 'rulesMax'> {
+export interface RejoinRequest extends Pick<JoinRequest, 'node' | 'rulesMax'> {
   /** The caller's previous member id in `_admin`. */
   readonly member: number
 }
 
-export interface RejoinAnswer {
+export interface RejoinResponse {
   /** The new member id, or null if the node has been removed from the cluster. */
   readonly member: number | null
 }
@@ -74,20 +75,20 @@ export interface RejoinAnswer {
  * Asks whether a member on the calling node has been removed from a group. A node confirms this only if it has applied the removal, or has
  * applied the addition of a newer member on the same node.
  */
-export interface RemovalCall {
+export interface RemovalStatusRequest {
   readonly group: number
   readonly member: number
 }
 
 /** Asks whether this cluster, or any of its contexts, has been through quorum-loss recovery. */
-export interface ClusterIdentityCall {
+export interface ClusterIdentityRequest {
   readonly cluster: string
 }
 
-export interface ClusterIdentityAnswer {
+export interface ClusterIdentityResponse {
   /** The node that recovered the whole cluster under a new id, if any. */
   readonly survivor?: string | undefined
-  readonly continued?: readonly (readonly [group: number, Continuation])[]
+  readonly continued?: readonly (readonly [group: number, ContextRecovery])[]
   /**
    * The responding node and its cluster id, which is null if it is not in a cluster. Absent during startup, and in releases up to 0.3.0.
    */
@@ -97,7 +98,7 @@ export interface ClusterIdentityAnswer {
 /**
  * Asks a node to attest that it has the tokens `from` (inclusive) to `to` (exclusive), so that the caller can purge its quarantined files.
  */
-export interface AttestCall {
+export interface AttestRequest {
   readonly cluster: string
   readonly contextId: number
   /** The member id of the caller's former replica. */
@@ -110,7 +111,7 @@ export interface AttestCall {
   readonly placeholders?: readonly (readonly [from: number, to: number])[]
 }
 
-export type AttestAnswer =
+export type AttestResponse =
   /**
    * The node has just verified the range and is required to retain it. A purge needs `required` attestations from the same membership
    * revision.
@@ -122,7 +123,7 @@ export type AttestAnswer =
   | { readonly refusal: string; readonly isPlaceholder?: boolean }
 
 /** Work on a context that keeps failing on a node. */
-export interface FailingChange {
+export interface ContextFailure {
   readonly context: string
   readonly reason: string
   /**
@@ -153,44 +154,44 @@ export interface ReplicaSummary {
   readonly isJournalLost?: true
 }
 
-export interface TransferCall {
+export interface TransferLeadershipRequest {
   readonly group: number
   /** The node that should become leader. Defaults to the best candidate. */
   readonly to?: string | undefined
 }
 
 /** Requests the newest preserved store with this name. The node responds only once it has finished deleting the context with this id. */
-export interface StoreCall {
+export interface PreservedStoreRequest {
   readonly name: string
   readonly contextId: number
 }
 
-export interface StoreAnswer {
-  readonly store?: StoreFacts
+export interface PreservedStoreResponse {
+  readonly store?: PreservedStoreInfo
 }
 
 /** Identifies a preserved event store, and the log position at which it ends. */
-export interface StoreFacts {
+export interface PreservedStoreInfo {
   readonly contextId: number
   readonly dcb: boolean
   readonly logEnd: { readonly index: number; readonly term: number }
 }
 
 /** Requests the transaction that contains a token, from a running replica. */
-export interface HistoryCall {
+export interface HistoryRequest {
   readonly name: string
   readonly group: number
   readonly token: number
 }
 
-export interface HistoryAnswer {
+export interface HistoryResponse {
   readonly nextToken: number
   /** Identifies the transaction. Absent if the node does not have that event. */
   readonly stamp?: TransactionStamp | undefined
 }
 
 /** A preserved store that keeps its node from joining a context, because it is being verified or has been rejected. */
-export interface HeldStore {
+export interface PendingStore {
   readonly group: number
   /** Whether the context is to be initialised from this store. */
   readonly isFirst: boolean
@@ -242,8 +243,8 @@ export interface NodeReport {
   readonly rulesMax?: number
   /** Set if the node rejects writes because its disk is full or nearly full. */
   readonly isFull?: true | undefined
-  readonly held?: readonly HeldStore[]
-  readonly failing?: readonly FailingChange[]
+  readonly held?: readonly PendingStore[]
+  readonly failing?: readonly ContextFailure[]
   /** Asks the receiver to resend its report. The sender discards reports when its connection breaks, which the receiver may not notice. */
   readonly lacksReport?: true
   readonly integrity?: IntegrityReport | undefined
@@ -273,7 +274,7 @@ export interface CorruptionReport {
     | undefined
 }
 
-export interface ReportAnswer {
+export interface ReportResponse {
   /**
    * Whether the receiver is a cluster member; false means that it has lost its data or journal. Absent during startup, and in older
    * releases.

@@ -97,7 +97,7 @@ export class ClusterClock {
         nodes.length > 1 && name !== self && (leaving === undefined || connected().includes(name))
     )
     const others = await Promise.all(
-      peers.map(async ({ name: node }) => ({ node, offset: await this.#ask(node) }))
+      peers.map(async ({ name: node }) => ({ node, offset: await this.#measure(node) }))
     )
     const beforeMs = clock.monotonicMs()
     const own = this.#offsetOf(clock.now(), beforeMs)
@@ -112,10 +112,10 @@ export class ClusterClock {
     this.#steady = hasJumped(steady.offset, offset)
       ? { offset, sinceMs: nowMs, hasJumped: true }
       : { ...steady, offset }
-    this.#warnOfOutliers(readings, offset)
+    this.#warnOnSkew(readings, offset)
   }
 
-  async #ask(node: string): Promise<ClockOffset | undefined> {
+  async #measure(node: string): Promise<ClockOffset | undefined> {
     const { rpc, clock, connected } = this.options
     if (!connected().includes(node)) return undefined
     const sentMs = clock.monotonicMs()
@@ -135,9 +135,9 @@ export class ClusterClock {
     return { minMs: wallMs - this.options.clock.monotonicMs(), maxMs: wallMs + 1 - beforeMs }
   }
 
-  #warnOfOutliers(readings: readonly ClockReading[], agreed: ClockOffset): void {
-    const answered = readings.filter(({ offset }) => offset !== undefined)
-    const clocks = describeClocks(answered, agreed)
+  #warnOnSkew(readings: readonly ClockReading[], agreed: ClockOffset): void {
+    const responded = readings.filter(({ offset }) => offset !== undefined)
+    const clocks = describeClocks(responded, agreed)
     if (clocks !== '' && clocks !== this.#outliers)
       this.options.log.warn(
         { clocks },

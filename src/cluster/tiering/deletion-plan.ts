@@ -3,14 +3,14 @@ import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
 /** The upper limit on how long the clocks and the policy must be stable before events are watermarked or deleted. */
-const HOLD_MS_MAX = 60 * 60_000
+const STABILITY_WINDOW_MS_MAX = 60 * 60_000
 /** Sealing this often means that an event outlives the retention time by at most a quarter. */
 const SEALS_PER_RETENTION_TIME = 4
 
 /** The input of `planDeletion`: one replica's view of its context. */
 export interface DeletionFacts {
   /** The retention time, or Infinity if the context never deletes events. */
-  readonly keptMs: number
+  readonly retentionMs: number
   /** How long this node has observed this retention time, on its monotonic clock. */
   readonly policyAgeMs: number
   readonly time: ClusterTime
@@ -41,18 +41,18 @@ export type DeletionStep =
   | { readonly kind: 'delete'; readonly before: number }
 
 /** Returns how long the agreed time must have advanced steadily before it is trusted. */
-export function holdMs(keptMs: number): number {
-  return Math.min(keptMs, HOLD_MS_MAX)
+export function stabilityWindowMs(retentionMs: number): number {
+  return Math.min(retentionMs, STABILITY_WINDOW_MS_MAX)
 }
 
 /** Returns the next step of deletion by age (ADR 29). Age is measured by watermarks, never by the timestamps in events or records. */
 export function planDeletion(facts: DeletionFacts): DeletionStep {
-  const { keptMs, time, oldestMark } = facts
+  const { retentionMs, time, oldestMark } = facts
   if ('disagreement' in time)
     return suspend(
       `no majority of the nodes agrees on the time to within a minute (${time.disagreement}). Correct the clock skew, or start the missing nodes`
     )
-  if (time.steadyMs < holdMs(keptMs))
+  if (time.steadyMs < stabilityWindowMs(retentionMs))
     return time.hasJumped
       ? suspend(
           'the clock has jumped. Verify that it is correct; deletion resumes once it has been stable for an hour, or for the retention time if that is shorter'
@@ -65,18 +65,19 @@ export function planDeletion(facts: DeletionFacts): DeletionStep {
     return suspend(
       `the oldest events are dated ${new Date(oldestMark.atMs).toISOString()}, which is in the future. Correct the clocks if they are behind; otherwise the retention time counts from that date`
     )
-  const isExpired = time.earliestMs - oldestMark.atMs >= keptMs && facts.policyAgeMs >= holdMs(keptMs)
+  const isExpired =
+    time.earliestMs - oldestMark.atMs >= retentionMs && facts.policyAgeMs >= stabilityWindowMs(retentionMs)
   return isExpired ? { kind: 'delete', before: oldestMark.token } : { kind: 'wait' }
 }
 
 function dueMarking(
-  { keptMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionFacts,
+  { retentionMs, nextToken, activeSegment, markedBefore, lastSeal }: DeletionFacts,
   nowMs: number
 ): DeletionStep | undefined {
   // Use the absolute difference, so that a seal dated in the future does not block later ones.
   const isSealDue =
-    lastSeal === undefined || Math.abs(nowMs - lastSeal.atMs) >= keptMs / SEALS_PER_RETENTION_TIME
-  if (Number.isFinite(keptMs) && isSealDue && nextToken > (lastSeal?.token ?? 0)) return { kind: 'seal' }
+    lastSeal === undefined || Math.abs(nowMs - lastSeal.atMs) >= retentionMs / SEALS_PER_RETENTION_TIME
+  if (Number.isFinite(retentionMs) && isSealDue && nextToken > (lastSeal?.token ?? 0)) return { kind: 'seal' }
   return activeSegment > markedBefore ? { kind: 'mark', token: activeSegment } : undefined
 }
 

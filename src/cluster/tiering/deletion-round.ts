@@ -2,8 +2,8 @@ import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { DELETED_EVENTS, type RetentionPolicy } from '../metadata/context-properties.js'
 import type { ClusterClock } from './cluster-clock.js'
-import { type DeletionStep, holdMs, planDeletion } from './deletion-plan.js'
-import type { LocalReplica } from './local-replica.js'
+import { type DeletionStep, planDeletion, stabilityWindowMs } from './deletion-plan.js'
+import type { ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
 /** Limits the steps per round, so that one context cannot starve the others. */
@@ -20,7 +20,7 @@ export class DeletionSuspendedError extends Error {
 }
 
 export interface DeletionInput {
-  readonly replica: LocalReplica
+  readonly replica: ReplicaView
   readonly policy: RetentionPolicy
   /** How long this node has observed the policy, on its monotonic clock. */
   readonly policyAgeMs: number
@@ -33,14 +33,14 @@ export interface DeletionInput {
  * segments, in case a policy is set later.
  */
 export class DeletionRound {
-  readonly #keptMs: number
+  readonly #retentionMs: number
   #hasMarked = false
 
   constructor(
     private readonly options: RetentionOptions,
     private readonly input: DeletionInput
   ) {
-    this.#keptMs = input.policy.deletes ? input.policy.keptMs : Number.POSITIVE_INFINITY
+    this.#retentionMs = input.policy.deletes ? input.policy.retentionMs : Number.POSITIVE_INFINITY
   }
 
   /** Runs the round. Rejects only with `DeletionSuspendedError`. */
@@ -55,7 +55,7 @@ export class DeletionRound {
         'failed to write a watermark for the sealed segments'
       )
     }
-    if (policy.fault !== undefined) throw new DeletionSuspendedError(policy.fault)
+    if (policy.configError !== undefined) throw new DeletionSuspendedError(policy.configError)
   }
 
   get #calls() {
@@ -76,7 +76,7 @@ export class DeletionRound {
       )
     }
     if (policy.ignoresDeleted !== replica.retention.ignoresDeleted && this.#isLeader) {
-      if (!(await replica.hasNewestConfiguration())) return
+      if (!(await replica.confirmCurrent())) return
       await this.#calls.ignoreDeleted(policy.ignoresDeleted)
     }
     if (!policy.deletes && !(segments.activeSegment > replica.retention.markedBefore && this.#isLeader))
@@ -95,7 +95,7 @@ export class DeletionRound {
     const oldestMark = await replica.retention.oldestMark()
     const time = await clusterClock.recent()
     return planDeletion({
-      keptMs: this.#keptMs,
+      retentionMs: this.#retentionMs,
       policyAgeMs,
       time,
       hasMarked: this.#hasMarked,
@@ -112,7 +112,7 @@ export class DeletionRound {
     this.#hasMarked = true
     const token = step.kind === 'mark' ? step.token : await this.#calls.sealSegment()
     const time = await this.input.clusterClock.fresh()
-    if ('disagreement' in time || time.steadyMs < holdMs(this.#keptMs)) return false
+    if ('disagreement' in time || time.steadyMs < stabilityWindowMs(this.#retentionMs)) return false
     await this.#calls.markTime({ token, atMs: time.latestMs }, step.kind === 'seal')
     return true
   }
@@ -126,7 +126,7 @@ export class DeletionRound {
         { cause }
       )
     })
-    if (!(await replica.hasNewestConfiguration()) || !(await this.#calls.delete(deletion))) return false
+    if (!(await replica.confirmCurrent()) || !(await this.#calls.delete(deletion))) return false
     if (deletion.to === before)
       this.options.log.info(
         { context: replica.record.name, firstToken: before },

@@ -2,8 +2,8 @@ import { defaultNumber, reasonOf, Semaphore, sleep } from '../../kernel/index.js
 import type { OffloadedRead, SegmentSummary } from '../../storage/index.js'
 import { GrpcStatus, ServerError } from '../../wire/index.js'
 import { storesEvents } from '../metadata/records.js'
-import type { ContextName } from './local-replica.js'
-import { READ_BYTES_MAX, ReplicaRpc } from './replica-calls.js'
+import { READ_BYTES_MAX, ReplicaRpc } from './replica-rpc.js'
+import type { ContextName } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
 const RETRY_MS = 250
@@ -41,14 +41,14 @@ export class RemoteReads {
     versionMin?: number
   ): Promise<SegmentSummary[]> {
     const nodes = this.#candidates(group).filter(node => this.options.connected().includes(node))
-    const answers = await Promise.all(
+    const responses = await Promise.all(
       nodes.map(node =>
         this.options.rpc
           .call(node, ReplicaRpc.summary, { name, group, segment, nextToken, versionMin })
           .catch(() => null)
       )
     )
-    return answers
+    return responses
       .filter(summary => summary !== null)
       .filter(summary => summary.nextToken === (nextToken ?? summary.nextToken))
       .sort((a, b) => (b.version ?? 0) - (a.version ?? 0))
@@ -66,7 +66,7 @@ export class RemoteReads {
       secondaryTimeoutMs = defaultNumber('myelin.event.secondary-timeout')
     } = this.options
     const call = { name, group, summary, position, length: target.length }
-    const untilMs = clock.monotonicMs() + secondaryTimeoutMs
+    const deadlineMs = clock.monotonicMs() + secondaryTimeoutMs
     const reasons = new Map<string, string>()
     let isStubChecked = false
     do {
@@ -91,7 +91,7 @@ export class RemoteReads {
       isStubChecked = true
       await sleep(clock, RETRY_MS)
       signal.throwIfAborted()
-    } while (clock.monotonicMs() < untilMs)
+    } while (clock.monotonicMs() < deadlineMs)
     this.stats.failures++
     throw new ServerError(
       'AXONIQ-7000',

@@ -2,8 +2,8 @@ import { retentionFeature } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { RetentionPolicy } from '../metadata/context-properties.js'
-import type { LocalReplica } from './local-replica.js'
-import { ReplicaRpc } from './replica-calls.js'
+import { ReplicaRpc } from './replica-rpc.js'
+import type { ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
 /** Limits the segments offloaded or fetched per round, so that one context cannot starve the others. */
@@ -16,29 +16,33 @@ const SEGMENTS_MAX = 64
 export class RetentionRound {
   constructor(
     private readonly options: RetentionOptions,
-    private readonly replica: LocalReplica
+    private readonly replica: ReplicaView
   ) {}
 
   /** Runs the round. If it is blocked, rejects with an explanation for operators. */
-  async run({ keptMs, deletes }: RetentionPolicy): Promise<void> {
+  async run({ retentionMs, deletes }: RetentionPolicy): Promise<void> {
     const { replica } = this
     const { clock, consensus } = this.options
     // The local clock is sufficient here: if it is wrong, events are merely offloaded too early or too late.
     const oldBefore =
-      Number.isFinite(keptMs) && !deletes ? await this.#old.endOfSegmentsSealedBy(clock.now() - keptMs) : 0
+      Number.isFinite(retentionMs) && !deletes
+        ? await this.#segments.endOfSegmentsSealedBy(clock.now() - retentionMs)
+        : 0
     if (oldBefore > 0 && consensus.status(replica.record.group)?.role === 'leader')
       await this.#expire(oldBefore)
-    if (this.#old.hasDeleted && !this.#old.isHeld)
-      await this.#old.removeBefore((await replica.checkpoint()).firstToken)
+    if (this.#segments.hasDeleted && !this.#segments.isHeld)
+      await this.#segments.removeBefore((await replica.checkpoint()).firstToken)
     if (replica.desiredRole === undefined) return
-    const [cut] = this.#old.offloaded.filter(({ segment }) => segment < replica.state.segments.firstToken)
+    const [partial] = this.#segments.offloaded.filter(
+      ({ segment }) => segment < replica.state.segments.firstToken
+    )
     // A failure here must not block fetching the other segments, and the fetch below may still succeed for this one.
-    const failure = cut && (await this.#restore(cut).then(() => undefined, reasonOf))
+    const failure = partial && (await this.#restore(partial).then(() => undefined, reasonOf))
     if (replica.desiredRole !== 'PRIMARY' || !this.#hasSecondary) await this.#fetch()
     else if (replica.is('PRIMARY')) await this.#offload(Math.min(oldBefore, replica.retention.expiredBefore))
-    if (cut !== undefined && this.#old.isOffloaded(cut.segment))
+    if (partial !== undefined && this.#segments.isOffloaded(partial.segment))
       throw new Error(
-        `Failed to fetch the remaining events of the partially deleted segment ${cut.segment}: ${failure}`
+        `Failed to fetch the remaining events of the partially deleted segment ${partial.segment}: ${failure}`
       )
   }
 
@@ -47,12 +51,12 @@ export class RetentionRound {
    * serve the original file.
    */
   async #restore(summary: SegmentSummary): Promise<void> {
-    if (this.#old.isHeld) throw new Error("a backup or a state transfer is copying this node's files")
+    if (this.#segments.isHeld) throw new Error("a backup or a state transfer is copying this node's files")
     await this.options.eventStore.integrity.restoreStub(this.replica.record, summary.segment)
     this.#log(summary, 'fetched the remaining events of a partially deleted segment')
   }
 
-  get #old() {
+  get #segments() {
     return this.replica.state.segments.retention
   }
 
@@ -79,17 +83,17 @@ export class RetentionRound {
     const { replica } = this
     // Skip partially deleted segments: a SECONDARY with different boundaries may have removed the deleted events, and could not serve the
     // file.
-    const whole = this.#old
+    const whole = this.#segments
       .storedBefore(token)
       .filter(({ segment }) => segment >= replica.state.segments.firstToken)
     for (const summary of whole.slice(0, SEGMENTS_MAX)) {
-      if (this.#old.isHeld || !replica.isCurrent) return
+      if (this.#segments.isHeld || !replica.isCurrent) return
       await replica.makeDurable(summary, 'fullBefore')
       const nodes = await Promise.all(replica.secondaries.map(({ node }) => this.#confirm(node, summary)))
       const evidence = { kind: 'attested', nodes, required: replica.secondaries.length } as const
       if (
-        !(await replica.hasNewestConfiguration()) ||
-        !(await this.#old.offload(summary, evidence, () => replica.isCurrent))
+        !(await replica.confirmCurrent()) ||
+        !(await this.#segments.offload(summary, evidence, () => replica.isCurrent))
       )
         return
       this.#log(summary, 'offloaded a segment to a SECONDARY')
@@ -118,28 +122,28 @@ export class RetentionRound {
   /** Fetches offloaded segments back, newest first, so that the others are still recovered if the oldest are lost everywhere. */
   async #fetch(): Promise<void> {
     const { fs, directory, freeBytesMin } = this.replica.store.options
-    await this.#takeBack()
-    for (const summary of this.#old.offloaded.reverse().slice(0, SEGMENTS_MAX)) {
+    await this.#reclaimLocalFiles()
+    for (const summary of this.#segments.offloaded.reverse().slice(0, SEGMENTS_MAX)) {
       if (!this.replica.isCurrent) return
       // Leave twice the minimum free, so that old events do not consume the space needed for appends.
       if ((await fs.freeBytes(directory)) - summary.fileLength < 2 * freeBytesMin)
         throw new Error(
           `The disk of ${directory} does not have enough free space for the offloaded events that this node must fetch. Free up space, or add a SECONDARY with more capacity`
         )
-      await this.#old.fetch(summary)
+      await this.#segments.fetch(summary)
       this.#log(summary, 'fetched an offloaded segment')
     }
   }
 
-  async #takeBack(): Promise<void> {
-    const dropped = new Map(this.#old.offloaded.map(summary => [summary.segment, summary]))
-    if (dropped.size === 0) return
+  async #reclaimLocalFiles(): Promise<void> {
+    const offloaded = new Map(this.#segments.offloaded.map(summary => [summary.segment, summary]))
+    if (offloaded.size === 0) return
     for (const { segment, path } of await this.options.eventStore.spare.movable(this.replica.record.name)) {
-      const summary = dropped.get(segment)
+      const summary = offloaded.get(segment)
       if (summary === undefined) continue
       try {
-        await this.#old.restoreFrom(summary, path)
-        dropped.delete(segment)
+        await this.#segments.restoreFrom(summary, path)
+        offloaded.delete(segment)
         this.#log(summary, 'restored an offloaded segment from a local file')
       } catch (error) {
         // The file may itself be a stub, or may still be being copied.

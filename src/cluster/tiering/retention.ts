@@ -1,14 +1,14 @@
 import { reasonOf, type Timer } from '../../kernel/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
-import { asksForDeletion, retentionPolicy } from '../metadata/context-properties.js'
+import { requestsDeletion, retentionPolicy } from '../metadata/context-properties.js'
 import { pollContexts } from '../metadata/poll-contexts.js'
-import type { FailingChange, RetentionReport } from '../rpc/protocol.js'
+import type { ContextFailure, RetentionReport } from '../rpc/protocol.js'
 import { ClusterClock } from './cluster-clock.js'
 import { DeletionRound, DeletionSuspendedError } from './deletion-round.js'
-import { LeaveGuard } from './leave-guard.js'
-import { LocalReplica } from './local-replica.js'
+import { LastCopyGuard } from './last-copy-guard.js'
 import { RemoteReads } from './remote-reads.js'
-import { replicaMethods } from './replica-calls.js'
+import { replicaMethods } from './replica-rpc.js'
+import { ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 import { RetentionRound } from './retention-round.js'
 
@@ -34,7 +34,7 @@ interface Progress {
   /** Why deletion by age is suspended. */
   suspension?: string | undefined
   /** The retention time used for deletion, and when this node first saw it on the monotonic clock. */
-  deletion?: { readonly keptMs: number; readonly sinceMs: number } | undefined
+  deletion?: { readonly retentionMs: number; readonly sinceMs: number } | undefined
 }
 
 const POLL_MS = 1000
@@ -46,18 +46,18 @@ const FAILURES_TO_REPORT = 3
 /** Runs tiered storage and deletion by age for all contexts on this node, and connects their stores to the replicas on other nodes. */
 export class Retention {
   readonly reads: RemoteReads
-  readonly guard: LeaveGuard
+  readonly guard: LastCopyGuard
   readonly methods: readonly GrpcMethod[]
   readonly #clusterClock: ClusterClock
   /** The progress of each context, by store. */
   readonly #progress = new WeakMap<object, Progress>()
   readonly #timer: Timer
-  #waiting: LocalReplica[] = []
+  #waiting: ReplicaView[] = []
   #workers = 0
 
   constructor(private readonly options: RetentionOptions) {
     this.reads = new RemoteReads(options)
-    this.guard = new LeaveGuard(options)
+    this.guard = new LastCopyGuard(options)
     this.#clusterClock = new ClusterClock(options)
     this.methods = [...replicaMethods(options), this.#clusterClock.method]
     options.eventStore.readOffloaded = (context, read) => this.reads.read(context, read)
@@ -70,7 +70,7 @@ export class Retention {
   }
 
   /** The contexts whose rounds keep failing. Suspended deletion is excluded, because it has its own health finding. */
-  get failures(): FailingChange[] {
+  get failures(): ContextFailure[] {
     return this.#replicas().flatMap(replica => {
       const { problem, suspension } = this.#progressOf(replica)
       // A new SECONDARY cannot confirm segments until it has caught up. If that stalls, it is reported as a stuck membership change.
@@ -90,16 +90,16 @@ export class Retention {
   status(): RetentionStatus[] {
     return this.#replicas().map(replica => {
       const { firstToken, retention: old } = replica.state.segments
-      const { offloaded: dropped } = old
+      const { offloaded } = old
       return {
         context: replica.record.name,
         firstToken,
-        offloadedSegments: dropped.length,
-        offloadedBytes: dropped.reduce((sum, { fileLength }) => sum + fileLength, 0),
+        offloadedSegments: offloaded.length,
+        offloadedBytes: offloaded.reduce((sum, { fileLength }) => sum + fileLength, 0),
         tombstones: replica.retention.tombstonesWritten,
         problem:
           this.#progressOf(replica).problem ??
-          (dropped.length > 0 ? this.#missingSecondaries(replica) : undefined)
+          (offloaded.length > 0 ? this.#missingSecondaries(replica) : undefined)
       }
     })
   }
@@ -108,31 +108,32 @@ export class Retention {
   reports(): Map<number, RetentionReport> {
     const reports = new Map<number, RetentionReport>()
     for (const replica of this.#replicas()) {
-      const { hasOffloaded: hasDropped, offloaded: dropped } = replica.state.segments.retention
+      const { hasOffloaded: hasDropped, offloaded } = replica.state.segments.retention
       const { suspension } = this.#progressOf(replica)
       if (hasDropped || suspension !== undefined)
         reports.set(replica.record.group, {
-          ...(hasDropped && { hasDropped, droppedBefore: dropped.at(-1)!.nextToken }),
+          ...(hasDropped && { hasDropped, droppedBefore: offloaded.at(-1)!.nextToken }),
           deletionSuspended: suspension
         })
     }
     return reports
   }
 
-  #missingSecondaries({ secondaries, desiredRole }: LocalReplica): string | undefined {
+  #missingSecondaries({ secondaries, desiredRole }: ReplicaView): string | undefined {
     if (desiredRole !== 'PRIMARY' || secondaries.length === 0) return undefined
     if (secondaries.some(({ node }) => this.options.connected().includes(node))) return undefined
     return `No SECONDARY is connected, so reads of offloaded events may fail. Start ${secondaries.map(({ node }) => node).join(' or ')}`
   }
 
-  #replicas(): LocalReplica[] {
+  #replicas(): ReplicaView[] {
     const { metadata, eventStore } = this.options
     return metadata()
       .contexts.filter(
         record =>
-          (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0 || asksForDeletion(record.metaData)
+          (eventStore.find(record)?.state.segments.activeSegment ?? 0) > 0 ||
+          requestsDeletion(record.metaData)
       )
-      .flatMap(record => LocalReplica.of(this.options, record) ?? [])
+      .flatMap(record => ReplicaView.of(this.options, record) ?? [])
   }
 
   #poll(): void {
@@ -148,15 +149,15 @@ export class Retention {
     this.#workers--
   }
 
-  async #run(replica: LocalReplica): Promise<void> {
+  async #run(replica: ReplicaView): Promise<void> {
     const { clock, retentionMs = Number.POSITIVE_INFINITY } = this.options
     const progress = this.#progressOf(replica)
     progress.dueMs = Number.POSITIVE_INFINITY
     const policy = retentionPolicy(replica.record.metaData, replica.secondaries.length > 0, retentionMs)
     const nowMs = clock.monotonicMs()
     if (!policy.deletes) progress.deletion = undefined
-    else if (progress.deletion?.keptMs !== policy.keptMs)
-      progress.deletion = { keptMs: policy.keptMs, sinceMs: nowMs }
+    else if (progress.deletion?.retentionMs !== policy.retentionMs)
+      progress.deletion = { retentionMs: policy.retentionMs, sinceMs: nowMs }
     const policyAgeMs = nowMs - (progress.deletion?.sinceMs ?? nowMs)
     // The two rounds fail independently, so files are still removed and fetched while deletion is suspended.
     const errors: unknown[] = []
@@ -171,7 +172,7 @@ export class Retention {
   }
 
   /** Records and logs a change in a context's retention problem. `error` is undefined if the round succeeded. */
-  #report(replica: LocalReplica, error: unknown): void {
+  #report(replica: ReplicaView, error: unknown): void {
     const { log } = this.options
     const progress = this.#progressOf(replica)
     const problem = error === undefined ? undefined : reasonOf(error)
@@ -186,7 +187,7 @@ export class Retention {
     progress.suspension = suspension
   }
 
-  #progressOf({ store }: LocalReplica): Progress {
+  #progressOf({ store }: ReplicaView): Progress {
     if (!this.#progress.has(store))
       this.#progress.set(store, { dueMs: Number.NEGATIVE_INFINITY, failures: 0 })
     return this.#progress.get(store)!

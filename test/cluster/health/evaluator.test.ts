@@ -8,15 +8,15 @@ import type {
 } from '../../../src/cluster/health/facts.js'
 
 const PORTS = { grpcPort: 8124, httpPort: 8024, grpcInternalPort: 8224 }
-const p = (node: string, state: MemberState = 'works'): MemberFacts => ({ node, role: 'PRIMARY', state })
-const backup = (node: string, state: MemberState = 'works'): MemberFacts => ({
+const p = (node: string, state: MemberState = 'healthy'): MemberFacts => ({ node, role: 'PRIMARY', state })
+const backup = (node: string, state: MemberState = 'healthy'): MemberFacts => ({
   node,
   role: 'ACTIVE_BACKUP',
   state
 })
 
 function context(name: string, leader: string | null, ...members: MemberFacts[]): ContextFacts {
-  const primaries = members.filter(({ role, state }) => role === 'PRIMARY' && state !== 'incomplete').length
+  const primaries = members.filter(({ role, state }) => role === 'PRIMARY' && state !== 'catchingUp').length
   const backupsNeeded = members.some(({ role }) => role === 'ACTIVE_BACKUP') ? 1 : 0
   return { context: name, leader, primaries, backupsNeeded, members }
 }
@@ -33,7 +33,7 @@ function cluster(...contexts: ContextFacts[]): ClusterFacts {
       internalHostName: name,
       ...PORTS,
       tags: {},
-      connected: !isEmpty && !is('silent'),
+      connected: !isEmpty && !is('unreachable'),
       isEmpty
     }
   })
@@ -48,12 +48,12 @@ t.test('all is well only if every member has the part that it is to have', async
   t.same(verdict(context('x', 'a', p('a'))), well, 'a single node')
   t.same(verdict(context('x', 'a', p('a'), p('b'), p('c'), backup('d'))), well)
   const others: Partial<Record<MemberState, string>> = {
-    silent: 'nodeSilent',
+    unreachable: 'nodeSilent',
     empty: 'nodeEmpty',
     stopped: 'copyStopped',
-    late: 'copyLate',
-    full: 'disksFull',
-    incomplete: 'copyIncomplete'
+    lagging: 'copyLate',
+    diskFull: 'disksFull',
+    catchingUp: 'copyIncomplete'
   }
   for (const [state, kind] of Object.entries(others)) {
     const found = verdict(context('x', 'a', p('a'), p('b'), p('c', state as MemberState)))
@@ -65,17 +65,17 @@ t.test('all is well only if every member has the part that it is to have', async
 t.test('it says whether one more failure stops a context', async t => {
   const meaning = (...members: MemberFacts[]) => verdict(context('x', 'a', ...members)).findings[0]?.meaning
   const atRisk = 'Service is not affected, but one more node failure would block appends to x'
-  t.equal(meaning(p('a'), p('b'), p('c', 'silent')), atRisk)
-  t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'silent')), 'Service is not affected')
-  t.equal(meaning(p('a'), backup('b'), backup('c', 'silent')), atRisk, 'one of two active backups')
+  t.equal(meaning(p('a'), p('b'), p('c', 'unreachable')), atRisk)
+  t.equal(meaning(p('a'), p('b'), p('c'), p('d'), p('e', 'unreachable')), 'Service is not affected')
+  t.equal(meaning(p('a'), backup('b'), backup('c', 'unreachable')), atRisk, 'one of two active backups')
   const passive = { node: 'b', role: 'PASSIVE_BACKUP' }
-  t.equal(meaning(p('a'), { ...passive, state: 'silent' }), 'Service is not affected')
-  t.equal(meaning(p('a'), { ...passive, state: 'incomplete' }), undefined, 'nothing depends on the copy')
-  t.equal(meaning(p('a'), p('b', 'incomplete')), undefined, 'two primaries are no safer than one')
+  t.equal(meaning(p('a'), { ...passive, state: 'unreachable' }), 'Service is not affected')
+  t.equal(meaning(p('a'), { ...passive, state: 'catchingUp' }), undefined, 'nothing depends on the copy')
+  t.equal(meaning(p('a'), p('b', 'catchingUp')), undefined, 'two primaries are no safer than one')
 })
 
 t.test('with a lost majority it names the nodes that can bring it back', async t => {
-  const found = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'silent')))
+  const found = verdict(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable')))
   t.match(found, { severity: 'broken', findings: [{ kind: 'noMajority', nodes: ['b', 'c'] }] })
   t.equal(found.findings.length, 1, 'the same nodes are not reported twice')
   t.match(found.findings[0], {
@@ -83,24 +83,27 @@ t.test('with a lost majority it names the nodes that can bring it back', async t
     meaning: 'b and c are unreachable, and the remaining primaries do not form a quorum',
     remedy: /^Start b and c again; a majority of the primaries is sufficient/
   })
-  const [first, second] = verdict(context('x', null, p('a'), p('b', 'silent'), p('c', 'empty'))).findings
+  const [first, second] = verdict(context('x', null, p('a'), p('b', 'unreachable'), p('c', 'empty'))).findings
   t.match(first, { kind: 'noMajority', nodes: ['b'], remedy: /^Start b again/ })
   t.match(second, { kind: 'nodeEmpty', nodes: ['c'], remedy: /register it again once a quorum is available/ })
 })
 
 t.test('it offers to continue a single context only while _admin has its majority', async t => {
-  const lost = context('x', null, p('a'), p('b', 'silent'))
+  const lost = context('x', null, p('a'), p('b', 'unreachable'))
   const remedy = (admin: ContextFacts) =>
     verdict(admin, lost).findings.find(({ contexts }) => contexts.includes('x'))?.remedy
   t.match(remedy(context('_admin', 'a', p('a'))), /continue-alone -c x -S/)
-  t.match(remedy(context('_admin', null, p('a'), p('b', 'silent'), p('c', 'silent'))), /continue-alone -S/)
+  t.match(
+    remedy(context('_admin', null, p('a'), p('b', 'unreachable'), p('c', 'unreachable'))),
+    /continue-alone -S/
+  )
 })
 
 t.test(
   'the command works from outside _admin and with HTTPS, and names a node that has the events',
   async t => {
-    const lost = context('x', null, p('a', 'silent'), backup('b'))
-    const admin = context('_admin', null, p('a', 'silent'), p('c'))
+    const lost = context('x', null, p('a', 'unreachable'), backup('b'))
+    const admin = context('_admin', null, p('a', 'unreachable'), p('c'))
     const http = { scheme: 'https', contextPath: '/myelin' } as const
     for (const contexts of [[lost], [admin, lost]]) {
       const facts = { ...cluster(admin, lost), contexts, admin, http }
@@ -111,16 +114,16 @@ t.test(
 )
 
 t.test('the survivor of a cluster is a node that has the offloaded events', async t => {
-  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'works' }
-  const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'silent'), secondary)
-  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'silent')), lost)
+  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
+  const lost = context('x', null, { ...p('a'), offloadedBefore: 30 }, p('b', 'unreachable'), secondary)
+  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings[0]?.remedy, /continue-alone -S http:\/\/s:8024$/)
 })
 
 t.test('the survivor is a node whose events are intact', async t => {
   const corrupt = { group: 1, ranges: [[2, 3]], isClosed: false } as const
-  const lost = context('x', null, { ...p('a'), corrupt }, p('b', 'silent'), backup('c'))
-  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'silent')), lost)
+  const lost = context('x', null, { ...p('a'), corrupt }, p('b', 'unreachable'), backup('c'))
+  const { findings } = verdict(context('_admin', null, p('a'), p('b', 'unreachable')), lost)
   t.match(findings.find(({ kind }) => kind === 'noMajority')?.remedy, /continue-alone -S http:\/\/c:8024$/)
 })
 
@@ -130,7 +133,7 @@ t.test('an active backup that runs without its data is to be registered, not sta
 })
 
 t.test('nodes that have no copy cannot bring a majority back, also if all are connected', async t => {
-  const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'incomplete')), primaries: 2 }
+  const two = { ...context('x', null, p('a'), p('b', 'empty'), p('c', 'catchingUp')), primaries: 2 }
   t.match(verdict(two).findings[0], {
     kind: 'copiesLost',
     nodes: ['b', 'c'],
@@ -139,7 +142,7 @@ t.test('nodes that have no copy cannot bring a majority back, also if all are co
 })
 
 t.test('without a leader, although a majority answers, an election is on', async t => {
-  t.match(verdict(context('x', null, p('a'), p('b'), p('c', 'silent'))).findings[0], {
+  t.match(verdict(context('x', null, p('a'), p('b'), p('c', 'unreachable'))).findings[0], {
     severity: 'broken',
     kind: 'noLeader',
     nodes: ['a', 'b']
@@ -147,21 +150,21 @@ t.test('without a leader, although a majority answers, an election is on', async
 })
 
 t.test('a missing active backup stops all appends', async t => {
-  const found = verdict(context('x', 'a', p('a'), p('b'), backup('c', 'silent'))).findings
+  const found = verdict(context('x', 'a', p('a'), p('b'), backup('c', 'unreachable'))).findings
   t.match(found, [{ severity: 'broken', kind: 'backupMissing', nodes: ['c'], contexts: ['x'] }])
   t.match(found[0]!.remedy, 'myelin add-node-to-context -c x -n c -r PASSIVE_BACKUP')
 })
 
 t.test('full disks stop a context as soon as the others are no majority', async t => {
-  t.match(verdict(context('x', 'a', p('a', 'full'))), {
+  t.match(verdict(context('x', 'a', p('a', 'diskFull'))), {
     severity: 'broken',
     findings: [{ kind: 'disksFull', nodes: ['a'] }]
   })
-  t.match(verdict(context('x', 'a', p('a'), p('b'), p('c', 'full'))), { severity: 'degraded' })
+  t.match(verdict(context('x', 'a', p('a'), p('b'), p('c', 'diskFull'))), { severity: 'degraded' })
 })
 
 t.test('one cause is one finding, with all its contexts; _admin is named by what needs it', async t => {
-  const members = [p('a'), p('b', 'silent')]
+  const members = [p('a'), p('b', 'unreachable')]
   const names = ['_admin', 'k', 'l', 'm', 'n', 'o', 'q', 'r']
   const [finding, ...others] = verdict(...names.map(name => context(name, null, ...members))).findings
   t.same(others, [])
@@ -179,15 +182,15 @@ t.test('it remembers since when, also if the reason changes', async t => {
   const sinceAt = (nowMs: number, ...members: MemberFacts[]) =>
     judge.evaluate(cluster(context('x', null, ...members)), nowMs).findings[0]?.since
   t.equal(sinceAt(1000, p('a'), p('b')), 1000)
-  t.equal(sinceAt(5000, p('a'), p('b', 'silent')), 1000)
+  t.equal(sinceAt(5000, p('a'), p('b', 'unreachable')), 1000)
   judge.evaluate(cluster(context('x', 'a', p('a'), p('b'))), 6000)
-  t.equal(sinceAt(7000, p('a'), p('b', 'silent')), 7000)
+  t.equal(sinceAt(7000, p('a'), p('b', 'unreachable')), 7000)
 })
 
 t.test('contexts that the caller may not see are not named', async t => {
   const facts = cluster(
-    context('x', null, p('a'), p('b', 'silent')),
-    context('secret', null, p('a'), p('c', 'silent'))
+    context('x', null, p('a'), p('b', 'unreachable')),
+    context('secret', null, p('a'), p('c', 'unreachable'))
   )
   const found = new HealthEvaluator().evaluate(facts, 1000, name => name === 'x')
   t.notMatch(JSON.stringify(found), 'secret')
@@ -212,14 +215,14 @@ t.test('corrupt events are counted on the replicas that answer and have them', a
   })
   const found = (leader: string | null, ...members: MemberFacts[]) =>
     verdict(context('x', leader, ...members)).findings.map(({ severity, title }) => `${severity}: ${title}`)
-  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'works' }
+  const secondary: MemberFacts = { node: 's', role: 'SECONDARY', state: 'healthy' }
   t.same(found('a', corrupt(p('a'), [5, 6]), p('b'), p('c')), [
     'degraded: Event 5 of x: 2 of 3 replicas are intact'
   ])
   t.same(found('a', corrupt(p('a'), [5, 20]), corrupt(p('b'), [0, 8]), corrupt(p('c'), [30, 31])), [
     'degraded: Events 5-7 of x: 1 of 3 replicas are intact'
   ])
-  t.same(found('a', corrupt(p('a'), [5, 6]), corrupt(p('b'), [5, 6]), p('c', 'silent')), [
+  t.same(found('a', corrupt(p('a'), [5, 6]), corrupt(p('b'), [5, 6]), p('c', 'unreachable')), [
     'broken: Event 5 of x: no replica is intact',
     'degraded: c is unreachable'
   ])

@@ -22,7 +22,11 @@ function contextOf(
     primaries: primaries.length,
     backupsNeeded: 0,
     forks,
-    members: primaries.map(node => ({ node, role: 'PRIMARY', state: hasStopped(node) ? 'stopped' : 'works' }))
+    members: primaries.map(node => ({
+      node,
+      role: 'PRIMARY',
+      state: hasStopped(node) ? 'stopped' : 'healthy'
+    }))
   }
 }
 

@@ -1,11 +1,11 @@
 import t from 'tap'
 import {
-  type ChangeFacts,
-  type Progress,
-  progressAfter,
-  stallOf
+  type ChangeProgress,
+  detectStall,
+  type PendingChangeFacts,
+  trackProgress
 } from '../../../src/cluster/membership/change-progress.js'
-import { oldEventsIn } from '../../../src/cluster/tiering/needed-members.js'
+import { countOldEvents } from '../../../src/cluster/tiering/inventory.js'
 import type { Member, PeerStatus } from '../../../src/consensus/index.js'
 
 const LEADER: Member = { id: 1, node: 'a', role: 'PRIMARY', priority: 0 }
@@ -13,7 +13,7 @@ const NEWCOMER: Member = { id: 2, node: 'b', role: 'PASSIVE_BACKUP', priority: 0
 const HOUR = 3600
 const failed = (count: number) => ({ transferFailures: { count, message: 'EACCES' } })
 
-function facts(peer: Partial<PeerStatus>, rest: Partial<ChangeFacts> = {}): ChangeFacts {
+function facts(peer: Partial<PeerStatus>, rest: Partial<PendingChangeFacts> = {}): PendingChangeFacts {
   const last = rest.last ?? 100_000
   const conf = { voters: [1], outgoing: [], learners: [2], learnersNext: [], autoLeave: false }
   const inStep = { match: last, next: last + 1, state: 'replicate', applied: undefined } as const
@@ -30,41 +30,42 @@ function facts(peer: Partial<PeerStatus>, rest: Partial<ChangeFacts> = {}): Chan
 }
 
 /** The facts at each second, and at which second the change is first reported, with which reason. */
-const CASES: Record<string, [at: (second: number) => ChangeFacts, second?: number, reason?: RegExp]> = {
-  'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
-  'a transfer that waits for those of other contexts': [() => facts({ state: 'probe', match: 0 })],
-  'a transfer that has failed twice': [() => facts({ state: 'snapshot', ...failed(2) })],
-  'a transfer that keeps failing': [
-    s => facts({ state: 'probe', ...failed(s) }),
-    3,
-    /transfer to b keeps failing: EACCES/
-  ],
-  'failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
-  'a member that catches up slowly': [s => facts({ match: s })],
-  'a member that stops catching up': [
-    s => facts({ match: Math.min(s, 100) }),
-    160,
-    /no progress while waiting for something/
-  ],
-  'a member that does not answer': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
-  'a wait while appends go on': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
-  'proposals that keep failing': [
-    () => facts({}, { proposalFailure: 'no quorum' }),
-    10,
-    /keeps failing: no quorum/
-  ],
-  'old events that are being fetched': [
-    s => facts({}, { needed: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
-  ],
-  'old events that nobody fetches': [() => facts({}, { needed: [NEWCOMER] }), 300, /no progress/]
-}
+const CASES: Record<string, [at: (second: number) => PendingChangeFacts, second?: number, reason?: RegExp]> =
+  {
+    'a long state transfer': [() => facts({ state: 'snapshot', match: 0 })],
+    'a transfer that waits for those of other contexts': [() => facts({ state: 'probe', match: 0 })],
+    'a transfer that has failed twice': [() => facts({ state: 'snapshot', ...failed(2) })],
+    'a transfer that keeps failing': [
+      s => facts({ state: 'probe', ...failed(s) }),
+      3,
+      /transfer to b keeps failing: EACCES/
+    ],
+    'failed transfers to a member that now follows the log': [s => facts({ match: s, ...failed(9) })],
+    'a member that catches up slowly': [s => facts({ match: s })],
+    'a member that stops catching up': [
+      s => facts({ match: Math.min(s, 100) }),
+      160,
+      /no progress while waiting for something/
+    ],
+    'a member that does not answer': [() => facts({ isActive: false, state: 'probe' }), 60, /no progress/],
+    'a wait while appends go on': [s => facts({}, { last: 100_000 + s }), 60, /no progress/],
+    'proposals that keep failing': [
+      () => facts({}, { proposalFailure: 'no quorum' }),
+      10,
+      /keeps failing: no quorum/
+    ],
+    'old events that are being fetched': [
+      s => facts({}, { needed: [NEWCOMER], oldEventsHeld: Math.floor(s / 200) })
+    ],
+    'old events that nobody fetches': [() => facts({}, { needed: [NEWCOMER] }), 300, /no progress/]
+  }
 
 for (const [name, [at, second, reason]] of Object.entries(CASES)) {
   t.test(`${name}: ${second === undefined ? 'never reported' : `reported after ${second} s`}`, async t => {
-    let progress: Progress | undefined
+    let progress: ChangeProgress | undefined
     for (let now = 0; now < HOUR; now++) {
-      progress = progressAfter(progress, at(now), now * 1000)
-      const stall = stallOf(at(now), now * 1000 - progress.atMs)
+      progress = trackProgress(progress, at(now), now * 1000)
+      const stall = detectStall(at(now), now * 1000 - progress.atMs)
       if (stall !== undefined)
         return t.match({ now, ...stall }, { now: second ?? -1, reason, remedy: /revert the change/ })
     }
@@ -75,6 +76,6 @@ for (const [name, [at, second, reason]] of Object.entries(CASES)) {
 t.test('only events that may be dropped count as old events', async t => {
   const holding = { member: 1, revision: 1, firstToken: 0, transformations: 0 }
   const leaver = { ...holding, expiredBefore: 100, ranges: [[0, 150]] as const }
-  t.equal(oldEventsIn([leaver, { ...holding, expiredBefore: 90, ranges: [[120, 170]] }]), 100)
-  t.equal(oldEventsIn([leaver, { ...holding, expiredBefore: 90, ranges: [[60, 170]] }]), 140)
+  t.equal(countOldEvents([leaver, { ...holding, expiredBefore: 90, ranges: [[120, 170]] }]), 100)
+  t.equal(countOldEvents([leaver, { ...holding, expiredBefore: 90, ranges: [[60, 170]] }]), 140)
 })

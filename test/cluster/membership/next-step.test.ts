@@ -1,9 +1,9 @@
 import t from 'tap'
 import {
-  type GroupFacts,
+  type LeaderView,
+  type MembershipStep,
   nextStep,
-  nextStepKeeping,
-  type Step
+  nextStepRetaining
 } from '../../../src/cluster/membership/next-step.js'
 import type { GroupRole, Member, MemberChange } from '../../../src/consensus/index.js'
 
@@ -25,7 +25,7 @@ function member(id: number, role: GroupRole = P, node = `n${id}`): Member {
 }
 
 /** The state that member 1, the leader, sees. Other members are active and up to date, unless `peers` says otherwise. */
-function facts(members: readonly Member[], peers: Readonly<Record<number, Peer>> = {}): GroupFacts {
+function facts(members: readonly Member[], peers: Readonly<Record<number, Peer>> = {}): LeaderView {
   const voters = members.filter(({ role }) => role === P).map(({ id }) => id)
   const others = members.filter(({ id, role }) => id !== 1 && role !== MO)
   return {
@@ -50,7 +50,7 @@ function facts(members: readonly Member[], peers: Readonly<Record<number, Peer>>
   }
 }
 
-const change = (...changes: MemberChange[]): Step => ({ kind: 'change', changes })
+const change = (...changes: MemberChange[]): MembershipStep => ({ kind: 'change', changes })
 const add = (added: Member): MemberChange => ({ kind: 'add', member: added })
 const remove = (id: number): MemberChange => ({ kind: 'remove', id })
 const role = (id: number, now: GroupRole): MemberChange => ({ kind: 'role', id, role: now })
@@ -58,7 +58,7 @@ const role = (id: number, now: GroupRole): MemberChange => ({ kind: 'role', id, 
 const DEAD = { isActive: false }
 const BEHIND = { match: 5 }
 
-const TABLE: readonly [claim: string, wanted: Member[], GroupFacts, Step | 'wait'][] = [
+const TABLE: readonly [claim: string, wanted: Member[], LeaderView, MembershipStep | 'wait'][] = [
   [
     'a group that has the wanted members is settled',
     [member(1), member(2)],
@@ -300,7 +300,7 @@ t.test(
   'the second of two primaries also stays while the first, which is to start anew, is still needed',
   async t => {
     const desired = [member(3, P, 'n1'), member(2, 'SECONDARY')]
-    t.same(nextStepKeeping([member(1)], desired, facts([member(1), member(2)])), {
+    t.same(nextStepRetaining([member(1)], desired, facts([member(1), member(2)])), {
       kind: 'wait',
       for: 'other members to fetch the old events of n1'
     })

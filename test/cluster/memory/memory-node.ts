@@ -2,7 +2,7 @@ import {
   type Administration,
   Cluster,
   ClusterAdministration,
-  Markers,
+  MarkerFiles,
   type NodeDescription
 } from '../../../src/cluster/index.js'
 import { Consensus } from '../../../src/consensus/index.js'
@@ -129,9 +129,9 @@ export class MemoryNode implements PeerLink {
       },
       waitForLeaderMs: TIMING.waitForLeaderMs,
       secondaryTimeoutMs: nodes.secondaryTimeoutMs,
-      backupsTakeMessages: false,
-      markers: new Markers(fs, '/events'),
-      end: (_reason, error) => onFatal(error),
+      backupsServeMessages: false,
+      markers: new MarkerFiles(fs, '/events'),
+      exit: (_reason, error) => onFatal(error),
       continueAlone
     })
     this.administration = new ClusterAdministration({

@@ -3,7 +3,7 @@ import { connect, type Socket } from 'node:net'
 import t, { type Test } from 'tap'
 import { PeerNetwork } from '../../../plugins/peers/peer-network.js'
 import { CHANGE_SCHEMA, newestFeatureVersion } from '../../../src/cluster/metadata/schema.js'
-import { CLUSTER_PROTOCOL, ClusterRpc, type JoinCall } from '../../../src/cluster/rpc/protocol.js'
+import { CLUSTER_PROTOCOL_VERSION, ClusterRpc, type JoinRequest } from '../../../src/cluster/rpc/protocol.js'
 import { silentLogger, systemClock } from '../../../src/kernel/index.js'
 import { RpcClient } from '../../../src/peers/index.js'
 import { call, json } from '../../plugins/rest/http-client.js'
@@ -68,12 +68,12 @@ async function strangerOf(t: Test, name: string) {
     disk: 1
   }
   const call = {
-    protocol: CLUSTER_PROTOCOL,
+    protocol: CLUSTER_PROTOCOL_VERSION,
     rulesMax: newestFeatureVersion(CHANGE_SCHEMA),
     contexts: [],
     cluster: undefined
   }
-  return (changes: Partial<JoinCall>, description: object = {}) =>
+  return (changes: Partial<JoinRequest>, description: object = {}) =>
     new RpcClient(network.calls, systemClock).call({ host: 'localhost', port: internal }, ClusterRpc.join, {
       ...call,
       node: { ...node, ...description },

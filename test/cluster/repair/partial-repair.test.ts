@@ -96,7 +96,7 @@ t.test('the loss is refused while the backup is gone, until the operator gives t
   await repair().repair(CONTEXT, '/monday')
   await fs.remove(backup)
   await t.rejects(repair().acceptLoss(CONTEXT), /tokens 10-14 were in \/monday on a.*--forget-folders/)
-  await repair().forgetFolders(CONTEXT)
+  await repair().forgetDirectories(CONTEXT)
   t.same(await repair().acceptLoss(CONTEXT), [[10, 20]])
 })
 

@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { LocalReplica } from '../../../src/cluster/tiering/local-replica.js'
+import { ReplicaView } from '../../../src/cluster/tiering/replica-view.js'
 import { settled, source } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
@@ -92,8 +92,8 @@ t.test('the status counts intact replicas, and a replica does not vouch for corr
   })
   const { cluster, eventStore, consensus } = tiered.nodes.node('a')
   const options = { metadata: () => cluster.admin.metadata, eventStore, consensus, sequencer: consensus }
-  const replica = LocalReplica.of(options as never, { name: CONTEXT, group: tiered.group })!
-  t.same((await replica.holding()).ranges, [
+  const replica = ReplicaView.of(options as never, { name: CONTEXT, group: tiered.group })!
+  t.same((await replica.inventory()).ranges, [
     [0, 12],
     [13, COUNT]
   ])

@@ -75,7 +75,7 @@ t.test('the order to preserve a member protects its quarantine entry from the de
   await until('b knows the context', () => b.cluster.admin.metadata.find(CONTEXT) !== undefined)
   await tiered.admin.deleteContext(CONTEXT)
   await until('b knows of the deletion', () => b.cluster.admin.metadata.find(CONTEXT) === undefined)
-  await b.cluster.admin.carriedOut()
+  await b.cluster.admin.reconciled()
   t.match(await b.cluster.quarantine.list(), [{ keptBecause: /be preserved/ }])
   t.equal(eventFiles(disk).length, 3)
 })

@@ -116,7 +116,7 @@ t.test('the order to preserve a member outlives the deletion of its context', as
   await tiered.nodes.start('b', disk)
   await until('b has preserved its store', () => disk.fs.exists(`/events/${CONTEXT}/preserved/manifest`))
   const b = await tiered.nodes.restart('b')
-  await b.cluster.admin.carriedOut()
+  await b.cluster.admin.reconciled()
   t.equal(eventFiles(disk).length, 3)
 })
 

@@ -16,8 +16,8 @@ async function startEmpty({ nodes }: TieredNodes, name: string): Promise<string 
     own: { host: name, port: 8224 },
     contexts: [],
     administration,
-    guard: { findCluster: async () => undefined, foundProvisionally: found => found() },
-    rules: { peers: [], mayTakeOver: false },
+    guard: { findCluster: async () => undefined, bootstrapProvisionally: bootstrap => bootstrap() },
+    policy: { peers: [], mayTakeOver: false },
     clock: virtualTime,
     log: silentLogger,
     onWaiting: reason => void outcomes.push(reason)

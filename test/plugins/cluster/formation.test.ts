@@ -1,6 +1,6 @@
 import t from 'tap'
 import { startFormation } from '../../../plugins/cluster/formation.js'
-import type { ClusterWait } from '../../../src/cluster/index.js'
+import type { FormationStatus } from '../../../src/cluster/index.js'
 import { loadConfiguration } from '../../../src/kernel/config/index.js'
 import { ManualClock, silentLogger } from '../../../src/kernel/index.js'
 import { NodeFileSystem } from '../../../src/storage/index.js'
@@ -11,13 +11,13 @@ t.test('a node that forms its cluster by itself says so before its first attempt
   const argv = ['--axoniq.axonserver.autocluster.first=node-1']
   const clock = new ManualClock()
   const administration = new MemoryAdministration('node-1')
-  const wait: ClusterWait = {}
+  const wait: FormationStatus = {}
   const address = { host: 'node-1', grpcPort: 8124, httpPort: 8024 }
   await startFormation(administration, {
     settings: loadConfiguration({ argv, env: {}, cwd: '/nowhere' }).settings,
     guard: {
       findCluster: async () => undefined,
-      foundProvisionally: found => found(),
+      bootstrapProvisionally: found => found(),
       onDiscarded: () => {}
     },
     fs: new NodeFileSystem(),

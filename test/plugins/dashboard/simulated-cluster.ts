@@ -4,7 +4,7 @@ import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
 import { Gatherer } from '../../../plugins/dashboard/gatherer.js'
 import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
-import type { ClusterWait } from '../../../src/cluster/index.js'
+import type { FormationStatus } from '../../../src/cluster/index.js'
 import { ManualClock, systemClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { listener } from '../rest/fixtures.js'
@@ -16,7 +16,7 @@ export const first = { host: 'node-1', port: 8224 }
 export async function start(t: Test, { streamsMax = 10, figures = figuresOf() } = {}) {
   const network = new Map<string, MemoryAdministration>()
   const clock = new ManualClock()
-  const wait: ClusterWait = {}
+  const wait: FormationStatus = {}
   const administration = new MemoryAdministration('node-1', network, clock)
   const gatherer = new Gatherer({
     figures: async () => new Map([['node-1', figures]]),

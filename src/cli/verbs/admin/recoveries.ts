@@ -1,4 +1,4 @@
-import type { Recovery } from '../../../cluster/index.js'
+import type { RecoveryRecord } from '../../../cluster/index.js'
 import type { AdminCommand } from './admin-command.js'
 
 export const recoveries: AdminCommand = {
@@ -8,10 +8,13 @@ export const recoveries: AdminCommand = {
   options: [],
   example: 'recoveries',
   run: (_given, call) =>
-    call.list<Recovery>('/v1/recoveries', all => all.map(textOf).join('') || 'No node has continued alone.\n')
+    call.list<RecoveryRecord>(
+      '/v1/recoveries',
+      all => all.map(textOf).join('') || 'No node has continued alone.\n'
+    )
 }
 
-function textOf({ atMs, by, node, without, lostCluster, contexts }: Recovery): string {
+function textOf({ atMs, by, node, without, lostCluster, contexts }: RecoveryRecord): string {
   const what = lostCluster === undefined ? 'contexts' : `the cluster ${lostCluster}`
   return [
     `${new Date(atMs).toISOString()} ${node} continued ${what} without ${without.join(', ')}, ordered by ${by}\n`,

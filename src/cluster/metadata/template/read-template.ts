@@ -19,7 +19,7 @@ import type { NodeAddress, NodeAndRole } from '../records.js'
 import { TemplateValue } from './template-value.js'
 
 /** The validated contents of `cluster-template.yml`. */
-export interface ReadTemplate {
+export interface ParsedTemplate {
   /** The address of the node that bootstraps the cluster. */
   readonly first: PeerAddress
   readonly template: ClusterTemplate
@@ -35,7 +35,7 @@ export async function readTemplate(
   file: string,
   text: string,
   own: NodeAddress
-): Promise<ReadTemplate | undefined> {
+): Promise<ParsedTemplate | undefined> {
   const root = (await TemplateValue.parse(file, text)).find('axoniq.axonserver.cluster-template')
   if (root === undefined) return undefined
   // Different versions of Axon Server spell this key in three different ways.
@@ -57,7 +57,7 @@ export async function readTemplate(
   const admins = groups.find(({ name }) => name === ADMIN_CONTEXT)?.roles
   const isFirst = isSameHost(first.host, own.internalHost) && first.port === own.internalPort
   if (isFirst && admins?.every(({ node, role }) => node !== own.name || role !== 'PRIMARY'))
-    throw firstValue.mistake(
+    throw firstValue.error(
       `this address belongs to node ${own.name}, which must be a PRIMARY of ${ADMIN_CONTEXT}`
     )
   const access = await readAccess(applications, users, [ADMIN_CONTEXT, ...contexts.map(({ name }) => name)])
@@ -66,7 +66,7 @@ export async function readTemplate(
 
 function readFirst(value: TemplateValue, own: NodeAddress): PeerAddress {
   const address = parseAddress(value.text())
-  if (address === undefined) throw value.mistake('expected host or host:port')
+  if (address === undefined) throw value.error('expected host or host:port')
   const first = { port: INTERNAL_PORT, ...address }
   const isOwnName = first.host === own.name && (address.port ?? own.internalPort) === own.internalPort
   return isOwnName ? { host: own.internalHost, port: own.internalPort } : first
@@ -85,12 +85,12 @@ function readGroups(items: readonly TemplateValue[]): Omit<ClusterTemplate, 'acc
       const context = value.fields('name', 'metaData', 'dcbContext')
       const name = newName(context.name, contexts)
       if (isAdmin && name === ADMIN_CONTEXT) continue
-      if (isAdmin) throw context.name.mistake(`${ADMIN_CONTEXT} cannot contain other contexts`)
+      if (isAdmin) throw context.name.error(`${ADMIN_CONTEXT} cannot contain other contexts`)
       context.name.check(() => checkName(name))
       const metaData = readMap(context.metaData)
       context.metaData.check(() => checkProperties(metaData))
       const dcb = context.dcbContext.text('false')
-      if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.mistake('expected true or false')
+      if (dcb !== 'true' && dcb !== 'false') throw context.dcbContext.error('expected true or false')
       contexts.push({
         name,
         replicationGroup,
@@ -106,13 +106,13 @@ function readRoles(list: TemplateValue, isAdmin: boolean): NodeAndRole[] {
   const roles: NodeAndRole[] = []
   for (const item of list.items()) {
     const { node, role } = item.fields('node', 'role')
-    if (roles.some(other => other.node === node.text())) throw node.mistake(`${node.text()} is listed twice`)
+    if (roles.some(other => other.node === node.text())) throw node.error(`${node.text()} is listed twice`)
     if (isAdmin && role.text() === 'MESSAGING_ONLY')
-      throw role.mistake(`${ADMIN_CONTEXT} cannot have MESSAGING_ONLY members`)
+      throw role.error(`${ADMIN_CONTEXT} cannot have MESSAGING_ONLY members`)
     roles.push({ node: node.text(), role: role.check(() => checkRole(role.text())) })
   }
   if (!roles.some(({ role }) => role === 'PRIMARY'))
-    throw list.mistake('a replication group needs at least one PRIMARY')
+    throw list.error('a replication group needs at least one PRIMARY')
   return roles
 }
 
@@ -123,8 +123,8 @@ async function readAccess(
   contexts: readonly string[]
 ): Promise<AccessState> {
   let access = EMPTY_ACCESS_STATE
-  const change = (item: TemplateValue, saving: AccessChange) => {
-    access = item.check(() => applyAccessChange(access, saving, name => contexts.includes(name)))
+  const change = (item: TemplateValue, accessChange: AccessChange) => {
+    access = item.check(() => applyAccessChange(access, accessChange, name => contexts.includes(name)))
   }
   for (const item of applications.items()) {
     const { name, description, token, roles, metaData } = item.fields(
@@ -149,7 +149,7 @@ async function readAccess(
       readSecret(password) &&
       (await new Passwords()
         .hash(password.text())
-        .catch((error: Error) => Promise.reject(password.mistake(error.message))))
+        .catch((error: Error) => Promise.reject(password.error(error.message))))
     const user = {
       name: newName(userName, access.users),
       grants: readGrants(roles),
@@ -163,7 +163,7 @@ async function readAccess(
 /** Reads a token or password, or '' if absent. Rejects a `${...}` placeholder, which would otherwise become an easily guessed secret. */
 function readSecret(value: TemplateValue): string {
   const secret = value.text('')
-  if (/^\$\{.+\}$/.test(secret)) throw value.mistake('placeholders are not supported in a template')
+  if (/^\$\{.+\}$/.test(secret)) throw value.error('placeholders are not supported in a template')
   return secret
 }
 
@@ -183,7 +183,6 @@ function readMap(map: TemplateValue): Record<string, string> {
 }
 
 function newName(value: TemplateValue, earlier: readonly { readonly name: string }[]): string {
-  if (earlier.some(({ name }) => name === value.text()))
-    throw value.mistake(`${value.text()} is listed twice`)
+  if (earlier.some(({ name }) => name === value.text())) throw value.error(`${value.text()} is listed twice`)
   return value.text()
 }

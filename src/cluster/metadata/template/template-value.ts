@@ -19,7 +19,7 @@ export class TemplateValue {
   ) {
     this.#node = source.yaml.isAlias(node) ? node.resolve(source.document) : node
     if (node !== undefined && this.#node === undefined)
-      throw this.mistake('the alias does not refer to an anchor')
+      throw this.error('the alias does not refer to an anchor')
   }
 
   /** Parses a YAML document and returns its root value. Throws on a syntax error. */
@@ -33,7 +33,7 @@ export class TemplateValue {
       key: '',
       offset: error?.pos[0] ?? 0
     })
-    if (error !== undefined) throw root.mistake(error.message)
+    if (error !== undefined) throw root.error(error.message)
     return root
   }
 
@@ -45,22 +45,22 @@ export class TemplateValue {
   /** Returns a scalar exactly as written, so `007` stays `007`. Throws if the value is absent and there is no fallback. */
   text(fallback?: string): string {
     if (this.isAbsent && fallback !== undefined) return fallback
-    if (this.isAbsent) throw this.mistake('a value is required')
-    if (!this.source.yaml.isScalar(this.#node)) throw this.mistake('expected a single value')
+    if (this.isAbsent) throw this.error('a value is required')
+    if (!this.source.yaml.isScalar(this.#node)) throw this.error('expected a single value')
     return this.#node.source ?? String(this.#node.value)
   }
 
   /** Returns the items of a list, or none if the value is absent. */
   items(): TemplateValue[] {
     if (this.isAbsent) return []
-    if (!this.source.yaml.isSeq(this.#node)) throw this.mistake('expected a list')
+    if (!this.source.yaml.isSeq(this.#node)) throw this.error('expected a list')
     return this.#node.items.map((item, i) => this.#child(`[${i}]`, item, item))
   }
 
   /** Returns the entries of a mapping, or none if the value is absent. */
   entries(): [key: string, value: TemplateValue][] {
     if (this.isAbsent) return []
-    if (!this.source.yaml.isMap(this.#node)) throw this.mistake('expected a mapping of keys to values')
+    if (!this.source.yaml.isMap(this.#node)) throw this.error('expected a mapping of keys to values')
     return this.#node.items.map(({ key, value }) => [String(key), this.#child(`.${key}`, value, key)])
   }
 
@@ -69,7 +69,7 @@ export class TemplateValue {
     const fields = new Map(keys.map(key => [key, this.#child(`.${key}`, undefined, undefined)]))
     for (const [written, value] of this.entries()) {
       const key = keys.find(known => relaxed(known) === relaxed(written))
-      if (key === undefined) throw value.mistake(`unknown key; expected one of ${keys.join(', ')}`)
+      if (key === undefined) throw value.error(`unknown key; expected one of ${keys.join(', ')}`)
       fields.set(key, value)
     }
     return Object.fromEntries(fields) as Record<Key, TemplateValue>
@@ -91,16 +91,16 @@ export class TemplateValue {
     try {
       return rule()
     } catch (error) {
-      throw error instanceof TemplateMistake ? error : this.mistake(reasonOf(error))
+      throw error instanceof TemplateError ? error : this.error(reasonOf(error))
     }
   }
 
   /** Creates an error that names the file, line and key of this value. */
-  mistake(what: string): Error {
+  error(what: string): Error {
     const { file, lines } = this.source
     const { key, offset } = this.position
     const where = `line ${lines.linePos(offset).line}${key && `, ${key.slice(1)}`}`
-    return new TemplateMistake(
+    return new TemplateError(
       `${file}, ${where}: ${what}. Nothing was changed: correct the template and restart the node`
     )
   }
@@ -111,7 +111,7 @@ export class TemplateValue {
   }
 }
 
-class TemplateMistake extends Error {}
+class TemplateError extends Error {}
 
 function relaxed(key: string): string {
   return key.toLowerCase().replaceAll('-', '')

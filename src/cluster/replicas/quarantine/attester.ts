@@ -17,7 +17,7 @@ import {
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import { ADMIN_GROUP } from '../../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../../metadata/records.js'
-import type { AttestAnswer, AttestCall } from '../../rpc/protocol.js'
+import type { AttestRequest, AttestResponse } from '../../rpc/protocol.js'
 
 export interface AttesterOptions {
   readonly metadata: () => ClusterMetadata
@@ -48,41 +48,41 @@ export class Attester {
   constructor(private readonly options: AttesterOptions) {}
 
   /** Verifies the requested range. If this node cannot attest it, resolves with the reason rather than rejecting. */
-  async attest(call: AttestCall): Promise<AttestAnswer> {
+  async attest(request: AttestRequest): Promise<AttestResponse> {
     const { metadata } = this.options
-    if (call.cluster !== metadata().cluster) return { refusal: 'it is not in the same cluster' }
-    const order = metadata().orderFor(call.contextId, call.member)
+    if (request.cluster !== metadata().cluster) return { refusal: 'it is not in the same cluster' }
+    const order = metadata().dispositionOf(request.contextId, request.member)
     if (order !== undefined) return { order }
     return this.#mutex
-      .run(() => this.#attest(call))
+      .run(() => this.#attest(request))
       .catch((error: unknown) => ({
         refusal: reasonOf(error),
         ...(error instanceof PlaceholderError && { isPlaceholder: true })
       }))
   }
 
-  async #attest(call: AttestCall): Promise<AttestAnswer> {
+  async #attest(request: AttestRequest): Promise<AttestResponse> {
     const { metadata, eventStore, sequencer } = this.options
-    const record = metadata().findById(call.contextId)
+    const record = metadata().findById(request.contextId)
     const store = record && eventStore.find(record)
     if (record === undefined || store === undefined) throw new Error('it has no working replica')
     const { revision } = metadata().groupOf(record)
-    this.#requireDuty(record)
+    this.#requireArchivingMember(record)
     const { state } = store
     // Startup truncates the files to the checkpoint, so only checkpointed events would survive the loss of the journal.
-    if (eventStore.durableRange(record.group).nextToken < call.to)
+    if (eventStore.durableRange(record.group).nextToken < request.to)
       await eventStore.checkpointer.reach(record.group, sequencer.applied(record.group).index)
-    if (eventStore.durableRange(record.group).nextToken < call.to)
-      throw new Error(`it does not have the event with token ${call.to - 1}`)
-    await this.#verify(store, call).catch(async (error: unknown) => {
+    if (eventStore.durableRange(record.group).nextToken < request.to)
+      throw new Error(`it does not have the event with token ${request.to - 1}`)
+    await this.#verify(store, request).catch(async (error: unknown) => {
       // Report the corruption: the caller's files may be the last intact copy, and they are used to repair only known corruption.
       if (error instanceof StorageCorruptionError)
-        await eventStore.integrity.check(record, [[call.from, call.to]])
+        await eventStore.integrity.check(record, [[request.from, request.to]])
       throw error
     })
     // With stale metadata, this node might attest although it has been removed itself, or although the caller's files must be preserved.
     await sequencer.readBarrier?.(ADMIN_GROUP)
-    const now = metadata().findById(call.contextId)
+    const now = metadata().findById(request.contextId)
     if (
       now === undefined ||
       metadata().groupOf(now).revision !== revision ||
@@ -90,10 +90,10 @@ export class Attester {
     )
       throw new Error("the context's membership is changing")
     const required = Math.min(ATTESTATIONS_MAX, archivingMembers(metadata().membersOf(now)).length)
-    return { attestation: { node: this.#requireDuty(now).node, revision, required } }
+    return { attestation: { node: this.#requireArchivingMember(now).node, revision, required } }
   }
 
-  #requireDuty(record: ContextRecord): Member {
+  #requireArchivingMember(record: ContextRecord): Member {
     const { self, members = [] } = this.options.consensus.membershipOf(record.group) ?? {}
     const own = archivingMembers(this.options.metadata().membersOf(record)).find(({ id }) => id === self)
     if (own === undefined || !members.some(({ id }) => id === self))
@@ -102,7 +102,7 @@ export class Attester {
   }
 
   /** Reads and verifies every local file that overlaps the range. Events that retention has permanently deleted are skipped. */
-  async #verify(store: ContextStore, { from, to, last, placeholders = [] }: AttestCall): Promise<void> {
+  async #verify(store: ContextStore, { from, to, last, placeholders = [] }: AttestRequest): Promise<void> {
     const { segments, options } = store.state
     const summaries = segments.summaries()
     await segments.flush()
@@ -110,7 +110,7 @@ export class Attester {
     const beforeRead = () => throttle.waitAfterStep()
     const files = new OfflineSegments(options)
     // The caller may have the real event where this node has only a placeholder.
-    const refusePlaceholders = (record: TransactionRecord) => {
+    const rejectPlaceholders = (record: TransactionRecord) => {
       const lost = placeholdersIn(record).find(
         token =>
           Math.max(from, segments.firstToken) <= token &&
@@ -125,8 +125,8 @@ export class Attester {
       if (summary === undefined || segments.retention.isOffloaded(summary.segment))
         throw new Error(`it has no intact file containing token ${token}`)
       if (summary !== summaries.at(-1))
-        await segments.retention.verify({ ...summary, beforeRead }, refusePlaceholders)
-      else if ((await files.scan(summary, refusePlaceholders)).recordsCrc !== summary.recordsCrc)
+        await segments.retention.verify({ ...summary, beforeRead }, rejectPlaceholders)
+      else if ((await files.scan(summary, rejectPlaceholders)).recordsCrc !== summary.recordsCrc)
         throw new Error(`its newest event file is corrupt`)
       token = summary.nextToken
     }

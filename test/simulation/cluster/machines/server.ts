@@ -5,8 +5,8 @@ import {
   Cluster,
   ClusterAccess,
   ClusterAdministration,
-  type ClusterWait,
-  Markers,
+  type FormationStatus,
+  MarkerFiles,
   type NodeDescription
 } from '../../../../src/cluster/index.js'
 import { Consensus } from '../../../../src/consensus/index.js'
@@ -46,7 +46,7 @@ export class Server {
   isServing = false
   readonly #journal: Journal
   readonly #control: FileSystem
-  readonly #wait: ClusterWait = {}
+  readonly #wait: FormationStatus = {}
 
   constructor(readonly machine: Machine) {
     const { world, disks, log, name } = machine
@@ -134,10 +134,10 @@ export class Server {
       resolve: async () => {},
       waitForLeaderMs: WAIT_FOR_LEADER_MS,
       secondaryTimeoutMs: 2000,
-      backupsTakeMessages: false,
+      backupsServeMessages: false,
       formsByItself: machine.autoclusterFirst !== undefined,
-      markers: new Markers(this.#control, STATE_DIRECTORY),
-      end: (_reason, error) => onFatal(error)
+      markers: new MarkerFiles(this.#control, STATE_DIRECTORY),
+      exit: (_reason, error) => onFatal(error)
     })
     this.administration = new ClusterAdministration({
       cluster: this.cluster,
@@ -182,7 +182,7 @@ export class Server {
       fs: this.#control,
       log: machine.log,
       clock: process.clock,
-      guard: cluster.founding,
+      guard: cluster.bootstrapGuard,
       own: this.#describe(),
       hasLeft: cluster.admin.membershipState?.kind === 'left',
       wait: this.#wait

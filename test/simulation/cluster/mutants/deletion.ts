@@ -7,7 +7,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'no-clock-hold',
     description: 'a lone node trusts its clock just after it has jumped',
-    patches: [{ file: PLAN, find: 'Math.min(keptMs, HOLD_MS_MAX)', replace: '0' }],
+    patches: [{ file: PLAN, find: 'Math.min(retentionMs, STABILITY_WINDOW_MS_MAX)', replace: '0' }],
     rule: 'last copy',
     with: ['deletion', 'earlyDeletion', 'clockSteps'],
     isExclusive: true,
@@ -35,7 +35,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'quiet-contexts-stay',
     description: 'the active segment of a quiet context is never sealed, so its events never expire',
-    patches: [{ file: PLAN, find: 'Number.isFinite(keptMs) && isSealDue', replace: 'false' }],
+    patches: [{ file: PLAN, find: 'Number.isFinite(retentionMs) && isSealDue', replace: 'false' }],
     rule: 'timely deletion',
     with: ['deletion', 'awaitExpiry'],
     seed: 5

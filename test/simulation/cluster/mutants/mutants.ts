@@ -47,16 +47,16 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'an empty first node founds a cluster and keeps it, whatever it hears from its peers',
     patches: [
       {
-        file: 'src/cluster/membership/founding-guard',
+        file: 'src/cluster/membership/bootstrap-guard',
         find: 'if (member !== undefined)',
         replace: 'if (false)'
       },
       {
-        file: 'src/cluster/membership/founding-guard',
-        find: 'if (silent.length > 0)',
+        file: 'src/cluster/membership/bootstrap-guard',
+        find: 'if (unconfirmed.length > 0)',
         replace: 'if (false)'
       },
-      { file: 'src/cluster/membership/founding-guard', find: 'this.rival === undefined', replace: 'true' }
+      { file: 'src/cluster/membership/bootstrap-guard', find: 'this.rival === undefined', replace: 'true' }
     ],
     with: ['wipeFirst'],
     seed: 1
@@ -115,7 +115,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     description: 'a SECONDARY confirms a segment only if it has a file with the same boundaries',
     patches: [
       {
-        file: 'src/cluster/tiering/replica-calls',
+        file: 'src/cluster/tiering/replica-rpc',
         find: '(old.has(summary) ? old : views).verify',
         replace: 'old.verify'
       }
@@ -142,8 +142,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/cluster/tiering/deletion-plan',
-        find: 'oldestMark.atMs >= keptMs && facts.policyAgeMs >= holdMs(keptMs)',
-        replace: 'oldestMark.atMs >= keptMs / 4'
+        find: 'oldestMark.atMs >= retentionMs && facts.policyAgeMs >= stabilityWindowMs(retentionMs)',
+        replace: 'oldestMark.atMs >= retentionMs / 4'
       }
     ],
     with: ['deletion'],

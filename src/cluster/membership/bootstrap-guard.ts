@@ -5,11 +5,11 @@ import { type Clock, formatAddress, type Logger, reasonOf } from '../../kernel/i
 import type { PeerAddress, PeerHandshake, PeerLink, RpcClient } from '../../peers/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { ClusterMetadata } from '../metadata/cluster-metadata.js'
-import type { Markers } from '../metadata/markers.js'
+import type { MarkerFiles } from '../metadata/marker-files.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { ClusterRpc } from '../rpc/protocol.js'
 
-export interface FoundingGuardOptions {
+export interface BootstrapGuardOptions {
   /** The name of this node. */
   readonly node: string
   readonly admin: AdminGroup
@@ -17,7 +17,7 @@ export interface FoundingGuardOptions {
   readonly consensus: Pick<Consensus, 'status' | 'halt'>
   readonly link: Pick<PeerLink, 'onHandshake'>
   readonly rpc: RpcClient
-  readonly markers: Markers
+  readonly markers: MarkerFiles
   /** Resolves a host name, and rejects if the lookup fails. */
   readonly resolve: (host: string) => Promise<unknown>
   /** Discards the cluster that this node bootstrapped, returning the node to the uninitialised state. */
@@ -27,7 +27,7 @@ export interface FoundingGuardOptions {
 }
 
 /** The settings that decide whether an empty first node may bootstrap a cluster. */
-export interface FoundingPolicy {
+export interface BootstrapPolicy {
   /** The nodes in `myelin.autocluster.peers`, excluding this one. */
   readonly peers: readonly PeerAddress[]
   /** Whether to bootstrap despite event files from an earlier cluster (`myelin.event.take-over-unknown`). */
@@ -43,7 +43,7 @@ const CALLER_VALID_MS = 10_000
  * before anything has been stored, the node discards its own cluster. If it connects later, the node rejects appends until an operator
  * intervenes.
  */
-export class FoundingGuard {
+export class BootstrapGuard {
   /** Called after a provisional cluster has been discarded, so that the node can join the existing one. */
   onDiscarded: () => void = () => {}
   #caller: (PeerHandshake & { readonly atMs: number }) | undefined
@@ -51,11 +51,11 @@ export class FoundingGuard {
   /** The id of the cluster in which appends are suspended. */
   #suspended: string | undefined
 
-  constructor(private readonly options: FoundingGuardOptions) {
+  constructor(private readonly options: BootstrapGuardOptions) {
     // Listen as soon as the port opens, because peers may stop dialling before startup has finished.
-    options.link.onHandshake(greeting => {
-      if (greeting.target !== options.node || !this.#isForeign(greeting)) return
-      this.#caller = { ...greeting, atMs: options.clock.monotonicMs() }
+    options.link.onHandshake(handshake => {
+      if (handshake.target !== options.node || !this.#isForeign(handshake)) return
+      this.#caller = { ...handshake, atMs: options.clock.monotonicMs() }
       void this.check()
     })
   }
@@ -77,17 +77,17 @@ export class FoundingGuard {
    * Looks for an existing cluster that this empty node must join. Resolves with the address of a member, or with undefined if the node may
    * bootstrap a new cluster. Rejects with an explanation for operators while that is uncertain.
    */
-  async findCluster({ peers, mayTakeOver }: FoundingPolicy): Promise<PeerAddress | undefined> {
-    const answers = await Promise.all(peers.map(peer => this.#ask(peer)))
+  async findCluster({ peers, mayTakeOver }: BootstrapPolicy): Promise<PeerAddress | undefined> {
+    const states = await Promise.all(peers.map(peer => this.#probe(peer)))
     const [label] = mayTakeOver ? [] : await this.options.eventStore.files.labels()
-    const member = this.#caller?.address ?? peers.find((_, i) => answers[i] === 'member')
+    const member = this.#caller?.address ?? peers.find((_, i) => states[i] === 'member')
     if (member !== undefined) return member
-    const silent = peers
-      .filter((_, i) => answers[i] === 'unknown')
+    const unconfirmed = peers
+      .filter((_, i) => states[i] === 'unknown')
       .map(({ host, port }) => formatAddress(host, port))
-    if (silent.length > 0)
+    if (unconfirmed.length > 0)
       throw new Error(
-        `This node will not bootstrap a cluster until it has confirmed that the peers ${silent.join(', ')} (myelin.autocluster.peers) are not in one. Start them, or run "myelin init-cluster" if you are sure that no cluster exists`
+        `This node will not bootstrap a cluster until it has confirmed that the peers ${unconfirmed.join(', ')} (myelin.autocluster.peers) are not in one. Start them, or run "myelin init-cluster" if you are sure that no cluster exists`
       )
     if (label !== undefined)
       throw new Error(
@@ -100,12 +100,12 @@ export class FoundingGuard {
    * Runs `bootstrap`, and records that the cluster was bootstrapped automatically. If the node crashes in between, `open` completes the
    * record.
    */
-  async foundProvisionally(found: () => Promise<void>): Promise<void> {
+  async bootstrapProvisionally(bootstrap: () => Promise<void>): Promise<void> {
     await this.options.markers.set('founding', '')
     try {
-      await found()
+      await bootstrap()
     } finally {
-      await this.#recordFounding()
+      await this.#recordBootstrap()
     }
     await this.check()
   }
@@ -129,17 +129,17 @@ export class FoundingGuard {
 
   /** Restores an append suspension from a previous run. Must be called before clients are served. */
   async open(): Promise<void> {
-    if (await this.options.markers.has('founding', '')) await this.#recordFounding()
+    if (await this.options.markers.has('founding', '')) await this.#recordBootstrap()
     const { cluster, nodes } = this.options.admin.metadata
     if (cluster !== undefined && nodes.length <= 1 && (await this.options.markers.has('split', cluster)))
       this.#suspend(cluster)
   }
 
-  async #recordFounding(): Promise<void> {
+  async #recordBootstrap(): Promise<void> {
     const { admin, markers } = this.options
     const { cluster } = admin.metadata
     if (cluster !== undefined && !(await markers.has('founded', cluster))) {
-      await markers.set('provisional', fingerprintOf(admin.metadata))
+      await markers.set('provisional', metadataFingerprint(admin.metadata))
       await markers.set('founded', cluster)
     }
     await markers.remove('founding', '')
@@ -174,7 +174,7 @@ export class FoundingGuard {
   async #haltIfUnused(): Promise<boolean> {
     const { admin, eventStore, consensus, markers } = this.options
     const { metadata } = admin
-    const before = fingerprintOf(metadata)
+    const before = metadataFingerprint(metadata)
     if (!(await markers.has('provisional', before))) return false
     const { contexts } = metadata
     const unused = await Promise.all(contexts.map(record => eventStore.unusedUpTo(record)))
@@ -185,7 +185,7 @@ export class FoundingGuard {
     const isUnused =
       contexts.every(({ group }, i) => isQuiet(group, unused[i])) &&
       isQuiet(ADMIN_GROUP, admin.appliedIndex) &&
-      fingerprintOf(admin.metadata) === before
+      metadataFingerprint(admin.metadata) === before
     if (isUnused) for (const { group } of contexts) consensus.halt(group)
     return isUnused
   }
@@ -209,7 +209,7 @@ export class FoundingGuard {
    * Asks a peer whether it is in a cluster. A host name that does not exist counts as an empty node, so that the pods of a StatefulSet can
    * start one after another. Any other DNS failure is inconclusive.
    */
-  async #ask(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
+  async #probe(peer: PeerAddress): Promise<'member' | 'empty' | 'unknown'> {
     const { resolve, rpc, node } = this.options
     try {
       await resolve(peer.host)
@@ -224,7 +224,7 @@ export class FoundingGuard {
 }
 
 /** Hashes everything that an operator can change, and omits what the node and its clients record automatically. */
-function fingerprintOf({ cluster, nodes, groups, contexts, access }: ClusterMetadata): string {
+function metadataFingerprint({ cluster, nodes, groups, contexts, access }: ClusterMetadata): string {
   const settings = contexts.map(({ contextId, metaData, dcb }) => [contextId, metaData, dcb])
   const text = JSON.stringify([cluster, nodes.length, groups.map(({ name }) => name), settings, access])
   return createHash('sha256').update(text).digest('hex').slice(0, 32)

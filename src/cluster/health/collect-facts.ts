@@ -4,14 +4,21 @@ import type { NodeInfo } from '../metadata/node-info.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import type { NodeReports } from '../routing/node-reports.js'
 import type { GroupReport, IntegrityReport } from '../rpc/protocol.js'
-import type { ClusterFacts, ContextFacts, ForkFacts, HttpEndpoint, MemberState, SplitFacts } from './facts.js'
+import type {
+  ClusterFacts,
+  ContextFacts,
+  ForkFacts,
+  HttpEndpoint,
+  MemberState,
+  SplitBrainFacts
+} from './facts.js'
 
 /** The local state from which the cluster facts are collected. */
-export interface Observation {
+export interface HealthSources {
   /** This node's name in the metadata. */
   readonly node: string
   readonly notJoined: string | undefined
-  readonly split: SplitFacts | undefined
+  readonly split: SplitBrainFacts | undefined
   readonly http: HttpEndpoint | undefined
   readonly nodes: readonly NodeInfo[]
   readonly contexts: readonly ContextRecord[]
@@ -22,51 +29,51 @@ export interface Observation {
 }
 
 /** Collects the input for the health report. It makes no remote calls, because the nodes continuously report to each other. */
-export function observe(observation: Observation): ClusterFacts {
-  const { node, notJoined, split, http, nodes, contexts, metadata, reports } = observation
+export function collectClusterFacts(sources: HealthSources): ClusterFacts {
+  const { node, notJoined, split, http, nodes, contexts, metadata, reports } = sources
   const connected = new Set(nodes.filter(({ connected }) => connected).map(({ name }) => name))
   const own = reports.ownReport()
   const groupsOf = (name: string) => (name === node ? own : reports.reportOf(name))
   const integrity = new Map(nodes.map(({ name }) => [name, reports.integrityOf(name)]))
-  const knowledge = { connected, groupsOf, integrity, ...observation }
+  const indexed = { connected, groupsOf, integrity, ...sources }
   return {
     node,
     notJoined,
     split,
     http,
-    admin: contexts.length > 0 ? factsOf(metadata.admin, knowledge) : undefined,
+    admin: contexts.length > 0 ? collectContextFacts(metadata.admin, indexed) : undefined,
     nodes: nodes.map(info => ({
       ...info,
       isEmpty: reports.isEmpty(info.name),
       failing: reports.failingOn(info.name),
       scrubProblem: integrity.get(info.name)?.scrubProblem
     })),
-    contexts: [...hiddenAdmin(knowledge), ...contexts.map(context => factsOf(context, knowledge))]
+    contexts: [...hiddenAdmin(indexed), ...contexts.map(context => collectContextFacts(context, indexed))]
   }
 }
 
 /** Returns `_admin` on a node that normally hides it, but only if its replicas have diverged, since this node's replica may be affected. */
-function hiddenAdmin(knowledge: Knowledge): ContextFacts[] {
-  const { admin } = knowledge.metadata
-  if (knowledge.contexts.some(({ group }) => group === admin.group)) return []
-  const facts = factsOf(admin, knowledge)
+function hiddenAdmin(indexed: IndexedSources): ContextFacts[] {
+  const { admin } = indexed.metadata
+  if (indexed.contexts.some(({ group }) => group === admin.group)) return []
+  const facts = collectContextFacts(admin, indexed)
   return facts.forks?.length || facts.differingStates?.length ? [facts] : []
 }
 
-interface Knowledge extends Observation {
+interface IndexedSources extends HealthSources {
   readonly connected: ReadonlySet<string>
   readonly integrity: ReadonlyMap<string, IntegrityReport | undefined>
   readonly groupsOf: (node: string) => ReadonlyMap<number, GroupReport> | undefined
 }
 
-function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
-  const { node: self, metadata, reports, membersOf, groupsOf, connected } = knowledge
+function collectContextFacts(record: ContextRecord, indexed: IndexedSources): ContextFacts {
+  const { node: self, metadata, reports, membersOf, groupsOf, connected } = indexed
   const desired = metadata.groupOf(record).members
   const leader = reports.leaderOf(record.group) ?? null
-  const leading = leader === null ? undefined : groupsOf(leader)?.get(record.group)
-  const known = leading ?? groupsOf(self)?.get(record.group)
+  const leaderReport = leader === null ? undefined : groupsOf(leader)?.get(record.group)
+  const known = leaderReport ?? groupsOf(self)?.get(record.group)
   // Departing primaries count towards the quorum until they are removed.
-  const leavers = (membersOf(record.group) ?? []).filter(
+  const departing = (membersOf(record.group) ?? []).filter(
     ({ node, role }) => role === 'PRIMARY' && !desired.some(member => member.node === node)
   )
   const replicas = [...connected].map(node => ({ node, report: groupsOf(node)?.get(record.group) }))
@@ -74,25 +81,25 @@ function factsOf(record: ContextRecord, knowledge: Knowledge): ContextFacts {
     context: record.name,
     leader,
     primaries: known?.primaries || desired.filter(({ role }) => role === 'PRIMARY').length,
-    backupsNeeded: leading?.backupsNeeded ?? 0,
-    lacksOldEvents: leading?.hasDropped === true && !hasCompleteReplica(record.group, knowledge),
-    deletionSuspended: leading?.deletionSuspended,
+    backupsNeeded: leaderReport?.backupsNeeded ?? 0,
+    lacksOldEvents: leaderReport?.hasDropped === true && !hasCompleteReplica(record.group, indexed),
+    deletionSuspended: leaderReport?.deletionSuspended,
     forks: replicas.flatMap(({ node, report }) =>
-      report?.fork ? forkFacts(node, report.fork, record.group, knowledge) : []
+      report?.fork ? forkFacts(node, report.fork, record.group, indexed) : []
     ),
     differingStates: replicas.flatMap(({ node, report }) =>
       report?.stateDiffersAt === undefined ? [] : [{ node, index: report.stateDiffersAt }]
     ),
-    members: [...desired, ...leavers].map(member => ({
+    members: [...desired, ...departing].map(member => ({
       node: member.node,
       role: member.role,
-      held: reports.heldStore(member.node, record.group),
-      corrupt: knowledge.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
+      held: reports.pendingStore(member.node, record.group),
+      corrupt: indexed.integrity.get(member.node)?.corrupt.find(({ group }) => group === record.group),
       hasFailed: reports
         .failingOn(member.node)
         .some(({ context, work }) => work === 'storage' && context === record.name),
       offloadedBefore: offloadedBefore(groupsOf(member.node)?.get(record.group)),
-      state: stateOf(member, record, leading, knowledge)
+      state: stateOf(member, record, leaderReport, indexed)
     }))
   }
 }
@@ -102,15 +109,15 @@ function forkFacts(
   node: string,
   fork: Fork,
   group: number,
-  { nodes, reports, groupsOf }: Knowledge
+  { nodes, reports, groupsOf }: IndexedSources
 ): ForkFacts[] {
   const { kind, peer, peerId, peerHead } = fork
   const groups = groupsOf(peer)
   const { member = peerId, term = peerHead.term } = groups?.get(group) ?? {}
-  const isGone =
+  const isPeerRemoved =
     !nodes.some(({ name }) => name === peer) || reports.isEmpty(peer) || groups?.has(group) === false
   // A member's term can decrease only through a restore.
-  const isOutdated = isGone || member !== peerId || term < peerHead.term
+  const isOutdated = isPeerRemoved || member !== peerId || term < peerHead.term
   return isOutdated && kind === 'blockedElection' ? [] : [{ node, ...fork, isOutdated }]
 }
 
@@ -122,7 +129,7 @@ function offloadedBefore(report: GroupReport | undefined): number | undefined {
 /**
  * Returns whether any connected replica, even a departing one, has all events. A node that has not reported yet is assumed to have them.
  */
-function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Knowledge): boolean {
+function hasCompleteReplica(group: number, { connected, groupsOf, reports }: IndexedSources): boolean {
   return [...connected].some(node => {
     const groups = groupsOf(node)
     if (groups === undefined) return !reports.isEmpty(node)
@@ -135,24 +142,24 @@ function hasCompleteReplica(group: number, { connected, groupsOf, reports }: Kno
 function stateOf(
   { node, role }: Pick<Member, 'node' | 'role'>,
   record: ContextRecord,
-  leading: GroupReport | undefined,
-  { node: self, metadata, reports, connected, groupsOf }: Knowledge
+  leaderReport: GroupReport | undefined,
+  { node: self, metadata, reports, connected, groupsOf }: IndexedSources
 ): MemberState {
   const isConnected = connected.has(node)
   if (reports.isEmpty(node)) return 'empty'
-  if (!storesEvents(role)) return isConnected ? 'works' : 'silent'
-  if (leading?.silent?.includes(node)) return isConnected ? 'stopped' : 'silent'
+  if (!storesEvents(role)) return isConnected ? 'healthy' : 'unreachable'
+  if (leaderReport?.silent?.includes(node)) return isConnected ? 'stopped' : 'unreachable'
   const isSettled = record.settled >= metadata.groupOf(record).revision
   if (!isConnected) {
     // If another node is the leader and does not report the member as unresponsive, only the connection to this node is down.
-    const isHeard = leading !== undefined && !groupsOf(self)?.get(record.group)?.leads
-    return !isHeard ? 'silent' : isSettled ? 'works' : 'incomplete'
+    const isReachableByLeader = leaderReport !== undefined && !groupsOf(self)?.get(record.group)?.leads
+    return !isReachableByLeader ? 'unreachable' : isSettled ? 'healthy' : 'catchingUp'
   }
-  if (reports.isFull(node)) return 'full'
+  if (reports.isFull(node)) return 'diskFull'
   const groups = groupsOf(node)
   const replica = groups?.get(record.group)
   if (replica?.isStuck) return 'stopped'
   // A node that has only just connected has not sent a report yet.
-  if (groups !== undefined && replica?.role !== role) return isSettled ? 'stopped' : 'incomplete'
-  return leading?.late?.includes(node) ? 'late' : 'works'
+  if (groups !== undefined && replica?.role !== role) return isSettled ? 'stopped' : 'catchingUp'
+  return leaderReport?.late?.includes(node) ? 'lagging' : 'healthy'
 }

@@ -7,12 +7,12 @@ import {
 } from '../../../eventstore/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
-import { asOnlyMember } from '../../metadata/positions.js'
+import { asSoleMember } from '../../metadata/positions.js'
 import type { ContextRecord } from '../../metadata/records.js'
-import type { HeldStore } from '../../rpc/protocol.js'
-import { askLeader, type LeaderHistoryOptions, relationTo } from '../leader-history.js'
+import type { PendingStore } from '../../rpc/protocol.js'
+import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from '../leader-history.js'
 
-export interface ReturningStoresOptions extends LeaderHistoryOptions {
+export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
   readonly eventStore: EventStore
   /** Triggers a reconciliation, which calls `isReady` again for the missing contexts. */
   readonly reconcile: () => void
@@ -25,7 +25,7 @@ interface Check {
   /** Set once the event files have been verified. */
   verified?: StoreEnd
   state: 'due' | 'running' | 'fits' | 'refused'
-  report: HeldStore
+  report: PendingStore
   /** When to retry a failed repair, on the monotonic clock. */
   retryAtMs?: number
 }
@@ -40,21 +40,21 @@ const REPAIR_RETRY_MS = 15_000
  * Delays the creation of a local replica until its preserved store is verified to match the context. The files are read in the background,
  * because that can take minutes. Corrupt event files are repaired; apart from that, a store that does not match is never modified.
  */
-export class ReturningStores {
+export class PreservedStoreVerifier {
   readonly #checks = new Map<number, Check>()
   readonly #timer: Timer
 
-  constructor(private readonly options: ReturningStoresOptions) {
+  constructor(private readonly options: PreservedStoreVerifierOptions) {
     this.#timer = options.clock.every(POLL_MS, () => this.#checks.size > 0 && options.reconcile())
   }
 
   /** The stores that are being verified or have been rejected. */
-  get held(): HeldStore[] {
+  get pending(): PendingStore[] {
     return [...this.#checks.values()].map(({ report }) => report)
   }
 
   /** Discards the checks of all contexts except these. */
-  keepOnly(missing: readonly ContextRecord[]): void {
+  retainOnly(missing: readonly ContextRecord[]): void {
     for (const group of this.#checks.keys())
       if (!missing.some(record => record.group === group)) this.#checks.delete(group)
   }
@@ -67,17 +67,19 @@ export class ReturningStores {
     const { name, group, firstStore } = record
     // The store is already installed, but opening it failed.
     if (checkpointer.newest(group) !== undefined) return true
-    const isFounder = record.membership?.members.length !== 0
-    if (isFounder && firstStore === undefined) return true
+    const isInitialMember = record.membership?.members.length !== 0
+    if (isInitialMember && firstStore === undefined) return true
     const directory =
       (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
-    if (directory !== undefined || isFounder) {
-      const check = this.#checkOf(group, directory, isFounder)
+    if (directory !== undefined || isInitialMember) {
+      const check = this.#checkOf(group, directory, isInitialMember)
       const isDue =
         check.state === 'due' && this.options.clock.monotonicMs() >= (check.retryAtMs ?? -Infinity)
       if (isDue) void this.#run(check, record)
       if (check.state !== 'fits') return false
-      await (isFounder ? this.#beginWith(directory!, record, member) : preserved.offer(directory!, record))
+      await (isInitialMember
+        ? this.#initialiseFrom(directory!, record, member)
+        : preserved.offer(directory!, record))
       this.options.log.info({ context: name, directory }, 'reusing the preserved event store')
     }
     this.#checks.delete(group)
@@ -95,8 +97,8 @@ export class ReturningStores {
   }
 
   #checkOf(group: number, directory: string | undefined, isFirst: boolean): Check {
-    const known = this.#checks.get(group)
-    if (known !== undefined && known.directory === directory) return known
+    const existing = this.#checks.get(group)
+    if (existing !== undefined && existing.directory === directory) return existing
     const check: Check = {
       directory,
       state: 'due',
@@ -109,15 +111,15 @@ export class ReturningStores {
   async #run(check: Check, record: ContextRecord): Promise<void> {
     check.state = 'running'
     try {
-      const reason = await this.#misfit(check, record)
-      if (reason !== undefined) return this.#refuse(check, record, reason)
+      const reason = await this.#findMismatch(check, record)
+      if (reason !== undefined) return this.#reject(check, record, reason)
       check.state = 'fits'
       this.options.reconcile()
     } catch (error) {
-      if (error instanceof StorageCorruptionError) return this.#refuse(check, record, error.message)
+      if (error instanceof StorageCorruptionError) return this.#reject(check, record, error.message)
       const { group, isFirst } = check.report
       if (error instanceof RepairError) {
-        this.#refuse(check, record, error.message)
+        this.#reject(check, record, error.message)
         check.retryAtMs = this.options.clock.monotonicMs() + REPAIR_RETRY_MS
       } else
         check.report = {
@@ -130,7 +132,7 @@ export class ReturningStores {
   }
 
   /** Returns why the store cannot be reused, or undefined if it can. */
-  async #misfit(check: Check, record: ContextRecord): Promise<string | undefined> {
+  async #findMismatch(check: Check, record: ContextRecord): Promise<string | undefined> {
     const { eventStore } = this.options
     const { directory, report } = check
     const { firstStore } = record
@@ -144,13 +146,13 @@ export class ReturningStores {
     if (report.isFirst) return undefined
     check.verified ??= await this.#verifyOrRepair(directory, record)
     const { token, last } = check.verified
-    const answer = await askLeader(record, token, this.options)
+    const response = await queryLeaderHistory(record, token, this.options)
     return {
       contained: undefined,
-      longer: `${directory} is ahead of the leader's store: it has ${token + 1} events, but the leader has ${answer.nextToken}`,
+      longer: `${directory} is ahead of the leader's store: it has ${token + 1} events, but the leader has ${response.nextToken}`,
       unknown: `${directory} cannot be compared with the leader's store, because retention has removed its last event (token ${token})`,
       different: `${directory} differs from the leader's store, which has a different event at token ${token}`
-    }[relationTo(answer, token, last)]
+    }[compareWithLeader(response, token, last)]
   }
 
   async #verifyOrRepair(directory: string, record: ContextRecord): Promise<StoreEnd> {
@@ -169,7 +171,7 @@ export class ReturningStores {
     }
   }
 
-  #refuse(check: Check, { name }: ContextRecord, reason: string): void {
+  #reject(check: Check, { name }: ContextRecord, reason: string): void {
     const remedy = check.report.isFirst
       ? `Delete ${name} with --preserve-event-store, move this directory out of the event storage, and create the context again. It will then start from another node's store`
       : `Move ${check.directory} out of the event storage, but do not delete it. The node will then fetch all events from the leader`
@@ -185,10 +187,10 @@ export class ReturningStores {
    * Initialises the context from a store. The log resumes at the store's index and term, because the event files refer to them. It never
    * includes entry 1, so new members always receive a state transfer.
    */
-  async #beginWith(directory: string, record: ContextRecord, member: Member): Promise<void> {
+  async #initialiseFrom(directory: string, record: ContextRecord, member: Member): Promise<void> {
     const { preserved } = this.options.eventStore
     const { position } = await preserved.manifest(directory)
-    const { removed: _, ...membership } = asOnlyMember(position, member).membership!
+    const { removed: _, ...membership } = asSoleMember(position, member).membership!
     const { index, term, digest = 0 } = position
     await preserved.beginWith(directory, record, { index: index || 1, term: term || 1, digest, membership })
   }

@@ -9,7 +9,7 @@ import {
 } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { ContextName } from '../tiering/local-replica.js'
+import type { ContextName } from '../tiering/replica-view.js'
 import type { RetentionOptions } from '../tiering/retention-options.js'
 
 interface SourceName extends ContextName {
@@ -17,19 +17,19 @@ interface SourceName extends ContextName {
   readonly spare?: number | undefined
 }
 
-interface RecordsCall extends SourceName {
+interface RecordsRequest extends SourceName {
   readonly token: number
   readonly offset: number
   readonly length: number
 }
 
-interface ShiftsCall extends SourceName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
+interface ShiftsRequest extends SourceName, Pick<SegmentSummary, 'segment' | 'nextToken' | 'version'> {}
 
-interface CheckCall extends SourceName {
+interface CheckRequest extends SourceName {
   readonly ranges: readonly TokenRange[]
 }
 
-interface StubsCall extends SourceName {
+interface StubsRequest extends SourceName {
   readonly range: TokenRange
 }
 
@@ -39,18 +39,18 @@ const BYTES = { ...DATA, response: RAW_BYTES }
 
 /** The RPCs for reading repair data from a peer. Each returns an empty response if the requested spare directory does not exist. */
 const RepairRpc = {
-  records: defineRpc<RecordsCall, Buffer>('/myelin.Repair/ReadRecords', BYTES),
-  shifts: defineRpc<ShiftsCall, Buffer>('/myelin.Repair/ReadShifts', BYTES),
-  stubs: defineRpc<StubsCall, SegmentSummary[] | undefined>('/myelin.Repair/ListStubs', DATA),
+  records: defineRpc<RecordsRequest, Buffer>('/myelin.Repair/ReadRecords', BYTES),
+  shifts: defineRpc<ShiftsRequest, Buffer>('/myelin.Repair/ReadShifts', BYTES),
+  stubs: defineRpc<StubsRequest, SegmentSummary[] | undefined>('/myelin.Repair/ListStubs', DATA),
   supply: defineRpc<SourceName, Supply | undefined>('/myelin.Repair/GetSupply', DATA),
-  check: defineRpc<CheckCall, void>('/myelin.Repair/Check', DATA),
+  check: defineRpc<CheckRequest, void>('/myelin.Repair/Check', DATA),
   requireNoFork: defineRpc<SourceName, void>('/myelin.Repair/RequireNoFork', DATA),
   acceptLoss: defineRpc<SourceName, TokenRange[]>('/myelin.Repair/AcceptLoss', {
     ...DATA,
     timeoutMs: 10 * 60_000
   })
 }
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 
 /**
  * Reads records from a peer's replica or spare directory, for one attempt to repair a segment. After the first failure, all reads return
@@ -83,7 +83,7 @@ export class MemberSource implements RecordSource {
     })
   }
 
-  shifts({ segment, nextToken, version }: Omit<ShiftsCall, keyof SourceName>): Promise<Buffer> {
+  shifts({ segment, nextToken, version }: Omit<ShiftsRequest, keyof SourceName>): Promise<Buffer> {
     return this.#read(RepairRpc.shifts, {
       ...this.#source,
       segment,
@@ -127,10 +127,10 @@ export class MemberSource implements RecordSource {
     method: RpcMethod<Request, Response>,
     request: NoInfer<Request>
   ): Promise<Response> {
-    if (this.failure !== undefined) return method.response.decode(NOTHING)
+    if (this.failure !== undefined) return method.response.decode(EMPTY)
     return this.rpc.call(this.node, method, request).catch((error: unknown) => {
       this.failure = reasonOf(error)
-      return method.response.decode(NOTHING)
+      return method.response.decode(EMPTY)
     })
   }
 }
@@ -143,16 +143,16 @@ export function repairMethods({
   const { integrity } = eventStore
   const method = <Request extends SourceName, Response>(
     rpc: RpcMethod<Request, Response>,
-    handle: (call: Request, source: RecordSource) => NoInfer<Response> | Promise<NoInfer<Response>>
+    handle: (request: Request, source: RecordSource) => NoInfer<Response> | Promise<NoInfer<Response>>
   ) =>
-    rpcHandler(rpc, async call => {
-      if (call.spare !== undefined) {
-        const spare = await eventStore.spare.sourceAt(call.name, call.spare)
-        return spare === undefined ? rpc.response.decode(NOTHING) : handle(call, spare)
+    rpcHandler(rpc, async request => {
+      if (request.spare !== undefined) {
+        const spare = await eventStore.spare.sourceAt(request.name, request.spare)
+        return spare === undefined ? rpc.response.decode(EMPTY) : handle(request, spare)
       }
-      const source = integrity.sourceOf(call)
+      const source = integrity.sourceOf(request)
       if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')
-      return handle(call, source)
+      return handle(request, source)
     })
   return [
     method(RepairRpc.records, ({ token, offset, length }, source) => {
@@ -163,16 +163,16 @@ export function repairMethods({
         return source.records(token, offset, length)
       throw new ServerError('AXONIQ-7000', `invalid read of ${length} bytes at offset ${offset}`)
     }),
-    method(RepairRpc.shifts, (call, source) => source.shifts(call)),
-    method(RepairRpc.stubs, call => integrity.stubsOf(call, call.range)),
-    method(RepairRpc.supply, call => integrity.supplyOf(call)),
-    method(RepairRpc.check, async call => {
-      await integrity.check(call, call.ranges)
+    method(RepairRpc.shifts, (request, source) => source.shifts(request)),
+    method(RepairRpc.stubs, request => integrity.stubsOf(request, request.range)),
+    method(RepairRpc.supply, request => integrity.supplyOf(request)),
+    method(RepairRpc.check, async request => {
+      await integrity.check(request, request.ranges)
     }),
     method(RepairRpc.requireNoFork, ({ group }) => {
       if (consensus.status(group)?.fork !== undefined)
         throw new ServerError('AXONIQ-7000', 'its history has forked')
     }),
-    method(RepairRpc.acceptLoss, call => integrity.acceptLoss(call))
+    method(RepairRpc.acceptLoss, request => integrity.acceptLoss(request))
   ]
 }

@@ -1,41 +1,41 @@
 import { FROM_BACKUP } from '../../../eventstore/index.js'
 import { type Clock, reasonOf, sleep } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { FirstStore } from '../../metadata/change.js'
+import type { InitialStore } from '../../metadata/change.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import type { PreservedContext } from '../../metadata/records.js'
-import type { StoreAnswer, StoreCall, StoreFacts } from '../../rpc/protocol.js'
+import type { PreservedStoreInfo, PreservedStoreRequest, PreservedStoreResponse } from '../../rpc/protocol.js'
 
-export interface StoreSurveyOptions {
+export interface InitialStoreSelectorOptions {
   /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
-  readonly ask: (node: string, call: StoreCall) => Promise<StoreAnswer>
+  readonly query: (node: string, request: PreservedStoreRequest) => Promise<PreservedStoreResponse>
   readonly connected: () => readonly string[]
   readonly clock: Clock
 }
 
-type Stores = ReadonlyMap<string, StoreFacts | undefined>
+type Stores = ReadonlyMap<string, PreservedStoreInfo | undefined>
 
 /** How long to wait for nodes that are still deleting the previous context. */
 const WAIT_MS_MAX = 10_000
 const RETRY_MS = 100
 
 /** Selects the store from which a new context is initialised: one restored on a connected node, or else the newest preserved one. */
-export class StoreSurvey {
-  constructor(private readonly options: StoreSurveyOptions) {}
+export class InitialStoreSelector {
+  constructor(private readonly options: InitialStoreSelectorOptions) {}
 
   /**
    * Returns the store-related fields of a `createContext` change, which are empty for an ordinary context. Rejects with AXONIQ-2107 if
    * acknowledged events may be on an unreachable node.
    */
-  async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: FirstStore }> {
+  async fieldsFor(name: string, dcb: boolean): Promise<{ follows?: number; firstStore?: InitialStore }> {
     const { metadata } = this.options
     const before = metadata()
       .snapshot()
       .preserved?.find(context => context.name === name)
     const restored = await this.#findRestored(name, before !== undefined)
-    const stores = before && restored.size === 0 ? await this.#askAll(before) : restored
+    const stores = before && restored.size === 0 ? await this.#queryAll(before) : restored
     const follows = before && { follows: before.contextId }
     const [newest] = [...stores.values()].filter(store => store !== undefined).sort(newerFirst)
     if (newest === undefined) return { ...follows }
@@ -59,13 +59,13 @@ export class StoreSurvey {
    * candidate.
    */
   async #findRestored(name: string, isPreserved: boolean): Promise<Stores> {
-    const { node: self, ask, connected } = this.options
-    const call = { name, contextId: FROM_BACKUP }
-    const { store: own } = await ask(self, call)
+    const { node: self, query, connected } = this.options
+    const request = { name, contextId: FROM_BACKUP }
+    const { store: own } = await query(self, request)
     if (own !== undefined) return new Map([[self, own]])
-    const found = new Map<string, StoreFacts>()
-    const askOne = async (node: string) => {
-      const { store } = await ask(node, call).catch((error: unknown): StoreAnswer => {
+    const found = new Map<string, PreservedStoreInfo>()
+    const queryOne = async (node: string) => {
+      const { store } = await query(node, request).catch((error: unknown): PreservedStoreResponse => {
         // Fail only for a corrupt store. A node that is unreachable or runs release 0.3.0 must not block the creation of every context.
         if (error instanceof ServerError && error.code === 'AXONIQ-9000')
           throw new ServerError('AXONIQ-9000', `${node}: ${error.message}`)
@@ -73,7 +73,7 @@ export class StoreSurvey {
       })
       if (store !== undefined) found.set(node, store)
     }
-    await Promise.all(connected().map(askOne))
+    await Promise.all(connected().map(queryOne))
     const candidates = [
       ...(isPreserved ? ['its preserved store'] : []),
       ...[...found.keys()].sort().map(node => `a restored store on ${node}`)
@@ -89,23 +89,23 @@ export class StoreSurvey {
    * Queries all nodes for their preserved stores. A majority of the former primaries suffices, because one of them has every committed
    * entry (Raft §5.4.1).
    */
-  async #askAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
-    const { node: self, metadata, ask, connected, clock } = this.options
-    const stores = new Map<string, StoreFacts | undefined>()
+  async #queryAll({ name, contextId, primaries }: PreservedContext): Promise<Stores> {
+    const { node: self, metadata, query, connected, clock } = this.options
+    const stores = new Map<string, PreservedStoreInfo | undefined>()
     const failures = new Map(metadata().nodes.map(node => [node.name, 'not connected']))
-    const askOne = async (node: string) => {
+    const queryOne = async (node: string) => {
       try {
-        stores.set(node, (await ask(node, { name, contextId })).store)
+        stores.set(node, (await query(node, { name, contextId })).store)
         failures.delete(node)
       } catch (error) {
         failures.set(node, reasonOf(error))
       }
     }
     const open = () => [self, ...connected()].filter(node => failures.has(node))
-    const untilMs = clock.monotonicMs() + WAIT_MS_MAX
+    const deadlineMs = clock.monotonicMs() + WAIT_MS_MAX
     for (;;) {
-      await Promise.all(open().map(askOne))
-      if (open().length === 0 || clock.monotonicMs() >= untilMs) break
+      await Promise.all(open().map(queryOne))
+      if (open().length === 0 || clock.monotonicMs() >= deadlineMs) break
       await sleep(clock, RETRY_MS)
     }
     const holders = primaries.filter(node => stores.get(node)?.contextId === contextId)
@@ -115,14 +115,14 @@ export class StoreSurvey {
       return new Map([...stores].filter(([, store]) => store && newerFirst(store, newest) === 0))
     }
     if (failures.size === 0) return stores
-    const silent = [...failures].map(([node, reason]) => `${node} (${reason})`)
+    const unavailable = [...failures].map(([node, reason]) => `${node} (${reason})`)
     throw new ServerError(
       'AXONIQ-2107',
-      `The newest events of the preserved context ${name} may be on ${silent.join(', ')}. Nothing was changed: try again when these nodes are reachable, or unregister those that are permanently lost`
+      `The newest events of the preserved context ${name} may be on ${unavailable.join(', ')}. Nothing was changed: try again when these nodes are reachable, or unregister those that are permanently lost`
     )
   }
 }
 
-function newerFirst(a: StoreFacts, b: StoreFacts): number {
+function newerFirst(a: PreservedStoreInfo, b: PreservedStoreInfo): number {
   return b.contextId - a.contextId || b.logEnd.term - a.logEnd.term || b.logEnd.index - a.logEnd.index
 }

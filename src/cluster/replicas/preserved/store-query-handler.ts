@@ -6,9 +6,14 @@ import {
   StorageCorruptionError
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { HistoryAnswer, HistoryCall, StoreAnswer, StoreCall } from '../../rpc/protocol.js'
+import type {
+  HistoryRequest,
+  HistoryResponse,
+  PreservedStoreRequest,
+  PreservedStoreResponse
+} from '../../rpc/protocol.js'
 
-export interface StoreAnswersOptions {
+export interface StoreQueryHandlerOptions {
   readonly eventStore: EventStore
   readonly sequencer: Sequencer
   /** Returns whether this node has applied the deletion of the context with this id, and has finished preserving its replica. */
@@ -16,13 +21,13 @@ export interface StoreAnswersOptions {
 }
 
 /** Responds to peers' queries about this node's stores, which they use to decide whether a preserved store can be reused. */
-export class StoreAnswers {
-  constructor(private readonly options: StoreAnswersOptions) {}
+export class StoreQueryHandler {
+  constructor(private readonly options: StoreQueryHandlerOptions) {}
 
   /**
    * Describes this node's preserved or restored store with this name, if any. Rejects with AXONIQ-2107 while the deletion is in progress.
    */
-  async store({ name, contextId }: StoreCall): Promise<StoreAnswer> {
+  async store({ name, contextId }: PreservedStoreRequest): Promise<PreservedStoreResponse> {
     const { eventStore, hasPreserved } = this.options
     const isFromBackup = contextId === FROM_BACKUP
     if (!isFromBackup && !hasPreserved(contextId))
@@ -41,7 +46,7 @@ export class StoreAnswers {
   }
 
   /** Returns the replica's next token, and the stamp of the transaction that contains `token` if it has that event. */
-  async history({ name, group, token }: HistoryCall): Promise<HistoryAnswer> {
+  async history({ name, group, token }: HistoryRequest): Promise<HistoryResponse> {
     const { eventStore, sequencer } = this.options
     await sequencer.readBarrier?.(group)
     const { segments, options } = eventStore.get(name).state

@@ -4,23 +4,23 @@ import { defineRpc, RAW_BYTES, type RpcMethod, rpcHandler } from '../../peers/in
 import { type SegmentSummary, StorageCorruptionError } from '../../storage/index.js'
 import type { GrpcMethod } from '../../wire/grpc/index.js'
 import { ServerError } from '../../wire/index.js'
-import { type ContextName, LocalReplica } from './local-replica.js'
-import type { Holding } from './needed-members.js'
+import type { ReplicaInventory } from './inventory.js'
+import { type ContextName, ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
-interface ReadCall extends ContextName {
+interface ReadRequest extends ContextName {
   readonly summary: SegmentSummary
   readonly position: number
   readonly length: number
 }
 
-interface ConfirmCall extends ContextName {
+interface ConfirmRequest extends ContextName {
   readonly summary: SegmentSummary
   /** The membership revision that the caller has seen. */
   readonly revision: number
 }
 
-interface SummaryCall extends ContextName {
+interface SummaryRequest extends ContextName {
   readonly segment: number
   /** The end of the requested range. If absent, only an existing file is described. Release 0.3.0 ignores this. */
   readonly nextToken?: number | undefined
@@ -35,30 +35,30 @@ const DATA = { lane: 'data', timeoutMs: 10_000 } as const
 /** The RPCs that query another node's replica of a context. They fail with AXONIQ-7000. */
 export const ReplicaRpc = {
   /** Reads bytes of a segment file. Fails unless the node has exactly the segment's records, whether in its own or in spare files. */
-  read: defineRpc<ReadCall, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
+  read: defineRpc<ReadRequest, Buffer>('/myelin.Retention/Read', { ...DATA, response: RAW_BYTES }),
   /**
    * Succeeds if the node is a SECONDARY in the same revision, stores the segment's events durably, and has just verified them. The timeout
    * allows for reading a 2 GiB segment from a slow disk.
    */
-  confirm: defineRpc<ConfirmCall, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
+  confirm: defineRpc<ConfirmRequest, void>('/myelin.Retention/Confirm', { ...DATA, timeoutMs: 10 * 60_000 }),
   /**
    * Describes the node's file for these tokens, or the file that it would have with the same segment boundaries. Returns null if it lacks
    * the events.
    */
-  summary: defineRpc<SummaryCall, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
+  summary: defineRpc<SummaryRequest, SegmentSummary | null>('/myelin.Retention/Summary', DATA),
   /** Returns the replica's inventory, or null if the context is not running on the node. */
-  holding: defineRpc<ContextName, Holding | null>('/myelin.Retention/Holding', DATA)
+  inventory: defineRpc<ContextName, ReplicaInventory | null>('/myelin.Retention/Holding', DATA)
 }
 
 /** Implements the methods of `ReplicaRpc`. */
 export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
   return [
-    method(ReplicaRpc.read, async call => {
-      const { name, summary, position, length } = call
+    method(ReplicaRpc.read, async request => {
+      const { name, summary, position, length } = request
       if (!(position >= 0 && length <= READ_BYTES_MAX && position + length <= summary.fileLength))
         throw new Error(`invalid read of ${length} bytes at position ${position}`)
       try {
-        const { retention: old, views } = runningReplica(options, call).state.segments
+        const { retention: old, views } = runningReplica(options, request).state.segments
         return await (old.has(summary) ? old : views).read(summary, position, length)
       } catch (error) {
         const bytes = await options.eventStore.spare.read(name, summary, position, length)
@@ -66,30 +66,33 @@ export function replicaMethods(options: RetentionOptions): GrpcMethod[] {
         return bytes
       }
     }),
-    method(ReplicaRpc.confirm, async call => {
-      const replica = runningReplica(options, call)
-      if (replica.desired.revision !== call.revision || !replica.is('SECONDARY'))
+    method(ReplicaRpc.confirm, async request => {
+      const replica = runningReplica(options, request)
+      if (replica.desired.revision !== request.revision || !replica.is('SECONDARY'))
         throw new Error('its role is changing')
       await requireVolume(options)
-      if (replica.state.segments.nextToken < call.summary.nextToken)
+      if (replica.state.segments.nextToken < request.summary.nextToken)
         throw new Error('it does not have the segment')
-      await replica.makeDurable(call.summary, 'nextToken')
-      await verifyRecords(replica, call.summary)
+      await replica.makeDurable(request.summary, 'nextToken')
+      await verifyRecords(replica, request.summary)
       if (!replica.isCurrent) throw new Error('its role is changing')
     }),
-    method(ReplicaRpc.summary, async call => {
+    method(ReplicaRpc.summary, async request => {
       // The caller may adopt this summary without any way to verify it, so a forked replica must not provide one.
-      const isForked = options.consensus.status(call.group)?.fork !== undefined
-      const summary = isForked ? undefined : await summaryFor(LocalReplica.of(options, call), call)
+      const isForked = options.consensus.status(request.group)?.fork !== undefined
+      const summary = isForked ? undefined : await summaryFor(ReplicaView.of(options, request), request)
       return summary ?? null
     }),
-    method(ReplicaRpc.holding, async call => (await LocalReplica.of(options, call)?.holding()) ?? null)
+    method(
+      ReplicaRpc.inventory,
+      async request => (await ReplicaView.of(options, request)?.inventory()) ?? null
+    )
   ]
 }
 
 async function summaryFor(
-  replica: LocalReplica | undefined,
-  { segment, nextToken, versionMin }: SummaryCall
+  replica: ReplicaView | undefined,
+  { segment, nextToken, versionMin }: SummaryRequest
 ) {
   if (replica === undefined) return undefined
   const { segments, options } = replica.state
@@ -115,14 +118,14 @@ async function requireVolume({ metadata, eventStore }: RetentionOptions): Promis
   }
 }
 
-function runningReplica(options: RetentionOptions, context: ContextName): LocalReplica {
-  const replica = LocalReplica.of(options, context)
+function runningReplica(options: RetentionOptions, context: ContextName): ReplicaView {
+  const replica = ReplicaView.of(options, context)
   if (replica === undefined) throw new Error('the context is not running there')
   return replica
 }
 
 /** Verifies the segment's events on this node's disk, whichever files hold them. Starts a repair if it finds corruption. */
-async function verifyRecords({ state }: LocalReplica, summary: SegmentSummary): Promise<void> {
+async function verifyRecords({ state }: ReplicaView, summary: SegmentSummary): Promise<void> {
   const { retention: old, views, integrity } = state.segments
   try {
     await (old.has(summary) ? old : views).verify(summary)

@@ -19,7 +19,7 @@ type Marker =
  * Empty files named `<marker>.<cluster id>` that record a cluster's state across restarts. A marker applies only to the cluster that it
  * names.
  */
-export class Markers {
+export class MarkerFiles {
   constructor(
     private readonly fs: FileSystem,
     private readonly directory: string

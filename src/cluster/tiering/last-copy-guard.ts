@@ -1,23 +1,23 @@
 import type { Member } from '../../consensus/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
-import { LocalReplica } from './local-replica.js'
-import { isNeeded, leavers, oldEventsIn } from './needed-members.js'
-import { ReplicaRpc } from './replica-calls.js'
+import { countOldEvents, departingMembers, mayHoldLastCopy } from './inventory.js'
+import { ReplicaRpc } from './replica-rpc.js'
+import { ReplicaView } from './replica-view.js'
 import type { RetentionOptions } from './retention-options.js'
 
 interface Inquiry {
   readonly revision: number
   /** The ids of the members that may leave. Absent while the query is in progress. */
-  answer?: { readonly atMs: number; readonly free: readonly number[] }
+  result?: { readonly atMs: number; readonly free: readonly number[] }
 }
 
-const ASK_AGAIN_MS = 1000
+const REFRESH_MS = 1000
 /** Must exceed the membership reconciler's polling interval, even on a node with very many contexts. */
 const VALID_MS = 30_000
 
 /** Keeps a member in its role as long as it may hold the last copy of old events. Runs on the context's leader. */
-export class LeaveGuard {
+export class LastCopyGuard {
   readonly #inquiries = new WeakMap<object, Inquiry>()
   /** The result of the last query, by store. */
   readonly #oldEventsHeld = new WeakMap<object, number>()
@@ -28,17 +28,17 @@ export class LeaveGuard {
    * Returns the departing members that must stay for now. Never blocks: without a recent response from the members, it returns all of them.
    */
   needed(record: ContextRecord, actual: readonly Member[]): Member[] {
-    const leaving = leavers(actual, this.options.metadata().membersOf(record))
+    const leaving = departingMembers(actual, this.options.metadata().membersOf(record))
     if (leaving.length === 0 || record.group === ADMIN_GROUP) return []
-    const replica = LocalReplica.of(this.options, record)
+    const replica = ReplicaView.of(this.options, record)
     if (replica === undefined) return leaving
     if (replica.retention.expiredBefore === 0 && !actual.some(({ role }) => role === 'SECONDARY')) return []
-    const { revision, answer } = this.#inquiries.get(replica.store) ?? {}
-    const ageMs = answer === undefined ? 0 : this.options.clock.monotonicMs() - answer.atMs
+    const { revision, result } = this.#inquiries.get(replica.store) ?? {}
+    const ageMs = result === undefined ? 0 : this.options.clock.monotonicMs() - result.atMs
     const isOfRevision = revision === replica.desired.revision
-    if (!isOfRevision || ageMs > ASK_AGAIN_MS) void this.#inquire(replica, leaving)
+    if (!isOfRevision || ageMs > REFRESH_MS) void this.#inquire(replica, leaving)
     return isOfRevision && ageMs <= VALID_MS
-      ? leaving.filter(({ id }) => !answer?.free.includes(id))
+      ? leaving.filter(({ id }) => !result?.free.includes(id))
       : leaving
   }
 
@@ -48,33 +48,33 @@ export class LeaveGuard {
     return (store && this.#oldEventsHeld.get(store)) ?? 0
   }
 
-  async #inquire(replica: LocalReplica, leaving: readonly Member[]): Promise<void> {
+  async #inquire(replica: ReplicaView, leaving: readonly Member[]): Promise<void> {
     const inquiry: Inquiry = { revision: replica.desired.revision }
     this.#inquiries.set(replica.store, inquiry)
     // The query fails if this node loses leadership, or if an active backup without a replica keeps a new leader from committing. Only
     // removing that backup resolves the latter, and its files are retained or quarantined, so it alone may leave.
     const free = await this.#findFree(replica, leaving).catch(() => this.#lostBackups(replica, leaving))
-    inquiry.answer = { atMs: this.options.clock.monotonicMs(), free }
+    inquiry.result = { atMs: this.options.clock.monotonicMs(), free }
   }
 
   /** Returns the ids of the active backups whose node has lost its log, or reports that it no longer has that replica. */
-  async #lostBackups(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+  async #lostBackups(replica: ReplicaView, leaving: readonly Member[]): Promise<number[]> {
     const lost: number[] = []
     for (const backup of leaving.filter(({ role }) => role === 'ACTIVE_BACKUP')) {
-      const holding = replica.hasLostLog(backup)
+      const inventory = replica.hasLostLog(backup)
         ? null
-        : await this.#queryHolding(backup.node, replica.record)
-      if (holding !== undefined && holding?.member !== backup.id) lost.push(backup.id)
+        : await this.#queryInventory(backup.node, replica.record)
+      if (inventory !== undefined && inventory?.member !== backup.id) lost.push(backup.id)
     }
     return lost
   }
 
   /** Fetches a node's inventory. Resolves with undefined if the call fails. */
-  #queryHolding(node: string, { name, group }: ContextRecord) {
-    return this.options.rpc.call(node, ReplicaRpc.holding, { name, group }).catch(() => undefined)
+  #queryInventory(node: string, { name, group }: ContextRecord) {
+    return this.options.rpc.call(node, ReplicaRpc.inventory, { name, group }).catch(() => undefined)
   }
 
-  async #findFree(replica: LocalReplica, leaving: readonly Member[]): Promise<number[]> {
+  async #findFree(replica: ReplicaView, leaving: readonly Member[]): Promise<number[]> {
     const { connected } = this.options
     const { members, self } = replica.membership
     // A new leader may not have applied the latest entry that allows primaries to offload events.
@@ -82,15 +82,19 @@ export class LeaveGuard {
     const others = members.filter(
       ({ id, node, role }) => id !== self && storesEvents(role) && connected().includes(node)
     )
-    const answers = await Promise.all(others.map(({ node }) => this.#queryHolding(node, replica.record)))
-    const holdings = [await replica.holding(), ...answers.flatMap(answer => answer ?? [])]
-    this.#oldEventsHeld.set(replica.store, oldEventsIn(holdings))
+    const responses = await Promise.all(others.map(({ node }) => this.#queryInventory(node, replica.record)))
+    const inventories = [await replica.inventory(), ...responses.flatMap(result => result ?? [])]
+    this.#oldEventsHeld.set(replica.store, countOldEvents(inventories))
     // A node that has lost its log continues under a new id with all the events that it still has.
     const isReplaced = ({ id, node }: Member) =>
       replica.hasLostLog({ id, node }) &&
       replica.desired.members.some(member => member.node === node && storesEvents(member.role)) &&
-      !holdings.some(({ member }) => member === id)
-    const facts = { desired: replica.desired.members, revision: replica.desired.revision, holdings }
-    return leaving.filter(member => isReplaced(member) || !isNeeded(member, facts)).map(({ id }) => id)
+      !inventories.some(({ member }) => member === id)
+    const facts = {
+      desired: replica.desired.members,
+      revision: replica.desired.revision,
+      inventories
+    }
+    return leaving.filter(member => isReplaced(member) || !mayHoldLastCopy(member, facts)).map(({ id }) => id)
   }
 }

@@ -1,11 +1,11 @@
 import type { Consensus, Member, Membership } from '../../consensus/index.js'
 import type { EventStore } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
-import type { ContextRecord, Continuation } from '../metadata/records.js'
+import type { ContextRecord, ContextRecovery } from '../metadata/records.js'
 import { isSuperseded } from '../metadata/recovery-changes.js'
 import type { OrphanedReplicas } from '../replicas/orphaned-replicas.js'
 
-export interface ContinueReplicaOptions {
+export interface RecoverReplicaOptions {
   readonly eventStore: EventStore
   readonly consensus: Pick<Consensus, 'status' | 'observed' | 'stop' | 'forceSingleMember'>
   readonly log: Logger
@@ -16,10 +16,10 @@ export interface ContinueReplicaOptions {
  * Makes this node's replica the only member of its group, if `_admin` has chosen it as the survivor. No task is persisted: the next startup
  * finishes an interrupted recovery by comparing states again. Resolves with true if the replica was reopened.
  */
-export async function continueReplica(
+export async function recoverReplica(
   record: ContextRecord,
   desired: Member | undefined,
-  options: ContinueReplicaOptions
+  options: RecoverReplicaOptions
 ): Promise<boolean> {
   const { eventStore, consensus, orphans, log } = options
   const { name, group, continued } = record
@@ -40,7 +40,7 @@ export async function continueReplica(
   return true
 }
 
-function isDue({ member, firstNewId }: Continuation, { self, conf, members }: Membership): boolean {
+function isDue({ member, firstNewId }: ContextRecovery, { self, conf, members }: Membership): boolean {
   if (self !== member || members.some(({ id }) => id >= firstNewId)) return false
   return (
     !conf.voters.includes(self) ||
@@ -50,8 +50,8 @@ function isDue({ member, firstNewId }: Continuation, { self, conf, members }: Me
 
 async function dropOthers(
   record: ContextRecord,
-  { dropped }: Continuation,
-  { eventStore, consensus }: ContinueReplicaOptions
+  { dropped }: ContextRecovery,
+  { eventStore, consensus }: RecoverReplicaOptions
 ): Promise<void> {
   const { name, group } = record
   const { applied, commit } = consensus.status(group)!

@@ -14,22 +14,22 @@ import { type Evidence, StorageCorruptionError } from '../../../storage/index.js
 import { ServerError } from '../../../wire/index.js'
 import type { ClusterMetadata } from '../../metadata/cluster-metadata.js'
 import { checkName } from '../../metadata/names.js'
-import type { AttestAnswer, AttestCall, FailingChange } from '../../rpc/protocol.js'
+import type { AttestRequest, AttestResponse, ContextFailure } from '../../rpc/protocol.js'
 import { archivingMembers } from './attester.js'
 
-export interface QuarantineKeeperOptions {
+export interface QuarantineManagerOptions {
   /** The name of this node. */
   readonly node: string
   readonly metadata: () => ClusterMetadata
   readonly connected: () => readonly string[]
   readonly eventStore: EventStore
   /** Requests an attestation from a node, possibly this one. Cluster members are identified by name, and other nodes by address. */
-  readonly attest: (node: string | PeerAddress, call: AttestCall) => Promise<AttestAnswer>
+  readonly attest: (node: string | PeerAddress, request: AttestRequest) => Promise<AttestResponse>
   readonly clock: Clock
   readonly log: Logger
 }
 
-interface Progress {
+interface EntryState {
   entry: QuarantineEntry
   bytes: number
   events?: QuarantinedEvents & { readonly files: readonly string[] }
@@ -54,12 +54,12 @@ const PRESERVED = 'an operator has requested that these files be preserved'
  * Manages this node's quarantine. An entry is purged on an operator's command, when its context is deleted, or once enough members have
  * attested all its events. Nothing is ever purged because of age or disk pressure (ADR 25).
  */
-export class QuarantineKeeper {
-  readonly #entries = new Map<string, Progress>()
+export class QuarantineManager {
+  readonly #entries = new Map<string, EntryState>()
   readonly #refreshMutex = new Mutex()
   readonly #nextPoll: DelayedTask
 
-  constructor(private readonly options: QuarantineKeeperOptions) {
+  constructor(private readonly options: QuarantineManagerOptions) {
     this.#nextPoll = new DelayedTask(options.clock, () => void this.#poll())
   }
 
@@ -72,14 +72,14 @@ export class QuarantineKeeper {
   }
 
   /** The entries that may hold events of a deleted context, but cannot be erased automatically because their origin is uncertain. */
-  get unerased(): FailingChange[] {
+  get unerased(): ContextFailure[] {
     const metadata = this.options.metadata()
     const origins = [undefined, ...metadata.recoveries.map(({ lostCluster }) => lostCluster)]
     return [...this.#entries.values()]
       .map(({ entry }) => entry)
       .filter(
         ({ cluster, context }) =>
-          origins.includes(cluster) && metadata.hasHad(context) && !metadata.find(context)
+          origins.includes(cluster) && metadata.hasEverHad(context) && !metadata.find(context)
       )
       .map(({ context, id }) => ({
         context,
@@ -166,7 +166,7 @@ export class QuarantineKeeper {
     return record && { host: record.host, httpPort: record.httpPort }
   }
 
-  async #find(id: string): Promise<Progress> {
+  async #find(id: string): Promise<EntryState> {
     await this.#refresh()
     const found = this.#entries.get(id)
     if (found !== undefined) return found
@@ -181,7 +181,7 @@ export class QuarantineKeeper {
     try {
       await this.#refresh()
       for (const progress of [...this.#entries.values()]) {
-        const isDue = clock.monotonicMs() >= progress.dueMs || this.#orderFor(progress.entry) === 'erase'
+        const isDue = clock.monotonicMs() >= progress.dueMs || this.#dispositionOf(progress.entry) === 'erase'
         if (this.#nextPoll.isStopped || progress.isLocked || !isDue) continue
         progress.keptBecause = (await this.#expire(progress).catch(reasonOf)) ?? ''
         progress.dueMs = clock.monotonicMs() + Math.min(POLL_MS * 2 ** progress.attempts++, BACKOFF_MS_MAX)
@@ -203,18 +203,18 @@ export class QuarantineKeeper {
     const ids = new Set(entries.map(({ id }) => id))
     for (const id of this.#entries.keys()) if (!ids.has(id)) this.#entries.delete(id)
     for (const entry of entries) {
-      const known = this.#entries.get(entry.id)
-      if (known?.isLocked || (entry.isComplete && isDeepStrictEqual(known?.entry, entry))) continue
+      const existing = this.#entries.get(entry.id)
+      if (existing?.isLocked || (entry.isComplete && isDeepStrictEqual(existing?.entry, entry))) continue
       const bytes = await quarantine.bytesOf(entry)
       const keptBecause = entry.isComplete
         ? 'no attestation has been requested from the members yet'
         : UNFINISHED
-      if (this.#entries.get(entry.id) === known)
+      if (this.#entries.get(entry.id) === existing)
         this.#entries.set(entry.id, { entry, bytes, keptBecause, attempts: 0, dueMs: -Infinity })
     }
   }
 
-  async #eventsOf(progress: Progress): Promise<QuarantinedEvents> {
+  async #eventsOf(progress: EntryState): Promise<QuarantinedEvents> {
     const { eventStore } = this.options
     // Retention may reclaim files from the entry, and an operator may add some.
     const files = await eventStore.quarantine.eventFiles(progress.entry.directory)
@@ -224,13 +224,13 @@ export class QuarantineKeeper {
   }
 
   /** Purges the entry if there is evidence that this is safe. Otherwise resolves with the reason for retaining it. */
-  async #expire(progress: Progress): Promise<string | undefined> {
+  async #expire(progress: EntryState): Promise<string | undefined> {
     const { entry } = progress
     const { contextId, member } = entry
     if (!entry.isComplete) return UNFINISHED
     if (entry.cluster === undefined || contextId === undefined)
       return 'the context that the files belonged to is unknown'
-    const order = this.#orderFor(entry)
+    const order = this.#dispositionOf(entry)
     if (order !== undefined) return order === 'erase' ? this.#purge(progress, { kind: 'ordered' }) : PRESERVED
     if (entry.reason === 'superseded') return 'it may hold data that was lost in a quorum-loss recovery'
 
@@ -238,7 +238,7 @@ export class QuarantineKeeper {
     const { ranges, last, corruptFile } = events
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
     if (ranges.length === 0) return this.#purge(progress, { kind: 'empty' })
-    const { cluster, nodes } = this.#witnesses(entry)
+    const { cluster, nodes } = this.#attesters(entry)
     const isDoubtful = (range: TokenRange) => Number(range === progress.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
@@ -264,17 +264,17 @@ export class QuarantineKeeper {
     return this.#purge(progress, { kind: 'attested', nodes: first.nodes, required: first.required })
   }
 
-  #orderFor({ cluster, contextId, context, member }: QuarantineEntry): 'erase' | 'preserve' | undefined {
+  #dispositionOf({ cluster, contextId, context, member }: QuarantineEntry): 'erase' | 'preserve' | undefined {
     const metadata = this.options.metadata()
-    const isOurs = cluster !== undefined && cluster === metadata.cluster && metadata.hasHad(context)
-    return isOurs && contextId !== undefined ? metadata.orderFor(contextId, member) : undefined
+    const isOurs = cluster !== undefined && cluster === metadata.cluster && metadata.hasEverHad(context)
+    return isOurs && contextId !== undefined ? metadata.dispositionOf(contextId, member) : undefined
   }
 
   /**
    * Returns the nodes that can attest an entry, and their current cluster id. Quorum-loss recovery changes that id but retains the
    * contexts.
    */
-  #witnesses(entry: QuarantineEntry): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
+  #attesters(entry: QuarantineEntry): { cluster: string; nodes: readonly (string | PeerAddress)[] } {
     const metadata = this.options.metadata()
     const record = metadata.findById(entry.contextId!)
     const isOurs =
@@ -291,36 +291,36 @@ export class QuarantineKeeper {
   async #collect(
     entry: QuarantineEntry,
     nodes: readonly (string | PeerAddress)[],
-    call: AttestCall
+    request: AttestRequest
   ): Promise<Attested | { readonly missing: string } | 'erase' | 'preserve'> {
     const reasons: string[] = []
     const byRevision = new Map<number, Set<string>>()
     for (const node of nodes) {
       if (this.#nextPoll.isStopped) break
-      const answer = await this.options
-        .attest(node, call)
+      const response = await this.options
+        .attest(node, request)
         .catch((error: unknown) => ({ refusal: reasonOf(error) }))
-      if ('order' in answer) return answer.order
-      if ('refusal' in answer) {
+      if ('order' in response) return response.order
+      if ('refusal' in response) {
         // Placeholders are rare, so the files are scanned for them only on demand.
-        if ('isPlaceholder' in answer && call.placeholders === undefined) {
-          const placeholders = await this.options.eventStore.files.quarantinedPlaceholders(entry, call)
-          return this.#collect(entry, nodes, { ...call, placeholders })
+        if ('isPlaceholder' in response && request.placeholders === undefined) {
+          const placeholders = await this.options.eventStore.files.quarantinedPlaceholders(entry, request)
+          return this.#collect(entry, nodes, { ...request, placeholders })
         }
         reasons.push(
-          `${typeof node === 'string' ? node : formatAddress(node.host, node.port)}: ${answer.refusal}`
+          `${typeof node === 'string' ? node : formatAddress(node.host, node.port)}: ${response.refusal}`
         )
         continue
       }
-      const { revision, required } = answer.attestation
-      const attesters = (byRevision.get(revision) ?? new Set()).add(answer.attestation.node)
+      const { revision, required } = response.attestation
+      const attesters = (byRevision.get(revision) ?? new Set()).add(response.attestation.node)
       byRevision.set(revision, attesters)
       if (attesters.size >= required) return { nodes: [...attesters], required, revision }
     }
     return { missing: reasons.join('; ') || 'no other member is known' }
   }
 
-  #purge(progress: Progress, evidence: Evidence): Promise<undefined> {
+  #purge(progress: EntryState, evidence: Evidence): Promise<undefined> {
     const { eventStore, log } = this.options
     const { id, context } = progress.entry
     return this.#locked(progress, async () => {
@@ -330,7 +330,7 @@ export class QuarantineKeeper {
     })
   }
 
-  async #locked<T>(progress: Progress, change: () => Promise<T>): Promise<T> {
+  async #locked<T>(progress: EntryState, change: () => Promise<T>): Promise<T> {
     const { id } = progress.entry
     if (progress.isLocked || this.#entries.get(id) !== progress)
       throw new ServerError('AXONIQ-1900', `Quarantine entry ${id} is being modified. Try again shortly`)

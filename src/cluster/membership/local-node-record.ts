@@ -2,9 +2,9 @@ import { type Logger, reasonOf } from '../../kernel/index.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import type { NodeDescription, NodeRecord } from '../metadata/records.js'
 import type { MetadataWriter } from '../routing/metadata-writer.js'
-import { identityChange } from './own-identity.js'
+import { planRecordUpdate } from './own-identity.js'
 
-export interface OwnRecordOptions {
+export interface LocalNodeRecordOptions {
   readonly admin: AdminGroup
   readonly changes: MetadataWriter
   readonly describe: () => NodeDescription
@@ -15,10 +15,10 @@ export interface OwnRecordOptions {
 }
 
 /** Keeps this node's record in the cluster metadata up to date, so that other nodes learn of a new port or host name. */
-export class OwnRecord {
+export class LocalNodeRecord {
   #isChanging = false
 
-  constructor(private readonly options: OwnRecordOptions) {}
+  constructor(private readonly options: LocalNodeRecordOptions) {}
 
   get current(): NodeRecord | undefined {
     const { ownId, metadata } = this.options.admin
@@ -28,7 +28,7 @@ export class OwnRecord {
   /** Throws if this node was started with a name or address at which its peers cannot reach it. */
   check(): void {
     if (this.options.isMoving()) return
-    identityChange(this.options.admin.metadata, this.current, this.options.describe())
+    planRecordUpdate(this.options.admin.metadata, this.current, this.options.describe())
   }
 
   /** Submits a change in the background if the record is missing or out of date. */
@@ -39,7 +39,7 @@ export class OwnRecord {
     if (this.options.isMoving()) return
     const node = describe()
     const { current } = this
-    const change = this.#isChanging ? undefined : identityChange(admin.metadata, current, node)
+    const change = this.#isChanging ? undefined : planRecordUpdate(admin.metadata, current, node)
     if (change === undefined) return
     this.#isChanging = true
     const isNew = change === 'adopt'

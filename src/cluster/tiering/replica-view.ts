@@ -10,11 +10,11 @@ import {
 import type { SegmentSummary } from '../../storage/index.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
 import type { ContextRecord, GroupRecord } from '../metadata/records.js'
-import type { Holding } from './needed-members.js'
+import type { ReplicaInventory } from './inventory.js'
 import type { RetentionOptions } from './retention-options.js'
 
 /** This node's replica of a context, together with a snapshot of its metadata and membership. */
-export class LocalReplica {
+export class ReplicaView {
   readonly desired: GroupRecord
   readonly state: ContextStore['state']
   /** The progress objects of `state`. They keep referring to it even after a state transfer has replaced the store's state. */
@@ -34,18 +34,18 @@ export class LocalReplica {
   }
 
   /** Returns a view of the local replica, or undefined if the context is not running on this node. */
-  static of(options: RetentionOptions, { name, group }: ContextName): LocalReplica | undefined {
+  static of(options: RetentionOptions, { name, group }: ContextName): ReplicaView | undefined {
     const record = options.metadata().find(name)
     const store = options.eventStore.find({ name, group })
     const membership = options.consensus.membershipOf(group)
     return record?.group === group
-      ? store && membership && new LocalReplica(options, record, store, membership)
+      ? store && membership && new ReplicaView(options, record, store, membership)
       : undefined
   }
 
   /** Whether the desired members, the properties and the replica's state object are unchanged since this view was created. */
   get isCurrent(): boolean {
-    const now = LocalReplica.of(this.options, this.record)
+    const now = ReplicaView.of(this.options, this.record)
     return (
       now?.state === this.state &&
       now.desired.revision === this.desired.revision &&
@@ -77,7 +77,7 @@ export class LocalReplica {
    * Catches up with `_admin` and returns whether this view is still current. Stale metadata may list a SECONDARY or property that was
    * removed.
    */
-  async hasNewestConfiguration(): Promise<boolean> {
+  async confirmCurrent(): Promise<boolean> {
     await this.options.sequencer.readBarrier?.(ADMIN_GROUP)
     return this.isCurrent
   }
@@ -100,15 +100,15 @@ export class LocalReplica {
   }
 
   /** Returns the token ranges that this replica holds durably and intact on its own disk. */
-  async holding(): Promise<Holding> {
+  async inventory(): Promise<ReplicaInventory> {
     const { segments } = this.state
     const { expiredBefore } = this.retention
     const durable = this.options.eventStore.durableRange(this.record.group)
     const { nextToken } = durable.nextToken >= expiredBefore ? durable : await this.checkpoint()
-    const dropped = new Set(segments.retention.offloaded.map(({ segment }) => segment))
+    const offloaded = new Set(segments.retention.offloaded.map(({ segment }) => segment))
     const ranges: [number, number][] = []
     for (const summary of segments.summaries()) {
-      if (dropped.has(summary.segment) || summary.segment >= nextToken) continue
+      if (offloaded.has(summary.segment) || summary.segment >= nextToken) continue
       if (ranges.at(-1)?.[1] !== summary.segment) ranges.push([summary.segment, summary.segment])
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }

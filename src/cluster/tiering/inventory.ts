@@ -5,7 +5,7 @@ import { storesEvents } from '../metadata/records.js'
 type TokenRange = readonly [from: number, to: number]
 
 /** The events that a member holds on its own disk. */
-export interface Holding {
+export interface ReplicaInventory {
   readonly member: number
   /**
    * The membership revision that the member has seen. After reporting it, the member never offloads to a SECONDARY of an earlier revision.
@@ -20,15 +20,15 @@ export interface Holding {
 }
 
 /** The desired members of a context, and the events that its actual members hold. */
-export interface ReplicaFacts {
+export interface InventoryFacts {
   readonly desired: readonly Member[]
   readonly revision: number
   /** The inventories of the members that responded, including the leader. */
-  readonly holdings: readonly Holding[]
+  readonly inventories: readonly ReplicaInventory[]
 }
 
 /** Returns the members that are about to lose their replica or their SECONDARY role. */
-export function leavers(actual: readonly Member[], desired: readonly Member[]): Member[] {
+export function departingMembers(actual: readonly Member[], desired: readonly Member[]): Member[] {
   return actual.filter(({ id, role }) => {
     const desiredRole = desired.find(member => member.id === id)?.role
     return role === 'SECONDARY' ? desiredRole !== role : storesEvents(role) && desiredRole === undefined
@@ -36,9 +36,9 @@ export function leavers(actual: readonly Member[], desired: readonly Member[]): 
 }
 
 /** Counts the events that are eligible for offloading, once for each member that holds them. */
-export function oldEventsIn(holdings: readonly Holding[]): number {
-  const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
-  const ranges = holdings.flatMap(({ ranges }) => ranges)
+export function countOldEvents(inventories: readonly ReplicaInventory[]): number {
+  const to = Math.max(...inventories.map(({ expiredBefore }) => expiredBefore))
+  const ranges = inventories.flatMap(({ ranges }) => ranges)
   return ranges.reduce((sum, [start, end]) => sum + Math.max(0, Math.min(end, to) - start), 0)
 }
 
@@ -47,23 +47,26 @@ export function oldEventsIn(holdings: readonly Holding[]): number {
  * or on all remaining primaries that responded. An unreachable member is assumed to hold everything, unless the group needs its removal in
  * order to commit appends.
  */
-export function isNeeded(leaver: Member, { desired, revision, holdings }: ReplicaFacts): boolean {
-  const from = Math.max(...holdings.map(({ firstToken }) => firstToken))
-  const to = Math.max(...holdings.map(({ expiredBefore }) => expiredBefore))
+export function mayHoldLastCopy(
+  departing: Member,
+  { desired, revision, inventories }: InventoryFacts
+): boolean {
+  const from = Math.max(...inventories.map(({ firstToken }) => firstToken))
+  const to = Math.max(...inventories.map(({ expiredBefore }) => expiredBefore))
   // A member that has missed a transformation may need the departing member's rewritten files.
-  const transformations = Math.max(...holdings.map(holding => holding.transformations))
+  const transformations = Math.max(...inventories.map(inventory => inventory.transformations))
   const staying = (role: string) =>
-    holdings.filter(({ member }) => desired.some(other => other.id === member && other.role === role))
-  const own = holdings.find(({ member }) => member === leaver.id)
-  if (own === undefined && (leaver.role === 'PRIMARY' || leaver.role === 'ACTIVE_BACKUP')) return false
+    inventories.filter(({ member }) => desired.some(other => other.id === member && other.role === role))
+  const own = inventories.find(({ member }) => member === departing.id)
+  if (own === undefined && (departing.role === 'PRIMARY' || departing.role === 'ACTIVE_BACKUP')) return false
   const primaries = staying('PRIMARY')
   // A primary that has not seen the membership change may be about to offload more.
   if (primaries.some(primary => primary.revision !== revision)) return true
   const isSafe = ([start, end]: TokenRange) => {
-    const has = (holding: Holding) =>
-      holding.revision === revision &&
-      holding.transformations === transformations &&
-      holding.ranges.some(range => range[0] <= start && end <= range[1])
+    const has = (inventory: ReplicaInventory) =>
+      inventory.revision === revision &&
+      inventory.transformations === transformations &&
+      inventory.ranges.some(range => range[0] <= start && end <= range[1])
     return start >= end || staying('SECONDARY').some(has) || (primaries.length > 0 && primaries.every(has))
   }
   const ranges: readonly TokenRange[] = own?.ranges ?? [[from, to]]
