@@ -50,7 +50,7 @@ async function bundle() {
     'src/plugin-api',
     'src/testing',
     // Node loads this file by URL, so it must remain a separate file.
-    'src/kernel/loader/own-package-hooks',
+    'src/kernel/loader/myelin-package-hooks',
     // Searches run this program in child processes.
     'plugins/search/evaluator-main',
     ...plugins.map(({ name }) => `plugins/${name}/index`)

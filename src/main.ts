@@ -39,19 +39,19 @@ export async function main(argv: readonly string[]): Promise<void> {
 
 async function checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult> {
   const { checkServer } = await import('./kernel/check-server.js')
-  return checkServer({ argv, ...surroundings(), ...(file !== undefined && { file }) })
+  return checkServer({ argv, ...processInputs(), ...(file !== undefined && { file }) })
 }
 
 /** Prepares a kernel without console output, for commands that write to the data of a stopped node. */
 async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
   keepFilesPrivate()
   const { Kernel } = await import('./kernel/kernel.js')
-  return Kernel.prepare({ argv, ...surroundings(), output: { write: () => true } })
+  return Kernel.prepare({ argv, ...processInputs(), output: { write: () => true } })
 }
 
 async function findCommands(): Promise<readonly CommandFile[]> {
   const { findCommandFiles } = await import('./kernel/loader/plugin-commands.js')
-  return findCommandFiles({ argv: [], ...surroundings() })
+  return findCommandFiles({ argv: [], ...processInputs() })
 }
 
 /** Runs the server until it receives a stop signal, then exits explicitly, because a plugin may have leaked a socket or timer. */
@@ -72,7 +72,7 @@ async function startServer(request: StartRequest): Promise<never> {
 
 async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<number> {
   const { Kernel } = await import('./kernel/kernel.js')
-  const kernel = await Kernel.prepare({ argv, ...surroundings(), cancel: stop.signal })
+  const kernel = await Kernel.prepare({ argv, ...processInputs(), cancel: stop.signal })
   endOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)
@@ -102,7 +102,7 @@ async function runUntilStopped(kernel: Kernel, stop: StopRequest): Promise<numbe
 
 const startMs = performance.now()
 
-function surroundings() {
+function processInputs() {
   return { env: process.env, cwd: process.cwd() }
 }
 

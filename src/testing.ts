@@ -2,7 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { type GivenService, Kernel } from './kernel/kernel.js'
+import { Kernel, type ServiceInstance } from './kernel/kernel.js'
 import { ManualClock } from './kernel/manual-clock.js'
 import type { Plugin, Services } from './kernel/plugin.js'
 import type { Settings } from './kernel/settings.js'
@@ -16,14 +16,14 @@ export {
   type SuiteTest,
   testKeyValueStore
 } from './storage/testing/key-value-store-suite.js'
-export type { GivenService }
+export type { ServiceInstance }
 
 export interface TestKernelOptions {
   /** The only plugins to load, as plugin objects or as entries in the format of `myelin.plugins`. */
   readonly plugins: readonly (Plugin | string)[]
   readonly properties?: Readonly<Record<string, string | number | boolean>>
   /** Fakes for the services that the plugins require, created with `give`. */
-  readonly services?: readonly GivenService[]
+  readonly services?: readonly ServiceInstance[]
   /** The base directory for relative paths, including plugin paths. Defaults to a temporary directory. */
   readonly cwd?: string
 }
@@ -36,7 +36,7 @@ export interface LogEntry {
 }
 
 /** Pairs a token with a fake instance, for `TestKernelOptions.services`. */
-export function give<T>(token: Token<T>, instance: T): GivenService {
+export function give<T>(token: Token<T>, instance: T): ServiceInstance {
   return { token, instance }
 }
 
@@ -88,7 +88,7 @@ export class TestKernel {
       env: {},
       cwd: cwd ?? this.directory,
       plugins,
-      given: services,
+      services: services,
       clock: this.clock,
       fatal: {
         end(reason, cause) {

@@ -15,12 +15,12 @@ import {
 import { ConsensusToken } from '../../src/consensus/index.js'
 import { EventStoreToken, Sequencer } from '../../src/eventstore/index.js'
 import {
-  addressesOf,
   Clock,
   definePlugin,
   Fatal,
   HealthCheck,
   Logger,
+  lookupAddresses,
   MetricsSource,
   type Services,
   type Settings,
@@ -30,7 +30,7 @@ import { MessagingToken } from '../../src/messaging/index.js'
 import { NodeCalls, NodeService, PeerLink } from '../../src/peers/index.js'
 import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
-import { HttpEndpoint, type HttpRoute, HttpRoutes, tlsDemand } from '../../src/wire/index.js'
+import { HttpEndpoint, type HttpRoute, HttpRoutes, tlsEnabledBy } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
 import { clusterMetrics } from './cluster-metrics.js'
 import { configurationFindings } from './configuration-findings.js'
@@ -94,7 +94,7 @@ export default definePlugin({
           wait: bound.get(FormationStatus),
           warnings: configurationFindings(settings, bound.get(Clock).now()),
           http: {
-            scheme: tlsDemand(settings, 'http') === undefined ? 'http' : 'https',
+            scheme: tlsEnabledBy(settings, 'http') === undefined ? 'http' : 'https',
             contextPath: (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
           }
         })
@@ -166,7 +166,7 @@ function makeCluster(services: Services, settings: Settings): Cluster {
     clock: services.get(Clock),
     log: services.get(Logger).child({ logger: 'io.axoniq.axonserver.cluster' }),
     randomId: randomUUID,
-    resolve: addressesOf,
+    resolve: lookupAddresses,
     waitForLeaderMs: waitForLeaderMs(settings),
     retentionMs: defaultRetentionMs(settings),
     secondaryTimeoutMs: settings.number('myelin.event.secondary-timeout'),

@@ -1,7 +1,7 @@
 import {
   bindAddress,
   type HealthStatus,
-  offersEndpoint,
+  isEndpointAvailable,
   type PropertyName,
   type Settings
 } from '../../src/kernel/index.js'
@@ -44,7 +44,7 @@ export function restOptions(settings: Settings): RestOptions {
     actuatorPort: actuatorPort === port ? undefined : actuatorPort,
     actuatorPath: pathPrefix(settings, 'management.endpoints.web.base-path'),
     actuatorHosts: hostsOf(settings.string('management.server.address') || settings.string('server.address')),
-    exposes: endpoint => offersEndpoint(settings, endpoint),
+    exposes: endpoint => isEndpointAvailable(settings, endpoint),
     showsDetails: showsDetails(settings),
     healthCode: healthCode(settings),
     probes: probes(settings),

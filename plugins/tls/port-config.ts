@@ -1,6 +1,6 @@
 import { hostname } from 'node:os'
 import { httpClientAuth, nodeIdentity, type PropertyName, type Settings } from '../../src/kernel/index.js'
-import { type TlsPort, tlsDemand } from '../../src/wire/index.js'
+import { type TlsPort, tlsEnabledBy } from '../../src/wire/index.js'
 import type { Purpose } from './material/key-pair.js'
 import type { KeyStoreFile } from './material/key-store.js'
 import type { NamedFile } from './material/named-file.js'
@@ -31,7 +31,7 @@ const SSL = 'axoniq.axonserver.ssl'
 
 /** Returns a port's TLS configuration, or undefined if the port does not use TLS. Throws if a required property is missing. */
 export function portConfig(settings: Settings, port: TlsPort): PortConfig | undefined {
-  const demand = tlsDemand(settings, port)
+  const demand = tlsEnabledBy(settings, port)
   if (demand === undefined) return undefined
   const { advertisedHost, internalAdvertisedHost } = nodeIdentity(settings, hostname())
   if (port === 'internal')

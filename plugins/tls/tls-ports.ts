@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net'
 import { type Clock, type Logger, type Settings, token } from '../../src/kernel/index.js'
-import { type PortTls, type Tls, type TlsPort, tlsDemand } from '../../src/wire/index.js'
+import { type PortTls, type Tls, type TlsPort, tlsEnabledBy } from '../../src/wire/index.js'
 import { dial } from './dial.js'
 import { parseMaterial, readFiles } from './material/material.js'
 import { type PortConfig, portConfig } from './port-config.js'
@@ -67,7 +67,7 @@ export const TlsPortsToken = token<TlsPorts>('tls/TlsPorts@1')
 
 /** Returns whether the settings enable TLS for gRPC or HTTP. */
 export function isTlsEnabled(settings: Settings): boolean {
-  return (['grpc', 'http'] as const).some(port => tlsDemand(settings, port) !== undefined)
+  return (['grpc', 'http'] as const).some(port => tlsEnabledBy(settings, port) !== undefined)
 }
 
 /** Returns the configuration of every port that uses TLS. Throws if a required property is missing. */

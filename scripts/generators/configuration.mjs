@@ -12,13 +12,13 @@ export async function outputs() {
 }
 
 function document({ PROPERTY_TABLE, environmentName }) {
-  const supported = PROPERTY_TABLE.filter(({ accepted }) => accepted === undefined)
-  const ignored = PROPERTY_TABLE.filter(({ accepted }) => accepted !== undefined)
+  const supported = PROPERTY_TABLE.filter(({ noEffect }) => noEffect === undefined)
+  const ignored = PROPERTY_TABLE.filter(({ noEffect }) => noEffect !== undefined)
   const blocks = [introduction(supported.length, ignored.length), '## Supported properties']
   for (const [title, properties] of groupBy(supported, 'group'))
     blocks.push(`### ${title}`, properties.map(property => entry(property, environmentName)).join('\n'))
   blocks.push(ignoredIntroduction)
-  for (const [reason, properties] of groupBy(ignored, 'accepted'))
+  for (const [reason, properties] of groupBy(ignored, 'noEffect'))
     blocks.push(`**${reason}**`, properties.map(ignoredEntry).join('\n'))
   return `${blocks.join('\n\n')}\n`
 }

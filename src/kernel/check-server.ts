@@ -8,8 +8,8 @@ import { readProduct } from './product.js'
 
 /** Implements `myelin config check`: reads the configuration and loads, validates and orders the plugins, without starting them. */
 export async function checkServer(options: Omit<LoadOptions, 'declarations'>): Promise<CheckResult> {
-  const { plugins, declarations, warnings, problem } = await pluginsOf(options)
-  const findings = await lookAround(plugins, { ...options, declarations })
+  const { plugins, declarations, warnings, problem } = await trySelectPlugins(options)
+  const findings = await runPluginChecks(plugins, { ...options, declarations })
   const { text, exitCode } = checkConfiguration(
     { ...options, declarations },
     { ...findings, warnings: [...warnings, ...findings.warnings] }
@@ -19,16 +19,16 @@ export async function checkServer(options: Omit<LoadOptions, 'declarations'>): P
     : { text: `${text}\nPlugin errors:\n  ${problem}\n`, exitCode: 1 }
 }
 
-interface Found {
+interface LoadedSelection {
   readonly plugins: readonly Plugin[]
   readonly declarations: readonly PropertyDeclaration[]
   readonly warnings: readonly string[]
   readonly problem?: string
 }
 
-const NO_PLUGINS: Found = { plugins: [], declarations: [], warnings: [] }
+const NO_PLUGINS: LoadedSelection = { plugins: [], declarations: [], warnings: [] }
 
-async function pluginsOf(options: Omit<LoadOptions, 'declarations'>): Promise<Found> {
+async function trySelectPlugins(options: Omit<LoadOptions, 'declarations'>): Promise<LoadedSelection> {
   try {
     const { settings, problems } = readConfiguration(options)
     if (problems.length > 0) return NO_PLUGINS
@@ -41,17 +41,18 @@ async function pluginsOf(options: Omit<LoadOptions, 'declarations'>): Promise<Fo
   }
 }
 
-async function lookAround(plugins: readonly Plugin[], options: LoadOptions): Promise<Findings> {
+async function runPluginChecks(plugins: readonly Plugin[], options: LoadOptions): Promise<Findings> {
   const checks = plugins.flatMap(({ check }) => check ?? [])
   const { settings } = checks.length === 0 ? {} : readConfiguration(options)
   const context: CheckContext = {
     isProvided: service => plugins.some(({ provides }) => provides?.includes(service))
   }
-  const found = settings === undefined ? [] : await Promise.all(checks.map(check => check(settings, context)))
+  const results =
+    settings === undefined ? [] : await Promise.all(checks.map(check => check(settings, context)))
   return {
     // Deduplicated, because several plugins may report the same problem for their ports.
-    problems: [...new Set(found.flatMap(({ problems }) => problems))],
-    warnings: found.flatMap(({ warnings }) => warnings),
-    notes: found.flatMap(({ notes }) => notes)
+    problems: [...new Set(results.flatMap(({ problems }) => problems))],
+    warnings: results.flatMap(({ warnings }) => warnings),
+    notes: results.flatMap(({ notes }) => notes)
   }
 }

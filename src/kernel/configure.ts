@@ -1,10 +1,15 @@
-import { type Configuration, type Reading, readConfiguration, requireUsable } from './config/configuration.js'
+import {
+  type Configuration,
+  type ConfigurationResult,
+  readConfiguration,
+  requireValid
+} from './config/configuration.js'
 import { ConfigurationError } from './config/configuration-error.js'
 import { KernelError } from './kernel-error.js'
 import type { PropertyDeclaration } from './plugin.js'
 
 /** The arguments, environment variables and working directory of the process. */
-export interface Surroundings {
+export interface ProcessInputs {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
@@ -14,9 +19,9 @@ export interface Surroundings {
  * Reads the configuration for the first time, to find out which plugins to load. Unknown keys are not rejected yet, because a plugin may
  * declare them. Throws KERNEL_CONFIGURATION if a value is invalid.
  */
-export function readBeforePlugins(surroundings: Surroundings): Reading {
-  return inWords(() => {
-    const reading = readConfiguration(surroundings)
+export function readBeforePlugins(inputs: ProcessInputs): ConfigurationResult {
+  return withKernelError(() => {
+    const reading = readConfiguration(inputs)
     if (reading.problems.length > 0) throw new ConfigurationError(reading.problems)
     return reading
   })
@@ -24,16 +29,16 @@ export function readBeforePlugins(surroundings: Surroundings): Reading {
 
 /** Returns the final configuration, reading it a second time if any plugin declares properties. Throws KERNEL_CONFIGURATION. */
 export function readWithPlugins(
-  first: Reading,
-  surroundings: Surroundings,
+  first: ConfigurationResult,
+  inputs: ProcessInputs,
   declarations: readonly PropertyDeclaration[]
 ): Configuration {
-  return inWords(() =>
-    requireUsable(declarations.length === 0 ? first : readConfiguration({ ...surroundings, declarations }))
+  return withKernelError(() =>
+    requireValid(declarations.length === 0 ? first : readConfiguration({ ...inputs, declarations }))
   )
 }
 
-function inWords<T>(read: () => T): T {
+function withKernelError<T>(read: () => T): T {
   try {
     return read()
   } catch (error) {

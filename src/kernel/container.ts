@@ -11,7 +11,7 @@ export class Container implements Services, ServiceRegistry {
   readonly #container: DependencyContainer = root.createChildContainer()
   readonly #bound = new Set<Token<unknown>>()
   /** Services under construction, outermost first. Used to report dependency cycles. */
-  readonly #making: Token<unknown>[] = []
+  readonly #creating: Token<unknown>[] = []
 
   bind<T>(token: Token<T>, factory: Factory<T>): void {
     if (this.#container.isRegistered(token)) throw boundTwice(token)
@@ -43,27 +43,27 @@ export class Container implements Services, ServiceRegistry {
 
   /** Registers the factory and caches its result, because tsyringe would otherwise call it on every `resolve`. */
   #register<T>(token: Token<T>, factory: Factory<T>): void {
-    let made: { readonly instance: T } | undefined
-    let isMaking = false
+    let cached: { readonly instance: T } | undefined
+    let isCreating = false
     const useFactory = (): T => {
-      if (made !== undefined) return made.instance
-      if (isMaking) throw this.#circular(token)
-      isMaking = true
-      this.#making.push(token)
+      if (cached !== undefined) return cached.instance
+      if (isCreating) throw this.#circular(token)
+      isCreating = true
+      this.#creating.push(token)
       try {
-        made = { instance: factory(this) }
-        return made.instance
+        cached = { instance: factory(this) }
+        return cached.instance
       } finally {
-        this.#making.pop()
-        isMaking = false
+        this.#creating.pop()
+        isCreating = false
       }
     }
     this.#container.register<T>(token, { useFactory })
   }
 
   #circular(token: Token<unknown>): KernelError {
-    const start = this.#making.indexOf(token)
-    const cycle = [...this.#making.slice(start), token].map(serviceName).join(' -> ')
+    const start = this.#creating.indexOf(token)
+    const cycle = [...this.#creating.slice(start), token].map(serviceName).join(' -> ')
     return new KernelError('KERNEL_SERVICE_CIRCULAR', { cycle })
   }
 }

@@ -35,7 +35,7 @@ export class DurationWindow {
   }
 
   /** Returns the duration at each of the `quantiles` (such as 0.95) across all `windows`, or 0 if nothing was recorded. */
-  static percentilesMs(windows: readonly DurationWindow[], parts: readonly number[]): number[] {
+  static percentilesMs(windows: readonly DurationWindow[], quantiles: readonly number[]): number[] {
     const counts = new Float64Array(BUCKETS)
     let maxMs = 0
     for (const window of windows) {
@@ -50,7 +50,7 @@ export class DurationWindow {
     }
     let total = 0
     for (let bucket = 0; bucket < BUCKETS; bucket++) total += counts[bucket]!
-    return parts.map(part => percentileMs(counts, part * total, maxMs))
+    return quantiles.map(quantile => percentileMs(counts, quantile * total, maxMs))
   }
 }
 

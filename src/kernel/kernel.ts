@@ -1,7 +1,7 @@
 import { Clock, systemClock } from './clock.js'
 import type { Configuration } from './config/configuration.js'
 import { ConfigurationReport } from './config/effective.js'
-import { readBeforePlugins, readWithPlugins, type Surroundings } from './configure.js'
+import { type ProcessInputs, readBeforePlugins, readWithPlugins } from './configure.js'
 import { Container } from './container.js'
 import { Fatal, processFatal } from './fatal.js'
 import { KernelError } from './kernel-error.js'
@@ -9,7 +9,7 @@ import { KernelInfo, type KernelPhase } from './kernel-info.js'
 import { BootTiming } from './lifecycle/boot-timing.js'
 import { PluginRunner } from './lifecycle/plugin-runner.js'
 import { registerPlugins } from './lifecycle/register-plugins.js'
-import { type Selection, selectPlugins } from './loader/select-plugins.js'
+import { type PluginSelection, selectPlugins } from './loader/select-plugins.js'
 import { Logger } from './logger.js'
 import { createLogger, LoggerControl, type LogStream } from './logging/index.js'
 import type { Plugin, Services } from './plugin.js'
@@ -17,11 +17,11 @@ import { PROTOCOL_VERSION, readProduct } from './product.js'
 import { Settings } from './settings.js'
 import type { Token } from './token.js'
 
-export interface KernelOptions extends Surroundings {
+export interface KernelOptions extends ProcessInputs {
   /** The plugins to load, overriding `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
   /** Services to bind before any plugin registers, for programs that embed the kernel. */
-  readonly given?: readonly GivenService[]
+  readonly services?: readonly ServiceInstance[]
   readonly clock?: Clock
   /** Replaces the default `Fatal`, which exits the process. */
   readonly fatal?: Fatal
@@ -32,7 +32,7 @@ export interface KernelOptions extends Surroundings {
 }
 
 /** An existing instance to bind to a service token. */
-export interface GivenService {
+export interface ServiceInstance {
   readonly token: Token<unknown>
   readonly instance: unknown
 }
@@ -50,18 +50,18 @@ export class Kernel {
   private constructor(
     private readonly options: KernelOptions,
     private readonly configuration: Configuration,
-    private readonly selection: Selection,
+    private readonly selection: PluginSelection,
     private readonly timing: BootTiming,
     readonly logging: LoggerControl
   ) {
     this.log = logging.logger.child({ logger: PLUGIN_LOGGER })
-    this.#bindOwnServices()
+    this.#bindKernelServices()
     this.#runner = new PluginRunner({
       services: this.#container,
       settings: configuration.settings,
       clock: this.#container.get(Clock),
       timing,
-      logOf: this.#logOf
+      loggerFor: this.#loggerFor
     })
   }
 
@@ -74,7 +74,7 @@ export class Kernel {
         cwd: options.cwd,
         product: readProduct(),
         ...(options.plugins && { plugins: options.plugins }),
-        givenServices: options.given?.map(({ token }) => token) ?? [],
+        externalServices: options.services?.map(({ token }) => token) ?? [],
         onLoaded: (plugin, elapsedMs) => timing.plugin('load', plugin, elapsedMs)
       })
     )
@@ -104,7 +104,7 @@ export class Kernel {
 
   /** Registers and starts the plugins. On failure, stops those that have already started and closes the log. */
   async start(): Promise<void> {
-    this.#tellConfiguration()
+    this.#logConfiguration()
     const cancel = this.options.cancel ?? new AbortController().signal
     const { plugins } = this.selection
     try {
@@ -158,14 +158,14 @@ export class Kernel {
       container: this.#container,
       settings: this.settings,
       providers: this.selection.providers,
-      logOf: this.#logOf
+      loggerFor: this.#loggerFor
     })
   }
 
-  readonly #logOf = ({ name }: Plugin): Logger =>
+  readonly #loggerFor = ({ name }: Plugin): Logger =>
     this.logging.logger.child({ logger: `${PLUGIN_LOGGER}.${name}` })
 
-  #bindOwnServices(): void {
+  #bindKernelServices(): void {
     const clock = this.options.clock ?? systemClock
     const info = this.#describe()
     this.#container.bind(Settings, () => this.settings)
@@ -175,7 +175,7 @@ export class Kernel {
     this.#container.bind(Clock, () => clock)
     this.#container.bind(Fatal, () => this.options.fatal ?? processFatal(this.logging.logger))
     this.#container.bind(KernelInfo, () => info)
-    for (const { token, instance } of this.options.given ?? []) this.#container.bind(token, () => instance)
+    for (const { token, instance } of this.options.services ?? []) this.#container.bind(token, () => instance)
   }
 
   #describe(): KernelInfo {
@@ -193,7 +193,7 @@ export class Kernel {
     }
   }
 
-  #tellConfiguration(): void {
+  #logConfiguration(): void {
     const { warnings, notes, otherKeys } = this.configuration
     const log = this.logging.logger.child({ logger: 'io.axoniq.axonserver.config' })
     for (const warning of [...warnings, ...this.selection.warnings]) log.warn(warning)

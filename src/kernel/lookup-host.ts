@@ -13,7 +13,7 @@ export const lookupHost: LookupFunction = (host, options, done) => {
 }
 
 /** Resolves a host to all of its addresses with `lookupHost`. Rejects if there are none. */
-export function addressesOf(host: string): Promise<readonly LookupAddress[]> {
+export function lookupAddresses(host: string): Promise<readonly LookupAddress[]> {
   return new Promise((resolve, reject) => {
     lookupHost(host, { all: true }, (error, found) =>
       error ? reject(error) : resolve(found as LookupAddress[])

@@ -5,11 +5,11 @@ import type { RateMeter } from './rate-meter.js'
 export type Tags = Readonly<Record<string, string>>
 
 /** Creates a counter measurement. */
-export const counter = figureOf('counter')
+export const counter = measurementFactory('counter')
 /** Creates a gauge measurement. */
-export const gauge = figureOf('gauge')
+export const gauge = measurementFactory('gauge')
 
-function figureOf(kind: 'counter' | 'gauge') {
+function measurementFactory(kind: 'counter' | 'gauge') {
   return (
     name: string,
     description: string,

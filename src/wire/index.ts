@@ -94,4 +94,4 @@ export {
 } from './scan/typed-values.js'
 export { ServerError } from './server-error.js'
 export { TcpListener } from './tcp-listener.js'
-export { type PortTls, resolvePortTls, Tls, type TlsPort, tlsDemand } from './tls.js'
+export { type PortTls, resolvePortTls, Tls, type TlsPort, tlsEnabledBy } from './tls.js'

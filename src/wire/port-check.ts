@@ -1,12 +1,12 @@
 import type { CheckContext, Findings, Settings } from '../kernel/index.js'
 import { AccessGate, MISSING_GATE_MESSAGE } from './access/access-gate.js'
-import { missingTlsMessage, Tls, type TlsPort, tlsDemand } from './tls.js'
+import { missingTlsMessage, Tls, type TlsPort, tlsEnabledBy } from './tls.js'
 
 /** Creates the `check` hook for a plugin that listens on `port`. It reports what `resolvePortTls` and `activeAccessGate` would throw at startup. */
 export function checkPort(port: TlsPort) {
   return async (settings: Settings, { isProvided }: CheckContext): Promise<Findings> => {
     const problems: string[] = []
-    const property = tlsDemand(settings, port)
+    const property = tlsEnabledBy(settings, port)
     if (property !== undefined && !isProvided(Tls)) problems.push(missingTlsMessage(property))
     // Nodes authenticate each other with the internal token, which does not involve the access gate.
     const needsGate = port !== 'internal' && settings.boolean('axoniq.axonserver.accesscontrol.enabled')

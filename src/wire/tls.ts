@@ -1,8 +1,8 @@
 import type { Socket } from 'node:net'
 import type { Server, TLSSocket, TlsOptions } from 'node:tls'
-import { type Services, type Settings, type TlsPort, tlsDemand, token } from '../kernel/index.js'
+import { type Services, type Settings, type TlsPort, tlsEnabledBy, token } from '../kernel/index.js'
 
-export { type TlsPort, tlsDemand }
+export { type TlsPort, tlsEnabledBy }
 
 /** The TLS configuration of one port. */
 export interface PortTls {
@@ -32,7 +32,7 @@ export const Tls = token<Tls>('wire/Tls@1')
 /** Returns the TLS configuration of a port, or undefined for plaintext. Throws if the settings require TLS but no plugin provides it. */
 export function resolvePortTls(services: Services, settings: Settings, port: TlsPort): PortTls | undefined {
   const tls = services.find(Tls)?.port(port)
-  const property = tls === undefined ? tlsDemand(settings, port) : undefined
+  const property = tls === undefined ? tlsEnabledBy(settings, port) : undefined
   if (property === undefined) return tls
   throw new Error(missingTlsMessage(property))
 }

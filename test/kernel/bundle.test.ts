@@ -49,7 +49,7 @@ async function stop(server: ServerProcess): Promise<void> {
 }
 
 /** Calls the greeter plugin. Also verifies that the server recognizes the plugin's `ServerError`. */
-async function greeterAnswers(t: Test, server: ServerProcess): Promise<void> {
+async function checkGreeter(t: Test, server: ServerProcess): Promise<void> {
   const client = new EventClient(server.address)
   await t.rejects(client.unary('/example.Greeter/Greet', Buffer.alloc(0)), {
     message: /\[AXONIQ-0001\] The name must be/
@@ -74,7 +74,7 @@ t.test(
   async t => {
     const server = await npmStart(t, { 'myelin.plugins': `+${copyOfGreeter('mounted')}` })
     t.strictSame(readdirSync(join(clone, 'dist')).sort(), ['bundle', 'engines'])
-    await greeterAnswers(t, server)
+    await checkGreeter(t, server)
     const client = new EventClient(server.address)
     await client.append('a', 0, 3)
     t.equal((await client.read(3)).length, 3)
@@ -93,7 +93,7 @@ t.test(
     for (const name of ['package.json', 'dist/bundle'])
       cpSync(join(clone, name), join(plugin, 'node_modules/myelin', name), { recursive: true })
     const beforeMs = bundledMs()
-    await greeterAnswers(t, await npmStart(t, { 'myelin.plugins': `+${plugin}` }))
+    await checkGreeter(t, await npmStart(t, { 'myelin.plugins': `+${plugin}` }))
     t.equal(bundledMs(), beforeMs)
   }
 )

@@ -2,8 +2,8 @@ import fc from 'fast-check'
 import t from 'tap'
 import { DurationWindow } from '../../src/kernel/index.js'
 
-const percentileMs = (windows: readonly DurationWindow[], part: number) =>
-  DurationWindow.percentilesMs(windows, [part])[0]!
+const percentileMs = (windows: readonly DurationWindow[], quantile: number) =>
+  DurationWindow.percentilesMs(windows, [quantile])[0]!
 
 t.test('percentiles are accurate to within 1/15, from 0.2 ms to one minute', async () => {
   const duration = fc.double({ min: 0.2, max: 60_000, noNaN: true })
@@ -12,11 +12,12 @@ t.test('percentiles are accurate to within 1/15, from 0.2 ms to one minute', asy
       const window = new DurationWindow()
       for (const durationMs of durations) window.record(durationMs)
       const sorted = [...durations].sort((a, b) => a - b)
-      const parts = [0.5, 0.95, 0.99]
-      for (const [index, found] of DurationWindow.percentilesMs([window], parts).entries()) {
-        const part = parts[index]!
-        const expected = sorted[Math.ceil(part * sorted.length) - 1]!
-        if (Math.abs(found - expected) > expected / 15) throw new Error(`${part}: ${found}, not ${expected}`)
+      const quantiles = [0.5, 0.95, 0.99]
+      for (const [index, found] of DurationWindow.percentilesMs([window], quantiles).entries()) {
+        const quantile = quantiles[index]!
+        const expected = sorted[Math.ceil(quantile * sorted.length) - 1]!
+        if (Math.abs(found - expected) > expected / 15)
+          throw new Error(`${quantile}: ${found}, not ${expected}`)
       }
     })
   )

@@ -94,9 +94,9 @@ t.test('the example file store refuses to open if valid records follow a corrupt
   await store.close()
   const content = await readFile(file)
   for (const position of [0, 5, 9, 20]) {
-    const damaged = Buffer.from(content)
-    damaged[position]! ^= 0xff
-    await writeFile(file, damaged)
+    const corrupt = Buffer.from(content)
+    corrupt[position]! ^= 0xff
+    await writeFile(file, corrupt)
     await t.rejects(new FileStore(directory).open(), {
       message: /state.log is corrupt at byte 0: valid records follow/
     })
@@ -158,8 +158,8 @@ t.test('the example greeter responds to calls, counts them and reports its healt
     await t.rejects(call(method, Buffer.from(wrong)), {
       message: /The name must be 1 to 100 characters long/
     })
-  const figures = [...kernel.services.all(MetricsSource)].flatMap(source => [...source.measurements()])
-  t.match(figures, [
+  const measurements = [...kernel.services.all(MetricsSource)].flatMap(source => [...source.measurements()])
+  t.match(measurements, [
     { name: 'example.greeter.calls', tags: { outcome: 'answered' }, value: 1 },
     { name: 'example.greeter.calls', tags: { outcome: 'refused' }, value: 4 }
   ])

@@ -67,9 +67,9 @@ t.test('the origin of a plugin says where it was loaded from', async t => {
     mine: { 'index.mjs': `export default { name: 'mine', version: '1.0.0', kernel: '*' }` }
   })
   const [builtIn] = await load(['esm'], { builtIn: fixtures })
-  const [folder] = await load(['./mine'], { cwd: root })
+  const [directory] = await load(['./mine'], { cwd: root })
   t.equal(builtIn?.origin, 'built-in')
-  t.equal(folder?.origin, join(root, 'mine'))
+  t.equal(directory?.origin, join(root, 'mine'))
 })
 
 t.test('each load error has its own code and message', async t => {
@@ -83,7 +83,7 @@ t.test('each load error has its own code and message', async t => {
       'index.js': 'import { nothing } from "node:fs"\n'
     },
     'broken-package': { 'package.json': '{ "name": ' },
-    'empty-folder': {}
+    'empty-directory': {}
   })
   await refuses(
     t,
@@ -95,7 +95,7 @@ t.test('each load error has its own code and message', async t => {
   await refuses(t, '@acme/../../etc', 'KERNEL_PLUGIN_NOT_FOUND', /neither a path nor a valid package name/)
   await refuses(
     t,
-    './empty-folder',
+    './empty-directory',
     'KERNEL_PLUGIN_EMPTY',
     /has no code to load: .*index.js does not exist/,
     dirs

@@ -56,10 +56,10 @@ function save(title: string): string {
 }
 
 async function outputOf(line: string): Promise<string> {
-  const [program, ...words] = line.split(' ')
-  if (program === 'myelin') return (await myelin(directory, ...words)).printed.trim()
+  const [program, ...args] = line.split(' ')
+  if (program === 'myelin') return (await myelin(directory, ...args)).printed.trim()
   const headers = Object.fromEntries([...line.matchAll(/-H '(.*?): (.*?)'/g)].map(match => match.slice(1)))
-  return (await fetch(`http://${words.at(-1)}`, { headers })).text()
+  return (await fetch(`http://${args.at(-1)}`, { headers })).text()
 }
 
 /** Appends an event, and returns the metadata that a reader gets. */

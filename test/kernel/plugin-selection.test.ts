@@ -1,6 +1,6 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/own.js'
+import { DEFAULT_PLUGINS } from '../../src/kernel/config/properties/myelin.js'
 import { readPluginList } from '../../src/kernel/loader/plugin-list.js'
 import { orderPlugins } from '../../src/kernel/loader/plugin-order.js'
 import { collectDeclarations } from '../../src/kernel/loader/property-claims.js'

@@ -29,7 +29,7 @@ const files = readdirSync(join(repository, 'test'), { recursive: true, encoding:
   .filter(file => file.endsWith('.test.ts'))
   .sort()
 const chosen = files.filter(file =>
-  positionals.length > 0 ? positionals.some(part => file.includes(part)) : values.all || !isSlow(file)
+  positionals.length > 0 ? positionals.some(pattern => file.includes(pattern)) : values.all || !isSlow(file)
 )
 const background = chosen.filter(runsInBackground)
 const ordinary = chosen.filter(file => !RUN_ALONE.includes(file) && !runsInBackground(file))

@@ -8,7 +8,7 @@ import {
   type Kernel,
   nodeIdentity,
   type Settings,
-  tlsDemand
+  tlsEnabledBy
 } from '../../../src/kernel/index.js'
 import { KeyValueStore, NodeFileSystem } from '../../../src/storage/index.js'
 import { gapsOf } from '../gaps.js'
@@ -90,7 +90,7 @@ function describeNode(settings: Settings): NodeDescription {
 }
 
 function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string {
-  const scheme = tlsDemand(settings, 'http') === undefined ? 'http' : 'https'
+  const scheme = tlsEnabledBy(settings, 'http') === undefined ? 'http' : 'https'
   const path = (settings.string('server.servlet.context-path') ?? '').replace(/\/+$/, '')
   return `${scheme}://${formatAddress(host, httpPort)}${path}`
 }

@@ -1,5 +1,5 @@
 import type { Findings } from '../plugin.js'
-import { type LoadOptions, type Reading, readConfiguration } from './configuration.js'
+import { type ConfigurationResult, type LoadOptions, readConfiguration } from './configuration.js'
 import { ConfigurationError } from './configuration-error.js'
 
 export interface CheckResult {
@@ -9,7 +9,7 @@ export interface CheckResult {
 }
 
 /** Reads the configuration as startup would, and reports its values and problems for `myelin config check [FILE]`. */
-export function checkConfiguration(options: LoadOptions, findings: Findings = NOTHING_FOUND): CheckResult {
+export function checkConfiguration(options: LoadOptions, findings: Findings = NO_FINDINGS): CheckResult {
   try {
     return describe(readConfiguration(options), findings)
   } catch (error) {
@@ -18,9 +18,9 @@ export function checkConfiguration(options: LoadOptions, findings: Findings = NO
   }
 }
 
-const NOTHING_FOUND: Findings = { problems: [], warnings: [], notes: [] }
+const NO_FINDINGS: Findings = { problems: [], warnings: [], notes: [] }
 
-function describe(reading: Reading, found: Findings): CheckResult {
+function describe(reading: ConfigurationResult, found: Findings): CheckResult {
   const problems = [...reading.problems, ...reading.refusals, ...reading.exposures, ...found.problems]
   const warnings = [
     ...reading.warnings.filter(warning => !reading.exposures.includes(warning)),
@@ -30,7 +30,7 @@ function describe(reading: Reading, found: Findings): CheckResult {
   const set = effective.filter(({ source }) => source !== 'default')
   const width = Math.max(0, ...set.map(({ name }) => name.length))
   const lines = set.map(({ name, value = '', source }) => `${name.padEnd(width)} = ${value}   (${source})`)
-  const isGood = problems.length + warnings.length === 0
+  const isValid = problems.length + warnings.length === 0
   const text = [
     section('Errors', problems),
     section('Warnings', warnings),
@@ -38,11 +38,11 @@ function describe(reading: Reading, found: Findings): CheckResult {
     section('Properties set', lines),
     section('Notes', found.notes),
     `${effective.length - set.length} properties use their defaults; see docs/configuration.md.\n`,
-    isGood
+    isValid
       ? 'The configuration is valid.\n'
       : `${counted(problems.length, 'error')}, ${counted(warnings.length, 'warning')}.\n`
   ]
-  return { text: text.filter(part => part !== '').join('\n'), exitCode: isGood ? 0 : 1 }
+  return { text: text.filter(block => block !== '').join('\n'), exitCode: isValid ? 0 : 1 }
 }
 
 function counted(count: number, noun: string): string {

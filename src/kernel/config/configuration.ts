@@ -2,8 +2,8 @@ import type { PropertyDeclaration } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { ConfigurationError } from './configuration-error.js'
 import { type ConfigurationReport, effectiveProperties } from './effective.js'
-import { mistypedValues } from './mistyped-values.js'
-import { oddPaths } from './odd-paths.js'
+import { findMalformedValues } from './malformed-values.js'
+import { findMangledPaths } from './mangled-paths.js'
 import type { Property } from './property.js'
 import { PropertyIndex } from './property-index.js'
 import { PROPERTY_TABLE } from './property-table.js'
@@ -11,11 +11,11 @@ import { type ResolvedValues, resolveValues } from './resolved-values.js'
 import { validate } from './schema.js'
 import { reviewSecurity, type SecurityReview } from './security/review.js'
 import { SettingsView } from './settings-view.js'
-import { gatherSources, type Surroundings } from './sources/gather.js'
+import { type ConfigurationInputs, gatherSources } from './sources/gather.js'
 import { matchFileEntries, type Source } from './sources/source.js'
-import { unknownKeys } from './unknown-keys.js'
+import { findUnknownKeys } from './unknown-keys.js'
 
-export interface LoadOptions extends Surroundings {
+export interface LoadOptions extends ConfigurationInputs {
   /** Properties that third-party plugins declare. */
   readonly declarations?: readonly PropertyDeclaration[]
 }
@@ -31,7 +31,7 @@ export interface Configuration extends ConfigurationReport {
 }
 
 /** A configuration together with any errors found while reading it. */
-export interface Reading extends Configuration {
+export interface ConfigurationResult extends Configuration {
   readonly problems: readonly string[]
   /** Security settings that would be ignored. They prevent startup, unless a plugin turns out to declare them. */
   readonly refusals: readonly string[]
@@ -41,11 +41,11 @@ export interface Reading extends Configuration {
 
 /** Reads and validates the configuration. Throws a `ConfigurationError` if it is invalid. */
 export function loadConfiguration(options: LoadOptions): Configuration {
-  return requireUsable(readConfiguration(options))
+  return requireValid(readConfiguration(options))
 }
 
 /** Throws a `ConfigurationError` if the configuration has errors, or has warnings while `myelin.config.strict` is enabled. */
-export function requireUsable(reading: Reading): Configuration {
+export function requireValid(reading: ConfigurationResult): Configuration {
   const errors = [...reading.problems, ...reading.refusals]
   const strict = errors.length === 0 && reading.settings.boolean('myelin.config.strict')
   const problems = strict ? reading.warnings : errors
@@ -73,7 +73,7 @@ export function settingsFrom(
 }
 
 /** Like `loadConfiguration`, but returns invalid values as `problems` instead of throwing. */
-export function readConfiguration(options: LoadOptions): Reading {
+export function readConfiguration(options: LoadOptions): ConfigurationResult {
   const index = indexWith(options.declarations ?? [])
   const sources = gatherSources(options, index)
   return interpret(sources, index, options.env, options.cwd)
@@ -86,10 +86,10 @@ function interpret(
   index: PropertyIndex,
   env: NodeJS.ProcessEnv,
   cwd: string
-): Reading {
+): ConfigurationResult {
   const resolved = resolveValues(sources, index, env)
   const validation = validate(index.properties, resolved.set.values())
-  const unknown = unknownKeys(sources, index)
+  const unknown = findUnknownKeys(sources, index)
   const { values } = validation
   const settings = new SettingsView({ index, values, set: resolved.set, cwd })
   const security = validation.problems.length > 0 ? NOT_REVIEWED : reviewSecurity(settings, resolved, sources)
@@ -100,13 +100,13 @@ function interpret(
     problems: [
       ...sources.flatMap(source => source.problems),
       ...resolved.problems,
-      ...mistypedValues(resolved.set.values(), index),
+      ...findMalformedValues(resolved.set.values(), index),
       ...validation.problems
     ],
     warnings: [
       ...sources.flatMap(({ warnings = [] }) => warnings),
       ...resolved.warnings,
-      ...oddPaths(resolved.set.values()),
+      ...findMangledPaths(resolved.set.values()),
       ...unknown.warnings,
       ...security.warnings,
       ...security.exposures
@@ -122,8 +122,8 @@ function notesOf({ set }: ResolvedValues, env: NodeJS.ProcessEnv): string[] {
   if (env.AXONIQ_LICENSE !== undefined)
     notes.push('AXONIQ_LICENSE has no effect. Myelin does not need a license key.')
   for (const { match, where } of set.values()) {
-    if (match.property.accepted !== undefined) {
-      notes.push(`${match.name} (${where}) has no effect. ${match.property.accepted}`)
+    if (match.property.noEffect !== undefined) {
+      notes.push(`${match.name} (${where}) has no effect. ${match.property.noEffect}`)
     }
   }
   return notes

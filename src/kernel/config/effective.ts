@@ -1,6 +1,6 @@
 import { token } from '../token.js'
 import { mapPrefix, type Property } from './property.js'
-import type { SetProperty } from './resolved-values.js'
+import type { ResolvedProperty } from './resolved-values.js'
 
 export interface EffectiveProperty {
   readonly name: string
@@ -22,7 +22,7 @@ export const MASK = '******'
 
 export function effectiveProperties(
   properties: readonly Property[],
-  set: ReadonlyMap<string, SetProperty>
+  set: ReadonlyMap<string, ResolvedProperty>
 ): EffectiveProperty[] {
   const result: EffectiveProperty[] = []
   for (const { match, value, where, secret } of set.values()) {

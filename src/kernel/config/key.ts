@@ -1,11 +1,11 @@
 /** Normalizes a property name for comparison by lowercasing it and removing `-` and `_`. */
-export function normaliseKey(key: string): string {
+export function normalizeKey(key: string): string {
   return key.toLowerCase().replaceAll('-', '').replaceAll('_', '')
 }
 
 /** Normalizes an environment variable name for comparison. Like `normalizeKey`, but also removes dots. */
-export function normaliseEnvironmentName(name: string): string {
-  return normaliseKey(name).replaceAll('.', '')
+export function normalizeEnvironmentName(name: string): string {
+  return normalizeKey(name).replaceAll('.', '')
 }
 
 /** Returns the documented environment variable for a property: uppercase, with underscores for dots and dashes. */

@@ -1,8 +1,8 @@
-import { normaliseEnvironmentName, normaliseKey, splitKey, withoutBrackets } from './key.js'
+import { normalizeEnvironmentName, normalizeKey, splitKey, withoutBrackets } from './key.js'
 import { mapPrefix, type Property } from './property.js'
 
 /** The property that a key refers to. */
-export interface Match {
+export interface PropertyMatch {
   readonly property: Property
   /** The canonical name. For a map entry, `<...>` is replaced by the entry's key. */
   readonly name: string
@@ -46,25 +46,25 @@ export class PropertyIndex {
 
   /** Returns whether this name is already in use, in any spelling. */
   has(name: string): boolean {
-    return this.#plain.has(normaliseKey(name))
+    return this.#plain.has(normalizeKey(name))
   }
 
-  find(key: string): Match | undefined {
-    const plain = this.#plain.get(normaliseKey(key))
+  find(key: string): PropertyMatch | undefined {
+    const plain = this.#plain.get(normalizeKey(key))
     if (plain !== undefined) return plainMatch(plain)
     const indexed = /^(.+)\[(\d+)\]$/.exec(key)
-    const listed = indexed === null ? undefined : this.#plain.get(normaliseKey(indexed[1]!))
+    const listed = indexed === null ? undefined : this.#plain.get(normalizeKey(indexed[1]!))
     if (listed !== undefined) return plainMatch(listed, Number(indexed![2]))
     return this.#findInMaps(key)
   }
 
-  findEnvironment(variable: string): Match | undefined {
+  findEnvironment(variable: string): PropertyMatch | undefined {
     if (variable.includes('.')) return this.find(variable)
-    const plain = this.#environmentPlain.get(normaliseEnvironmentName(variable))
+    const plain = this.#environmentPlain.get(normalizeEnvironmentName(variable))
     if (plain !== undefined) return plainMatch(plain)
     const indexed = /^(.+?)_(\d+)_?$/.exec(variable)
     const listed =
-      indexed === null ? undefined : this.#environmentPlain.get(normaliseEnvironmentName(indexed[1]!))
+      indexed === null ? undefined : this.#environmentPlain.get(normalizeEnvironmentName(indexed[1]!))
     if (listed !== undefined) return plainMatch(listed, Number(indexed![2]))
     return this.#findInEnvironmentMaps(variable)
   }
@@ -75,38 +75,38 @@ export class PropertyIndex {
     if (prefix === undefined) {
       for (const name of [property.name, ...(property.aliases ?? [])]) {
         const plain = { property, viaAlias: name !== property.name }
-        this.#plain.set(normaliseKey(name), plain)
-        this.#environmentPlain.set(normaliseEnvironmentName(name), plain)
+        this.#plain.set(normalizeKey(name), plain)
+        this.#environmentPlain.set(normalizeEnvironmentName(name), plain)
       }
     } else {
       const suffix = property.name.slice(property.name.indexOf('>') + 2)
       const map = { property, prefix, suffix }
-      append(this.#maps, normaliseKey(prefix), map)
-      append(this.#environmentMaps, normaliseEnvironmentName(prefix), map)
+      append(this.#maps, normalizeKey(prefix), map)
+      append(this.#environmentMaps, normalizeEnvironmentName(prefix), map)
     }
   }
 
-  #findInMaps(key: string): Match | undefined {
+  #findInMaps(key: string): PropertyMatch | undefined {
     const elements = splitKey(key)
     const last = elements.at(-1)!
     const index = elements.length > 2 && /^\[\d+\]$/.test(last) ? Number(last.slice(1, -1)) : undefined
     if (index !== undefined) elements.pop()
     for (let length = elements.length - 1; length > 0; length--) {
-      const maps = this.#maps.get(normaliseKey(elements.slice(0, length).join('.')))
+      const maps = this.#maps.get(normalizeKey(elements.slice(0, length).join('.')))
       if (maps === undefined) continue
       const rest = elements.slice(length)
       for (const map of maps) {
         if (map.suffix === '') return mapMatch(map, rest.map(withoutBrackets).join('.'), index)
-        const fits = rest.length === 2 && normaliseKey(rest[1]!) === normaliseKey(map.suffix)
+        const fits = rest.length === 2 && normalizeKey(rest[1]!) === normalizeKey(map.suffix)
         if (fits) return mapMatch(map, withoutBrackets(rest[0]!), index)
       }
     }
     return undefined
   }
 
-  #findInEnvironmentMaps(variable: string): Match | undefined {
+  #findInEnvironmentMaps(variable: string): PropertyMatch | undefined {
     for (let end = variable.lastIndexOf('_'); end > 0; end = variable.lastIndexOf('_', end - 1)) {
-      const maps = this.#environmentMaps.get(normaliseEnvironmentName(variable.slice(0, end)))
+      const maps = this.#environmentMaps.get(normalizeEnvironmentName(variable.slice(0, end)))
       if (maps === undefined) continue
       const rest = variable.slice(end + 1).toLowerCase()
       for (const map of maps) {
@@ -115,7 +115,7 @@ export class PropertyIndex {
           continue
         }
         const [key = '', ...tail] = rest.split('_')
-        if (normaliseEnvironmentName(tail.join('')) === normaliseEnvironmentName(map.suffix))
+        if (normalizeEnvironmentName(tail.join('')) === normalizeEnvironmentName(map.suffix))
           return mapMatch(map, key)
       }
     }
@@ -129,14 +129,14 @@ function append<T>(map: Map<string, T[]>, key: string, value: T): void {
   else present.push(value)
 }
 
-function plainMatch({ property, viaAlias }: Plain, index?: number): Match {
+function plainMatch({ property, viaAlias }: Plain, index?: number): PropertyMatch {
   return { property, name: property.name, id: property.name, viaAlias, ...(index !== undefined && { index }) }
 }
 
-function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): Match {
+function mapMatch({ property, prefix, suffix }: MapProperty, key: string, index?: number): PropertyMatch {
   const mapKey = suffix === '' ? key : `${key}.${suffix}`
   // Environment variables do not preserve dots, dashes or case, so keys that differ only in those identify the same entry.
-  const id = `${property.name} ${normaliseEnvironmentName(key)}`
+  const id = `${property.name} ${normalizeEnvironmentName(key)}`
   return {
     property,
     name: `${prefix}.${mapKey}`,

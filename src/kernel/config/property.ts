@@ -27,11 +27,11 @@ export interface Property<Name extends string = string> {
   readonly min?: number
   readonly max?: number
   /** Why the property has no effect in Myelin. Present only on properties that are accepted just for compatibility. */
-  readonly accepted?: string
+  readonly noEffect?: string
 }
 
-export type Options = Omit<Partial<Property>, 'name' | 'type' | 'default' | 'doc'>
-export type Row<Name extends string> = Omit<Property<Name>, 'group'>
+export type PropertyOptions = Omit<Partial<Property>, 'name' | 'type' | 'default' | 'doc'>
+export type PropertyRow<Name extends string> = Omit<Property<Name>, 'group'>
 type Default = string | number | boolean | null
 
 const row =
@@ -40,8 +40,8 @@ const row =
     name: Name,
     defaultValue: Default,
     doc: string,
-    options: Options = {}
-  ): Row<NoInfer<Name>> => ({
+    options: PropertyOptions = {}
+  ): PropertyRow<NoInfer<Name>> => ({
     name,
     type,
     default: defaultValue === null ? null : String(defaultValue),
@@ -52,7 +52,7 @@ const row =
 export const text = row('string')
 export const flag = row('boolean')
 /** Defines a lenient boolean: any value other than false, no, off or 0 enables it. */
-export const onUnlessFalse = row('switch')
+export const lenientFlag = row('switch')
 export const int = row('int')
 export const float = row('float')
 export const duration = row('duration')
@@ -66,21 +66,21 @@ export const choice = <Name extends string>(
   choices: readonly string[],
   defaultValue: string | null,
   doc: string,
-  options: Options = {}
-): Row<NoInfer<Name>> => ({ ...row('choice')(name, defaultValue, doc, options), choices })
+  options: PropertyOptions = {}
+): PropertyRow<NoInfer<Name>> => ({ ...row('choice')(name, defaultValue, doc, options), choices })
 
 type Completed<Prefix extends string, Name extends string> = Name extends `.${string}`
   ? `${Prefix}${Name}`
   : Name
 
 /** Assigns properties to a section of the reference, and prepends `prefix` to names that start with a dot. */
-export function group<Prefix extends string, R extends Row<string>>(
+export function group<Prefix extends string, R extends PropertyRow<string>>(
   name: string,
   prefix: Prefix,
   rows: readonly R[]
 ): readonly Property<Completed<Prefix, R['name']>>[] {
   const complete = (written: string) => (written.startsWith('.') ? prefix + written : written)
-  return rows.map(({ name: short, aliases, inherits, ...rest }: Row<string>) => ({
+  return rows.map(({ name: short, aliases, inherits, ...rest }: PropertyRow<string>) => ({
     ...rest,
     name: complete(short) as Completed<Prefix, R['name']>,
     group: name,

@@ -1,17 +1,17 @@
 import { parseList } from './formats.js'
-import { normaliseKey } from './key.js'
+import { normalizeKey } from './key.js'
 import { expandPlaceholders, PlaceholderError, type Replacement, type Resolver } from './placeholders.js'
 import type { PropertyIndex } from './property-index.js'
 import type { MatchedEntry, RawEntry, Source } from './sources/source.js'
 
 /** An explicitly set property, with its placeholders expanded. */
-export interface SetProperty extends MatchedEntry {
+export interface ResolvedProperty extends MatchedEntry {
   /** Whether the value is secret, or includes a secret through a placeholder. */
   readonly secret: boolean
 }
 
 export interface ResolvedValues {
-  readonly set: ReadonlyMap<string, SetProperty>
+  readonly set: ReadonlyMap<string, ResolvedProperty>
   readonly problems: readonly string[]
   readonly warnings: readonly string[]
   /** Returns the value of an unknown key, with placeholders expanded where possible. A flag without a value yields `true`. */
@@ -42,7 +42,7 @@ export function resolveValues(
 }
 
 /** Resolves one list property before the whole configuration has been read. If given, `entry` overrides the value from `sources`. */
-export function listSetting(
+export function resolveList(
   sources: readonly Source[],
   name: string,
   index: PropertyIndex,
@@ -62,7 +62,7 @@ function freeKeys(sources: readonly Source[]): Map<string, RawEntry> {
   const keys = new Map<string, RawEntry>()
   for (const source of sources) {
     const unknown = new Set(source.unknown)
-    for (const entry of source.entries) if (unknown.has(entry)) keys.set(normaliseKey(entry.key), entry)
+    for (const entry of source.entries) if (unknown.has(entry)) keys.set(normalizeKey(entry.key), entry)
   }
   return keys
 }
@@ -80,11 +80,11 @@ class Resolution implements Resolver {
   ) {}
 
   run(): ResolvedValues {
-    const set = new Map<string, SetProperty>()
+    const set = new Map<string, ResolvedProperty>()
     for (const [id, entry] of this.merged) {
       try {
         const { value, secret } = this.#expand(id, entry, [])
-        if (isMeant(entry, value)) set.set(id, { ...entry, value, secret })
+        if (countsAsSet(entry, value)) set.set(id, { ...entry, value, secret })
       } catch (error) {
         if (!(error instanceof PlaceholderError)) throw error
         this.#problems.push(`${entry.match.name} (${entry.where}): ${error.message}.`)
@@ -111,10 +111,10 @@ class Resolution implements Resolver {
     const match = this.index.find(name)
     const entry = match && this.merged.get(match.id)
     if (entry !== undefined) return this.#expand(match!.id, entry, chain)
-    const free = this.free.get(normaliseKey(name))
+    const free = this.free.get(normalizeKey(name))
     if (free !== undefined) return this.#expandFree(free, chain)
     const variable = this.env[name]
-    return variable === undefined ? undefined : { text: variable, secret: looksSecret(name) }
+    return variable === undefined ? undefined : { text: variable, secret: isSecretName(name) }
   }
 
   builtIn(name: string): string | undefined {
@@ -145,7 +145,7 @@ class Resolution implements Resolver {
     const written = [value ?? ''].flat().join(',')
     const expansion = expandPlaceholders(written, this, enter(chain, key))
     for (const name of expansion.unresolved) this.#warnUnresolved(key, where, name)
-    return { text: expansion.text, secret: expansion.secret || looksSecret(key) }
+    return { text: expansion.text, secret: expansion.secret || isSecretName(key) }
   }
 
   #warnUnresolved(key: string, where: string, name: string): void {
@@ -163,11 +163,11 @@ function enter(chain: readonly string[], name: string): readonly string[] {
 }
 
 /** `name=` without a value leaves the property unset, except for lists and non-secret strings, which it sets to empty. */
-function isMeant({ match }: MatchedEntry, value: string | readonly string[]): boolean {
+function countsAsSet({ match }: MatchedEntry, value: string | readonly string[]): boolean {
   const { type, sensitive = false } = match.property
   return value !== '' || type === 'list' || (type === 'string' && !sensitive)
 }
 
-function looksSecret(name: string): boolean {
+function isSecretName(name: string): boolean {
   return /passw|secret|token|credential|private|key$/i.test(name)
 }

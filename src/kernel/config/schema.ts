@@ -1,7 +1,7 @@
 import convict from 'convict'
 import { formatOf, type Value } from './formats.js'
 import { mapPrefix, type Property } from './property.js'
-import type { SetProperty } from './resolved-values.js'
+import type { ResolvedProperty } from './resolved-values.js'
 
 export interface Validation {
   /** The values of all properties and map entries, by canonical name. Null if a property is unset and has no default. */
@@ -10,7 +10,7 @@ export interface Validation {
 }
 
 /** Parses and validates the values with convict. Its keys use `/` instead of `.`, because convict treats dots as nesting. */
-export function validate(properties: readonly Property[], set: Iterable<SetProperty>): Validation {
+export function validate(properties: readonly Property[], set: Iterable<ResolvedProperty>): Validation {
   const entries = [...set]
   const schema: Record<string, convict.SchemaObj<Value | null>> = {}
   for (const property of properties) {
@@ -77,7 +77,7 @@ function textOrItems({ type }: Property, value: string | readonly string[]): str
 }
 
 /** Describes the values that convict rejected. Unlike convict's own messages, these include the source and hide secrets. */
-function explain(entries: readonly SetProperty[], error: unknown): string[] {
+function explain(entries: readonly ResolvedProperty[], error: unknown): string[] {
   const problems: string[] = []
   for (const { match, value, where, secret } of entries) {
     const format = formatOf(match.property)

@@ -3,12 +3,12 @@ import type { Settings } from '../settings.js'
 import type { Value } from './formats.js'
 import { mapPrefix, type Property, type ValueType } from './property.js'
 import type { PropertyIndex } from './property-index.js'
-import type { SetProperty } from './resolved-values.js'
+import type { ResolvedProperty } from './resolved-values.js'
 
 export interface SettingsContents {
   readonly index: PropertyIndex
   readonly values: ReadonlyMap<string, Value | null>
-  readonly set: ReadonlyMap<string, SetProperty>
+  readonly set: ReadonlyMap<string, ResolvedProperty>
   /** The base directory for relative paths. */
   readonly cwd: string
 }

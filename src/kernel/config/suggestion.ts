@@ -1,5 +1,5 @@
 import { distance as editDistance } from 'fastest-levenshtein'
-import { normaliseKey } from './key.js'
+import { normalizeKey } from './key.js'
 
 const LENGTH_MAX = 120
 
@@ -8,13 +8,13 @@ const LENGTH_MAX = 120
  */
 export function nearestName(key: string, names: Iterable<string>, editsMax?: number): string | undefined {
   if (key.length > LENGTH_MAX) return undefined
-  const wanted = comparable(key)
+  const target = comparable(key)
   let best: string | undefined
-  let bestDistance = (editsMax ?? Math.max(2, Math.floor(wanted.length / 5))) + 1
+  let bestDistance = (editsMax ?? Math.max(2, Math.floor(target.length / 5))) + 1
   for (const name of names) {
     const candidate = comparable(name)
-    if (Math.abs(candidate.length - wanted.length) >= bestDistance) continue
-    const distance = editDistance(wanted, candidate)
+    if (Math.abs(candidate.length - target.length) >= bestDistance) continue
+    const distance = editDistance(target, candidate)
     if (distance < bestDistance) {
       best = name
       bestDistance = distance
@@ -25,7 +25,7 @@ export function nearestName(key: string, names: Iterable<string>, editsMax?: num
 
 /** Normalizes a name and strips the common prefix, which would otherwise make all names look similar. */
 function comparable(name: string): string {
-  return normaliseKey(name)
+  return normalizeKey(name)
     .replaceAll('.', '')
     .replace(/^axoniqaxonserver/, '')
 }

@@ -12,7 +12,7 @@ export interface UnknownKeys {
 const SUGGESTIONS_MAX = 20
 
 /** Finds unknown keys. Only those under `axoniq` or `myelin` cause a warning, because the files may be shared with other programs. */
-export function unknownKeys(sources: readonly Source[], index: PropertyIndex): UnknownKeys {
+export function findUnknownKeys(sources: readonly Source[], index: PropertyIndex): UnknownKeys {
   const warnings: string[] = []
   const others: string[] = []
   for (const entry of sources.flatMap(source => source.unknown)) {
@@ -24,8 +24,8 @@ export function unknownKeys(sources: readonly Source[], index: PropertyIndex): U
 
 function describe({ key, where }: RawEntry, index: PropertyIndex | undefined): string {
   const near = index && nearestName(key, names(index))
-  const question = near === undefined ? '' : ` Did you mean ${near}?`
-  return `${key} (${where}) is not a known property and has no effect.${question}`
+  const suggestion = near === undefined ? '' : ` Did you mean ${near}?`
+  return `${key} (${where}) is not a known property and has no effect.${suggestion}`
 }
 
 function* names(index: PropertyIndex): Iterable<string> {

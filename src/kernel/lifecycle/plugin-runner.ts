@@ -9,12 +9,12 @@ import type { BootTiming } from './boot-timing.js'
 const START_DEADLINE_MS = 30_000
 const STOP_DEADLINE_MS = 10_000
 
-export interface RunnerOptions {
+export interface PluginRunnerOptions {
   readonly services: Services
   readonly settings: Settings
   readonly clock: Clock
   readonly timing: BootTiming
-  logOf(plugin: Plugin): Logger
+  loggerFor(plugin: Plugin): Logger
 }
 
 interface StartedPlugin {
@@ -27,7 +27,7 @@ interface StartedPlugin {
 export class PluginRunner {
   readonly #started: StartedPlugin[] = []
 
-  constructor(private readonly options: RunnerOptions) {}
+  constructor(private readonly options: PluginRunnerOptions) {}
 
   /** Starts the plugins. Rejects on the first failure or when `cancel` is aborted, in which case the caller must still call `stop`. */
   async start(plugins: readonly Plugin[], cancel: AbortSignal): Promise<void> {
@@ -60,9 +60,9 @@ export class PluginRunner {
     try {
       const result = await withTimeout(limits, () => plugin.start?.(this.#context(plugin, step.signal)))
       if (result !== TIMED_OUT) return result
-      const late = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
-      step.abort(late)
-      throw late
+      const timeout = new KernelError('KERNEL_START_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
+      step.abort(timeout)
+      throw timeout
     } catch (error) {
       if (cancel.aborted) throw new KernelError('KERNEL_START_CANCELLED', { plugin: name }, { cause: error })
       if (error instanceof KernelError && error.code === 'KERNEL_START_TIMEOUT') throw error
@@ -83,9 +83,9 @@ export class PluginRunner {
     try {
       const result = await withTimeout(limits, () => plugin.stop?.(this.#context(plugin, step.signal), state))
       if (result !== TIMED_OUT) return undefined
-      const late = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
-      step.abort(late)
-      return late
+      const timeout = new KernelError('KERNEL_STOP_TIMEOUT', { plugin: name, seconds: seconds(deadlineMs) })
+      step.abort(timeout)
+      return timeout
     } catch (error) {
       return new KernelError(
         'KERNEL_STOP_FAILED',
@@ -97,7 +97,7 @@ export class PluginRunner {
 
   #context(plugin: Plugin, signal: AbortSignal): PluginContext {
     const { services, settings } = this.options
-    return { services, settings, log: this.options.logOf(plugin), signal }
+    return { services, settings, log: this.options.loggerFor(plugin), signal }
   }
 }
 

@@ -5,26 +5,26 @@ import type { Plugin, ServiceRegistry, Services } from '../plugin.js'
 import type { Settings } from '../settings.js'
 import { serviceName, type Token } from '../token.js'
 
-export interface Registration {
+export interface RegistrationOptions {
   readonly container: Container
   readonly settings: Settings
   /** The selected provider of each service. Bindings of that service by other plugins are ignored. */
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
-  logOf(plugin: Plugin): Logger
+  loggerFor(plugin: Plugin): Logger
 }
 
 /** Calls each plugin's `register`, then verifies that it bound every service listed in its `provides`. */
-export function registerPlugins(plugins: readonly Plugin[], registration: Registration): void {
+export function registerPlugins(plugins: readonly Plugin[], registration: RegistrationOptions): void {
   for (const plugin of plugins) registerPlugin(plugin, registration)
-  for (const plugin of plugins) checkPromises(plugin, registration)
+  for (const plugin of plugins) checkProvidedServices(plugin, registration)
 }
 
-function registerPlugin(plugin: Plugin, registration: Registration): void {
+function registerPlugin(plugin: Plugin, registration: RegistrationOptions): void {
   if (plugin.register === undefined) return
   const services = new PluginRegistry(plugin, registration)
   const { settings } = registration
   try {
-    plugin.register({ services, settings, log: registration.logOf(plugin) })
+    plugin.register({ services, settings, log: registration.loggerFor(plugin) })
   } catch (error) {
     if (error instanceof KernelError) throw error
     throw new KernelError(
@@ -35,7 +35,7 @@ function registerPlugin(plugin: Plugin, registration: Registration): void {
   }
 }
 
-function checkPromises(plugin: Plugin, { container, providers }: Registration): void {
+function checkProvidedServices(plugin: Plugin, { container, providers }: RegistrationOptions): void {
   for (const token of plugin.provides ?? []) {
     if (providers.get(token) === plugin && !container.isBound(token))
       throw new KernelError('KERNEL_SERVICE_UNBOUND', { plugin: plugin.name, service: serviceName(token) })
@@ -46,7 +46,7 @@ function checkPromises(plugin: Plugin, { container, providers }: Registration): 
 class PluginRegistry implements ServiceRegistry {
   constructor(
     private readonly plugin: Plugin,
-    private readonly registration: Registration
+    private readonly registration: RegistrationOptions
   ) {}
 
   bind<T>(token: Token<T>, factory: (services: Services) => T): void {

@@ -7,12 +7,15 @@ export async function importPlugin(located: LocatedPlugin): Promise<unknown> {
   const namespace = await importFile(located)
   const exported = withoutInterop(namespace.default)
   if (exported === undefined || isEmptyObject(exported)) {
-    throw new KernelError('KERNEL_PLUGIN_EXPORT', { plugin: located.written, file: located.file })
+    throw new KernelError('KERNEL_PLUGIN_EXPORT', { plugin: located.specifier, file: located.file })
   }
   return exported
 }
 
-async function importFile({ written: plugin, file }: LocatedPlugin): Promise<{ readonly default?: unknown }> {
+async function importFile({
+  specifier: plugin,
+  file
+}: LocatedPlugin): Promise<{ readonly default?: unknown }> {
   try {
     return (await import(pathToFileURL(file).href)) as { readonly default?: unknown }
   } catch (error) {

@@ -2,13 +2,13 @@ import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
 import type { Product } from '../product.js'
 import { importPlugin } from './import-plugin.js'
-import { locatePlugin, type Places } from './locate-plugin.js'
+import { locatePlugin, type PluginSearchPaths } from './locate-plugin.js'
 import type { LoadedPlugin, LocatedPlugin } from './located-plugin.js'
 import { checkManifest } from './manifest-check.js'
 import { checkPeers, checkVersion } from './peer-check.js'
 
 /** Receives the time it took to load each plugin. */
-export type LoadTimer = (plugin: string, elapsedMs: number) => void
+export type PluginLoadListener = (plugin: string, elapsedMs: number) => void
 
 /**
  * Locates, validates and imports the listed plugins, in order. Throws on the first failure; a plugin is never skipped. Programs that embed
@@ -16,17 +16,17 @@ export type LoadTimer = (plugin: string, elapsedMs: number) => void
  */
 export async function loadPlugins(
   list: readonly (string | Plugin)[],
-  places: Places,
+  searchPaths: PluginSearchPaths,
   product: Product,
-  onLoaded: LoadTimer = () => {}
+  onLoaded: PluginLoadListener = () => {}
 ): Promise<LoadedPlugin[]> {
-  const located = list.map(item => (typeof item === 'string' ? locatePlugin(item, places) : item))
+  const located = list.map(item => (typeof item === 'string' ? locatePlugin(item, searchPaths) : item))
   for (const one of located) if (isLocated(one)) checkPeers(one, product)
   const loaded: LoadedPlugin[] = []
   for (const one of located) {
     const startMs = performance.now()
     const next = await loadPlugin(one, product)
-    refuseDuplicate(loaded, next)
+    rejectDuplicate(loaded, next)
     loaded.push(next)
     onLoaded(next.plugin.name, performance.now() - startMs)
   }
@@ -34,19 +34,21 @@ export async function loadPlugins(
 }
 
 async function loadPlugin(item: LocatedPlugin | Plugin, product: Product): Promise<LoadedPlugin> {
-  const place = isLocated(item) ? item : { written: item.name, file: GIVEN_ORIGIN, origin: GIVEN_ORIGIN }
-  const plugin = checkManifest(isLocated(item) ? await importPlugin(item) : item, place)
+  const location = isLocated(item)
+    ? item
+    : { specifier: item.name, file: EMBEDDED_ORIGIN, origin: EMBEDDED_ORIGIN }
+  const plugin = checkManifest(isLocated(item) ? await importPlugin(item) : item, location)
   checkVersion(plugin.name, plugin.kernel, product.version)
-  return { plugin, origin: place.origin }
+  return { plugin, origin: location.origin }
 }
 
-const GIVEN_ORIGIN = 'given'
+const EMBEDDED_ORIGIN = 'given'
 
 function isLocated(item: LocatedPlugin | Plugin): item is LocatedPlugin {
-  return 'written' in item
+  return 'specifier' in item
 }
 
-function refuseDuplicate(loaded: readonly LoadedPlugin[], { plugin, origin }: LoadedPlugin): void {
+function rejectDuplicate(loaded: readonly LoadedPlugin[], { plugin, origin }: LoadedPlugin): void {
   const first = loaded.find(other => other.plugin.name === plugin.name)
   if (first === undefined) return
   throw new KernelError('KERNEL_PLUGIN_DUPLICATE', {

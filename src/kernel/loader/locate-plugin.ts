@@ -5,7 +5,7 @@ import type { LocatedPlugin } from './located-plugin.js'
 import { readPackageFile } from './package-file.js'
 
 /** The directories in which plugins are searched for. */
-export interface Places {
+export interface PluginSearchPaths {
   /** The directory of the built-in plugins. */
   readonly builtIn: string
   readonly cwd: string
@@ -17,70 +17,68 @@ export interface Places {
  * Locates the plugin for an entry in `myelin.plugins`: a path (`./directory`, `/directory/file.js`), a built-in plugin or a package. Throws
  * KERNEL_PLUGIN_NOT_FOUND or KERNEL_PLUGIN_EMPTY.
  */
-export function locatePlugin(written: string, places: Places): LocatedPlugin {
-  if (isPath(written)) return locatePath(written, places.cwd)
-  return locateBuiltIn(written, places.builtIn) ?? locatePackage(written, places)
+export function locatePlugin(specifier: string, searchPaths: PluginSearchPaths): LocatedPlugin {
+  if (isPath(specifier)) return locatePath(specifier, searchPaths.cwd)
+  return locateBuiltIn(specifier, searchPaths.builtIn) ?? locatePackage(specifier, searchPaths)
 }
 
-function isPath(written: string): boolean {
-  return isAbsolute(written) || /^\.\.?([/\\]|$)/.test(written)
+function isPath(specifier: string): boolean {
+  return isAbsolute(specifier) || /^\.\.?([/\\]|$)/.test(specifier)
 }
 
-function locatePath(written: string, cwd: string): LocatedPlugin {
-  const path = resolve(cwd, written)
+function locatePath(specifier: string, cwd: string): LocatedPlugin {
+  const path = resolve(cwd, specifier)
   const stat = statSync(path, { throwIfNoEntry: false })
-  if (stat === undefined) throw notFound(written, [path])
-  if (stat.isDirectory()) return inDirectory(written, path)
-  return { written, origin: path, directory: dirname(path), file: path, isBuiltIn: false }
+  if (stat === undefined) throw notFound(specifier, [path])
+  if (stat.isDirectory()) return inDirectory(specifier, path)
+  return { specifier, origin: path, directory: dirname(path), file: path, isBuiltIn: false }
 }
 
-function locateBuiltIn(written: string, builtIn: string): LocatedPlugin | undefined {
-  if (!/^[a-z0-9-]+$/.test(written)) return undefined
-  const directory = join(builtIn, written)
+function locateBuiltIn(specifier: string, builtIn: string): LocatedPlugin | undefined {
+  if (!/^[a-z0-9-]+$/.test(specifier)) return undefined
+  const directory = join(builtIn, specifier)
   const file = join(directory, 'index.js')
-  return existsSync(file) ? { written, origin: 'built-in', directory, file, isBuiltIn: true } : undefined
+  return existsSync(file) ? { specifier, origin: 'built-in', directory, file, isBuiltIn: true } : undefined
 }
 
-function locatePackage(written: string, { builtIn, cwd, path }: Places): LocatedPlugin {
-  if (!isPackageName(written))
-    throw notFound(written, ['nowhere, because it is neither a path nor a valid package name'])
+function locatePackage(specifier: string, { builtIn, cwd, path }: PluginSearchPaths): LocatedPlugin {
+  if (!isPackageName(specifier))
+    throw notFound(specifier, ['nowhere, because it is neither a path nor a valid package name'])
   const candidates = [
-    ...upwards(cwd).map(directory => join(directory, 'node_modules', written)),
-    ...path.flatMap(place =>
-      [place, join(place, 'node_modules')].map(parent => resolve(cwd, parent, written))
-    )
+    ...withAncestors(cwd).map(directory => join(directory, 'node_modules', specifier)),
+    ...path.flatMap(root => [root, join(root, 'node_modules')].map(parent => resolve(cwd, parent, specifier)))
   ]
   const directory = candidates.find(candidate =>
     statSync(candidate, { throwIfNoEntry: false })?.isDirectory()
   )
-  if (directory === undefined) throw notFound(written, [join(builtIn, written), ...candidates])
-  return inDirectory(written, directory)
+  if (directory === undefined) throw notFound(specifier, [join(builtIn, specifier), ...candidates])
+  return inDirectory(specifier, directory)
 }
 
-function inDirectory(written: string, directory: string): LocatedPlugin {
-  const { entry } = readPackageFile(directory, written)
+function inDirectory(specifier: string, directory: string): LocatedPlugin {
+  const { entry } = readPackageFile(directory, specifier)
   const names =
     entry === undefined
       ? ['index.js', 'index.mjs', 'index.cjs']
       : [entry, `${entry}.js`, join(entry, 'index.js')]
   const files = names.map(name => resolve(directory, name))
   const file = files.find(candidate => statSync(candidate, { throwIfNoEntry: false })?.isFile())
-  if (file === undefined) throw new KernelError('KERNEL_PLUGIN_EMPTY', { plugin: written, file: files[0]! })
-  return { written, origin: directory, directory, file, isBuiltIn: false }
+  if (file === undefined) throw new KernelError('KERNEL_PLUGIN_EMPTY', { plugin: specifier, file: files[0]! })
+  return { specifier, origin: directory, directory, file, isBuiltIn: false }
 }
 
 /** Accepts `name` and `@scope/name`, as npm does. Rejects `..` to prevent path traversal. */
-function isPackageName(written: string): boolean {
-  return /^(@[\w.~-]+\/)?[\w~-][\w.~-]*$/.test(written) && !written.split('/').includes('..')
+function isPackageName(specifier: string): boolean {
+  return /^(@[\w.~-]+\/)?[\w~-][\w.~-]*$/.test(specifier) && !specifier.split('/').includes('..')
 }
 
-function upwards(start: string): string[] {
+function withAncestors(start: string): string[] {
   const directories = [resolve(start)]
   for (let parent = dirname(directories[0]!); parent !== directories.at(-1); parent = dirname(parent))
     directories.push(parent)
   return directories
 }
 
-function notFound(plugin: string, places: readonly string[]): KernelError {
-  return new KernelError('KERNEL_PLUGIN_NOT_FOUND', { plugin, locations: places.join(', ') })
+function notFound(plugin: string, locations: readonly string[]): KernelError {
+  return new KernelError('KERNEL_PLUGIN_NOT_FOUND', { plugin, locations: locations.join(', ') })
 }

@@ -3,7 +3,7 @@ import type { Plugin } from '../plugin.js'
 /** A plugin that was found but not yet loaded. */
 export interface LocatedPlugin {
   /** The entry in `myelin.plugins`. */
-  readonly written: string
+  readonly specifier: string
   readonly origin: string
   readonly directory: string
   /** The file to import. */

@@ -43,18 +43,18 @@ const OPTIONAL: Readonly<Record<string, Check>> = {
 /** Validates every field of a manifest, because third-party plugins may not be type-checked. Throws KERNEL_PLUGIN_MANIFEST. */
 export function checkManifest(
   exported: unknown,
-  { written: plugin, file }: Pick<LocatedPlugin, 'written' | 'file'>
+  { specifier: plugin, file }: Pick<LocatedPlugin, 'specifier' | 'file'>
 ): Plugin {
-  const faults = faultsOf(exported)
-  if (faults.length > 0)
-    throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: faults.join('; ') })
+  const problems = findProblems(exported)
+  if (problems.length > 0)
+    throw new KernelError('KERNEL_PLUGIN_MANIFEST', { plugin, file, problems: problems.join('; ') })
   return exported as Plugin
 }
 
-function faultsOf(exported: unknown): string[] {
+function findProblems(exported: unknown): string[] {
   if (typeof exported !== 'object' || exported === null) return ['the export must be an object']
   const fields = exported as Readonly<Record<string, unknown>>
-  const faults: string[] = []
+  const problems: string[] = []
   for (const [name, check] of Object.entries(REQUIRED)) note(name, check(fields[name]))
   for (const [name, check] of Object.entries(OPTIONAL)) {
     if (fields[name] !== undefined) note(name, check(fields[name]))
@@ -62,15 +62,15 @@ function faultsOf(exported: unknown): string[] {
   for (const name of Object.keys(fields)) {
     if (!(name in REQUIRED) && !(name in OPTIONAL)) note(name, 'is not a known field')
   }
-  return faults
+  return problems
 
-  function note(name: string, fault: string | undefined): void {
-    if (fault !== undefined) faults.push(`${name} ${fault}`)
+  function note(name: string, problem: string | undefined): void {
+    if (problem !== undefined) problems.push(`${name} ${problem}`)
   }
 }
 
-function arrayOf(what: string, isGood: (item: unknown) => boolean): Check {
-  return value => (Array.isArray(value) && value.every(isGood) ? undefined : `must be an array of ${what}`)
+function arrayOf(what: string, isValid: (item: unknown) => boolean): Check {
+  return value => (Array.isArray(value) && value.every(isValid) ? undefined : `must be an array of ${what}`)
 }
 
 function isName(name: string): boolean {

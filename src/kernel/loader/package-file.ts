@@ -13,7 +13,7 @@ export interface PackageFile {
 
 const WITHOUT_PACKAGE: PackageFile = { entry: undefined, commands: new Map(), peers: new Map() }
 
-interface Written {
+interface PackageJson {
   readonly main?: unknown
   readonly myelin?: { readonly plugin?: unknown; readonly commands?: Readonly<Record<string, string>> }
   readonly peerDependencies?: Readonly<Record<string, string>>
@@ -25,7 +25,7 @@ export function readPackageFile(directory: string, plugin: string): PackageFile 
   const file = join(directory, 'package.json')
   if (!existsSync(file)) return WITHOUT_PACKAGE
   try {
-    return interpret(JSON.parse(readFileSync(file, 'utf8')) as Written)
+    return interpret(JSON.parse(readFileSync(file, 'utf8')) as PackageJson)
   } catch (error) {
     throw new KernelError(
       'KERNEL_PLUGIN_PACKAGE',
@@ -35,7 +35,12 @@ export function readPackageFile(directory: string, plugin: string): PackageFile 
   }
 }
 
-function interpret({ main, myelin, peerDependencies = {}, peerDependenciesMeta = {} }: Written): PackageFile {
+function interpret({
+  main,
+  myelin,
+  peerDependencies = {},
+  peerDependenciesMeta = {}
+}: PackageJson): PackageFile {
   const peers = Object.entries(peerDependencies).filter(
     ([name]) => peerDependenciesMeta[name]?.optional !== true
   )

@@ -5,24 +5,24 @@ import satisfies from 'semver/functions/satisfies.js'
 import { KernelError } from '../kernel-error.js'
 import type { Product } from '../product.js'
 import type { LocatedPlugin } from './located-plugin.js'
-import { OWN_PACKAGE_NAME, offerOwnPackage } from './own-package.js'
+import { exposeMyelinPackage, MYELIN_PACKAGE_NAME } from './myelin-package.js'
 import { readPackageFile } from './package-file.js'
 
 /** Checks a plugin's `peerDependencies` before any of its code runs. */
 export function checkPeers(located: LocatedPlugin, product: Product): void {
   if (located.isBuiltIn) return
-  const { peers } = readPackageFile(located.directory, located.written)
+  const { peers } = readPackageFile(located.directory, located.specifier)
   for (const [peer, range] of peers) {
-    if (peer === OWN_PACKAGE_NAME) checkVersion(located.written, range, product.version)
+    if (peer === MYELIN_PACKAGE_NAME) checkVersion(located.specifier, range, product.version)
     else if (!canFind(peer, located.file)) {
       throw new KernelError('KERNEL_PLUGIN_PEER_MISSING', {
-        plugin: located.written,
+        plugin: located.specifier,
         peer,
         directory: located.directory
       })
     }
   }
-  if (!canFindOwnPackage(located.file)) offerOwnPackage(product)
+  if (!canResolveMyelin(located.file)) exposeMyelinPackage(product)
 }
 
 /** Throws unless `version` is in `range`. A prerelease counts as its release: `0.4.0-dev` satisfies the same ranges as `0.4.0`. */
@@ -31,9 +31,9 @@ export function checkVersion(plugin: string, range: string, version: string): vo
   throw new KernelError('KERNEL_PLUGIN_VERSION', { plugin, range, version })
 }
 
-function canFindOwnPackage(file: string): boolean {
+function canResolveMyelin(file: string): boolean {
   try {
-    createRequire(file).resolve(`${OWN_PACKAGE_NAME}/package.json`)
+    createRequire(file).resolve(`${MYELIN_PACKAGE_NAME}/package.json`)
     return true
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw error
@@ -43,6 +43,6 @@ function canFindOwnPackage(file: string): boolean {
 
 /** Searches for the package's directory, because resolving the name fails for packages without a main export. */
 function canFind(name: string, file: string): boolean {
-  const places = createRequire(file).resolve.paths(name) ?? []
-  return places.some(place => existsSync(join(place, name, 'package.json')))
+  const directories = createRequire(file).resolve.paths(name) ?? []
+  return directories.some(directory => existsSync(join(directory, name, 'package.json')))
 }

@@ -1,4 +1,4 @@
-import { DEFAULT_PLUGINS } from '../config/properties/own.js'
+import { DEFAULT_PLUGINS } from '../config/properties/myelin.js'
 import { KernelError } from '../kernel-error.js'
 
 export interface PluginList {
@@ -13,7 +13,7 @@ export interface PluginList {
  * entry adds one. Otherwise the list replaces the defaults, so it does not pick up built-in plugins added in newer versions.
  */
 export function readPluginList(written: readonly string[]): PluginList {
-  if (!written.some(entry => /^[+-]/.test(entry))) return completeList(written)
+  if (!written.some(entry => /^[+-]/.test(entry))) return explicitList(written)
   const entries = new Set(DEFAULT_PLUGINS)
   for (const entry of written) {
     const name = entry.replace(/^[+-]\s*/, '')
@@ -26,13 +26,13 @@ export function readPluginList(written: readonly string[]): PluginList {
   return { entries: [...entries] }
 }
 
-function completeList(entries: readonly string[]): PluginList {
-  const lacking = DEFAULT_PLUGINS.filter(name => !entries.includes(name))
-  if (lacking.length === 0) return { entries }
+function explicitList(entries: readonly string[]): PluginList {
+  const omitted = DEFAULT_PLUGINS.filter(name => !entries.includes(name))
+  if (omitted.length === 0) return { entries }
   const added = entries.filter(name => !DEFAULT_PLUGINS.includes(name)).map(name => `+${name}`)
   const alternative = added.length === 0 ? 'remove the property' : `set myelin.plugins=${added.join(',')}`
   return {
     entries,
-    advice: `myelin.plugins omits built-in plugins: add ${lacking.join(',')} to it, or ${alternative} to load all of them. To omit one on purpose, list it as -${lacking[0]}.`
+    advice: `myelin.plugins omits built-in plugins: add ${omitted.join(',')} to it, or ${alternative} to load all of them. To omit one on purpose, list it as -${omitted[0]}.`
   }
 }

@@ -3,7 +3,7 @@ import type { Plugin } from '../plugin.js'
 import { serviceName, type Token } from '../token.js'
 import type { ServiceChoice } from './service-choice.js'
 
-interface Need {
+interface Dependency {
   readonly on: Plugin
   readonly why: string
 }
@@ -34,7 +34,7 @@ export function orderPlugins(
       )
     const step = { plugin, why: '' }
     path.push(step)
-    for (const { on, why } of needsOf(plugin, choice)) {
+    for (const { on, why } of dependenciesOf(plugin, choice)) {
       step.why = why
       visit(on)
     }
@@ -42,15 +42,16 @@ export function orderPlugins(
     ordered.add(plugin)
   }
 
-  for (const plugin of choice.plugins) refuseKernelServices(plugin, kernelServices)
+  for (const plugin of choice.plugins) rejectKernelServices(plugin, kernelServices)
   for (const plugin of choice.plugins) visit(plugin)
   return [...ordered]
 }
 
-function needsOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Need[] {
-  const needs: Need[] = []
-  const need = (on: Plugin, token: Token<unknown>, verb: string) => {
-    if (on !== plugin) needs.push({ on, why: `${plugin.name} ${verb} ${serviceName(token)} from ${on.name}` })
+function dependenciesOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Dependency[] {
+  const needs: Dependency[] = []
+  const need = (on: Plugin, token: Token<unknown>, relation: string) => {
+    if (on !== plugin)
+      needs.push({ on, why: `${plugin.name} ${relation} ${serviceName(token)} from ${on.name}` })
   }
   for (const token of plugin.requires ?? []) {
     const provider = providers.get(token)
@@ -66,7 +67,7 @@ function needsOf(plugin: Plugin, { plugins, providers }: ServiceChoice): Need[] 
   return needs
 }
 
-function refuseKernelServices(
+function rejectKernelServices(
   { name, provides = [] }: Plugin,
   kernelServices: ReadonlySet<Token<unknown>>
 ): void {

@@ -1,4 +1,4 @@
-import { normaliseKey } from '../config/key.js'
+import { normalizeKey } from '../config/key.js'
 import { PROPERTY_TABLE } from '../config/property-table.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin, PropertyDeclaration } from '../plugin.js'
@@ -10,25 +10,25 @@ interface Claim {
 
 /** Collects the properties that plugins declare. Throws KERNEL_PROPERTY_CLASH if Myelin or another plugin already owns a name. */
 export function collectDeclarations(plugins: readonly Plugin[]): PropertyDeclaration[] {
-  refuseSharedOwnership(plugins)
+  rejectSharedOwnership(plugins)
   if (plugins.every(({ config = [] }) => config.length === 0)) return []
-  const known = new Map<string, string>(ownNames().map(name => [normaliseKey(name), 'Myelin']))
+  const known = new Map<string, string>(builtInNames().map(name => [normalizeKey(name), 'Myelin']))
   for (const plugin of plugins) {
     for (const { name } of plugin.config ?? []) {
-      const owner = known.get(normaliseKey(name))
+      const owner = known.get(normalizeKey(name))
       if (owner !== undefined) throw clash({ name, owner: plugin.name }, owner)
-      known.set(normaliseKey(name), plugin.name)
+      known.set(normalizeKey(name), plugin.name)
     }
   }
   return plugins.flatMap(({ config = [] }) => config)
 }
 
-function ownNames(): string[] {
+function builtInNames(): string[] {
   return PROPERTY_TABLE.flatMap(({ name, aliases = [] }) => [name, ...aliases])
 }
 
 /** Throws if the `owns` lists of two plugins overlap. An entry is a built-in property name or a prefix ending in a dot. */
-function refuseSharedOwnership(plugins: readonly Plugin[]): void {
+function rejectSharedOwnership(plugins: readonly Plugin[]): void {
   const claims: Claim[] = []
   for (const { name: owner, owns = [] } of plugins) {
     for (const name of owns) {

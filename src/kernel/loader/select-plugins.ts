@@ -9,15 +9,15 @@ import type { Plugin, PropertyDeclaration } from '../plugin.js'
 import type { Product } from '../product.js'
 import { Settings } from '../settings.js'
 import type { Token } from '../token.js'
-import { type LoadTimer, loadPlugins } from './load-plugins.js'
-import type { Places } from './locate-plugin.js'
+import { loadPlugins, type PluginLoadListener } from './load-plugins.js'
+import type { PluginSearchPaths } from './locate-plugin.js'
 import { readPluginList } from './plugin-list.js'
 import { orderPlugins } from './plugin-order.js'
 import { collectDeclarations } from './property-claims.js'
 import { chooseServices } from './service-choice.js'
 
 /** The plugins that will run. They have passed every check that is possible before `register`. */
-export interface Selection {
+export interface PluginSelection {
   /** The plugins in startup order. */
   readonly plugins: readonly Plugin[]
   readonly providers: ReadonlyMap<Token<unknown>, Plugin>
@@ -33,27 +33,27 @@ export interface SelectionOptions {
   /** Overrides `myelin.plugins`. */
   readonly plugins?: readonly (string | Plugin)[]
   /** Services supplied by the embedding program, which therefore need no provider. */
-  readonly givenServices?: readonly Token<unknown>[]
-  readonly onLoaded?: LoadTimer
+  readonly externalServices?: readonly Token<unknown>[]
+  readonly onLoaded?: PluginLoadListener
 }
 
 const KERNEL_SERVICES = [Settings, ConfigurationReport, Logger, LoggerControl, Clock, KernelInfo, Fatal]
 const BUILT_IN_DIRECTORY = fileURLToPath(new URL('../../../plugins', import.meta.url))
 
 /** Loads the configured plugins, selects a provider for each service, and determines the startup order. */
-export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<Selection> {
-  const places = placesOf(settings, options.cwd)
+export async function selectPlugins(settings: Settings, options: SelectionOptions): Promise<PluginSelection> {
+  const searchPaths = pluginSearchPaths(settings, options.cwd)
   const { entries, advice } = options.plugins
     ? { entries: options.plugins }
     : readPluginList(settings.list('myelin.plugins'))
-  const loaded = await loadPlugins(entries, places, options.product, options.onLoaded)
+  const loaded = await loadPlugins(entries, searchPaths, options.product, options.onLoaded)
   const choice = chooseServices(
     loaded.map(({ plugin }) => plugin),
     settings.map('myelin.services')
   )
   const plugins = orderPlugins(
     choice,
-    new Set([...KERNEL_SERVICES, ...(options.givenServices ?? [])]),
+    new Set([...KERNEL_SERVICES, ...(options.externalServices ?? [])]),
     advice
   )
   return {
@@ -70,6 +70,6 @@ export async function selectPlugins(settings: Settings, options: SelectionOption
   }
 }
 
-export function placesOf(settings: Settings, cwd: string): Places {
+export function pluginSearchPaths(settings: Settings, cwd: string): PluginSearchPaths {
   return { builtIn: BUILT_IN_DIRECTORY, cwd, path: settings.list('myelin.plugin-path') }
 }

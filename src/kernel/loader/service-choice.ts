@@ -22,13 +22,13 @@ export function chooseServices(
   const candidates = candidatesByToken(plugins)
   checkNames(named, candidates)
   const providers = new Map<Token<unknown>, Plugin>()
-  const losers = new Set<Plugin>()
+  const unselected = new Set<Plugin>()
   for (const [token, several] of candidates) {
     const chosen = choose(token, several, named)
     providers.set(token, chosen)
-    for (const other of several) if (other !== chosen) losers.add(other)
+    for (const other of several) if (other !== chosen) unselected.add(other)
   }
-  const replaced = leaveOut(plugins, providers, losers)
+  const replaced = findUnneeded(plugins, providers, unselected)
   for (const [token, provider] of providers) if (replaced.has(provider)) providers.delete(token)
   return { plugins: plugins.filter(plugin => !replaced.has(plugin)), providers, replaced: [...replaced] }
 }
@@ -47,7 +47,7 @@ function choose(
   candidates: readonly Plugin[],
   named: ReadonlyMap<string, string>
 ): Plugin {
-  const name = [...named].find(([service]) => means(service, token))?.[1]
+  const name = [...named].find(([service]) => namesService(service, token))?.[1]
   const chosen = candidates.find(plugin => plugin.name === name)
   if (chosen !== undefined) return chosen
   if (candidates.length === 1) return candidates[0]!
@@ -65,7 +65,7 @@ function checkNames(
 ): void {
   for (const [service, plugin] of named) {
     const providers = [...candidates]
-      .filter(([token]) => means(service, token))
+      .filter(([token]) => namesService(service, token))
       .flatMap(([, several]) => several)
     if (providers.some(({ name }) => name === plugin)) continue
     throw new KernelError('KERNEL_SERVICE_CHOICE', {
@@ -77,25 +77,27 @@ function checkNames(
 }
 
 /** Matches `KeyValueStore`, or `storage/KeyValueStore@1` where the short name is ambiguous. Ignores case, for environment variables. */
-function means(written: string, token: Token<unknown>): boolean {
+function namesService(written: string, token: Token<unknown>): boolean {
   const name = written.toLowerCase()
   return name === serviceName(token).toLowerCase() || name === tokenName(token).toLowerCase()
 }
 
 /** Returns the unselected providers that no other plugin needs. Iterates, because excluding one may make another unnecessary. */
-function leaveOut(
+function findUnneeded(
   plugins: readonly Plugin[],
   providers: ReadonlyMap<Token<unknown>, Plugin>,
-  losers: ReadonlySet<Plugin>
+  unselected: ReadonlySet<Plugin>
 ): Set<Plugin> {
   const out = new Set<Plugin>()
-  const isNeeded = (loser: Plugin) => {
-    const kept = plugins.filter(plugin => plugin !== loser && !out.has(plugin))
-    const wanted = new Set(kept.flatMap(({ requires = [], optional = [] }) => [...requires, ...optional]))
-    return (loser.provides ?? []).some(token => providers.get(token) === loser && wanted.has(token))
+  const isNeeded = (candidate: Plugin) => {
+    const remaining = plugins.filter(plugin => plugin !== candidate && !out.has(plugin))
+    const needed = new Set(
+      remaining.flatMap(({ requires = [], optional = [] }) => [...requires, ...optional])
+    )
+    return (candidate.provides ?? []).some(token => providers.get(token) === candidate && needed.has(token))
   }
   for (let next: Plugin | undefined; ; ) {
-    next = [...losers].find(loser => !out.has(loser) && !isNeeded(loser))
+    next = [...unselected].find(candidate => !out.has(candidate) && !isNeeded(candidate))
     if (next === undefined) return out
     out.add(next)
   }

@@ -1,6 +1,6 @@
 import type { Logger as PinoLogger } from 'pino'
 import type { Logger, LogMethod } from '../logger.js'
-import { safeFields, safeText } from './fields.js'
+import { sanitizeFields, sanitizeText } from './fields.js'
 import { type Level, rankOf } from './level.js'
 import type { LevelTable } from './level-table.js'
 
@@ -13,12 +13,12 @@ type PinoMethod = 'trace' | 'debug' | 'info' | 'warn' | 'error'
 
 /** Creates a logger with the given bindings. It caches its level until any level in the table changes. */
 export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, unknown>>): Logger {
-  const name = safeText(String(bindings.logger))
+  const name = sanitizeText(String(bindings.logger))
   const { logger: _, ...fields } = bindings
   // Always derive from the root logger: pino writes a field twice if both parent and child define it.
-  const target = core.pino.child({ logger: name, ...safeFields(fields) })
+  const target = core.pino.child({ logger: name, ...sanitizeFields(fields) })
   const { levels } = core
-  levels.note(name)
+  levels.register(name)
   let version = -1
   let rank = 0
   const method = (pinoMethod: PinoMethod): LogMethod => {
@@ -30,7 +30,7 @@ export function boundLogger(core: LoggerCore, bindings: Readonly<Record<string, 
       }
       if (ownRank < rank) return
       if (typeof first === 'string') target[pinoMethod](first)
-      else target[pinoMethod](safeFields(first), message ?? '')
+      else target[pinoMethod](sanitizeFields(first), message ?? '')
     }
   }
   return {

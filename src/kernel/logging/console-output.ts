@@ -5,8 +5,8 @@ export interface LogStream {
   on?(event: 'error', listener: (error: Error) => void): unknown
 }
 
-const WAITING_BYTES_MAX = 1024 * 1024
-const CLOSE_DEADLINE_MS = 1000
+const BUFFERED_BYTES_MAX = 1024 * 1024
+const CLOSE_TIMEOUT_MS = 1000
 
 const broken = new WeakSet<LogStream>()
 const guarded = new WeakSet<LogStream>()
@@ -25,7 +25,7 @@ export class ConsoleOutput {
   }
 
   write(line: string): void {
-    if (broken.has(this.stream) || (this.stream.writableLength ?? 0) > WAITING_BYTES_MAX)
+    if (broken.has(this.stream) || (this.stream.writableLength ?? 0) > BUFFERED_BYTES_MAX)
       this.droppedRecords++
     else this.stream.write(line)
   }
@@ -34,7 +34,7 @@ export class ConsoleOutput {
   close(): Promise<void> {
     if (broken.has(this.stream)) return Promise.resolve()
     return new Promise(resolve => {
-      const timer = setTimeout(resolve, CLOSE_DEADLINE_MS)
+      const timer = setTimeout(resolve, CLOSE_TIMEOUT_MS)
       this.stream.write('', () => {
         clearTimeout(timer)
         resolve()

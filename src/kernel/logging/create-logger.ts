@@ -6,9 +6,9 @@ import { boundLogger } from './bound-logger.js'
 import { ConsoleOutput, type LogStream } from './console-output.js'
 import { type Level, parseLevel } from './level.js'
 import { LevelTable } from './level-table.js'
-import { type LogFiles, openLogFiles, type Report } from './log-files.js'
+import { type LogFiles, openLogFiles, type WarningReporter } from './log-files.js'
 import type { LoggerControl } from './logger-control.js'
-import { type LogRecord, textLine } from './text-layout.js'
+import { formatTextLine, type LogRecord } from './text-layout.js'
 
 const DEFAULT_NAME = 'io.axoniq.axonserver'
 const OWN_NAME = 'io.axoniq.axonserver.logging'
@@ -21,8 +21,8 @@ export function createLogger(
 ): LoggerControl {
   const levels = new LevelTable(configuredLevels(settings))
   const console = new ConsoleOutput(output)
-  const early: Parameters<Report>[] = []
-  let report: Report = (fields, message) => early.push([fields, message])
+  const early: Parameters<WarningReporter>[] = []
+  let report: WarningReporter = (fields, message) => early.push([fields, message])
   const files = openLogFiles(settings, cwd, (fields, message) => report(fields, message))
   const records = new Map<Level, number>()
   const write = writer(settings, console, files, records)
@@ -61,7 +61,7 @@ function writer(
     const record = JSON.parse(json) as LogRecord
     records.set(record.level, (records.get(record.level) ?? 0) + 1)
     // Serialize again, because pino writes a key twice if it is both a binding and a field.
-    const line = isJson ? `${JSON.stringify(record)}\n` : textLine(record, pid)
+    const line = isJson ? `${JSON.stringify(record)}\n` : formatTextLine(record, pid)
     console.write(line)
     files.write(line, /^audit(\.|$)/i.test(record.logger))
   }

@@ -5,27 +5,27 @@ const SECRET_NAMES = /^(password|secret|credentials|authorization|(access|admin|
 const RESERVED = new Set(['timestamp', 'level', 'thread', 'logger', 'message', 'exception'])
 
 /** Sanitizes log fields: strings become one bounded line, secrets are masked, buffers are omitted, and an error becomes `exception`. */
-export function safeFields(fields: object): Record<string, unknown> {
+export function sanitizeFields(fields: object): Record<string, unknown> {
   const safe: Record<string, unknown> = {}
   for (const [name, value] of Object.entries(fields)) {
     if (value === undefined || typeof value === 'function') continue
     if (value instanceof Error && safe.exception === undefined) safe.exception = describeError(value)
     else if (SECRET_NAMES.test(name)) safe[name] = '******'
-    else safe[RESERVED.has(name) ? `${name}_` : name] = safeValue(value)
+    else safe[RESERVED.has(name) ? `${name}_` : name] = sanitizeValue(value)
   }
   return safe
 }
 
-function safeValue(value: unknown): unknown {
-  if (typeof value === 'string') return safeText(value)
+function sanitizeValue(value: unknown): unknown {
+  if (typeof value === 'string') return sanitizeText(value)
   if (typeof value === 'bigint') return String(value)
-  if (value instanceof Error) return safeText(`${value.name}: ${value.message}`)
+  if (value instanceof Error) return sanitizeText(`${value.name}: ${value.message}`)
   if (ArrayBuffer.isView(value)) return `${value.byteLength} bytes`
   return value
 }
 
 /** Replaces control characters with `_` and truncates long text, so that values from requests cannot forge log lines. */
-export function safeText(text: string): string {
+export function sanitizeText(text: string): string {
   // biome-ignore lint/suspicious/noControlCharactersInRegex: matching control characters is the point
   const line = text.replace(/[\u0000-\u001f\u007f-\u009f\u2028\u2029]/g, '_')
   return line.length > VALUE_LENGTH_MAX ? `${line.slice(0, VALUE_LENGTH_MAX)}...` : line
@@ -40,7 +40,7 @@ function describeError(error: Error): string {
   for (let depth = 0; current instanceof Error && depth < CAUSES_MAX; depth++, current = current.cause) {
     const { code } = current as { code?: unknown }
     const title = `${current.name}${code === undefined ? '' : ` ${String(code)}`}: ${current.message}`
-    lines.push(safeText(depth === 0 ? title : `Caused by: ${title}`), ...frames(current))
+    lines.push(sanitizeText(depth === 0 ? title : `Caused by: ${title}`), ...frames(current))
   }
   return lines.join('\n')
 }
@@ -49,5 +49,5 @@ function frames({ stack = '' }: Error): string[] {
   return stack
     .split('\n')
     .filter(line => /^\s+at /.test(line))
-    .map(line => `\t${safeText(line.trim())}`)
+    .map(line => `\t${sanitizeText(line.trim())}`)
 }

@@ -45,7 +45,7 @@ export class LevelTable {
   }
 
   /** Registers a logger so that it appears in `entries`. */
-  note(name: string): void {
+  register(name: string): void {
     if (this.#names.size < NAMES_MAX) this.#names.set(keyOf(name), name)
   }
 
@@ -65,7 +65,7 @@ export class LevelTable {
   }
 
   #effective(name: string): Level {
-    for (const key of upwards(keyOf(name))) {
+    for (const key of withAncestors(keyOf(name))) {
       const level = this.#at(key)
       if (level !== undefined) return level
     }
@@ -80,10 +80,10 @@ export class LevelTable {
   #defaultAt(key: string): Level | undefined {
     const entry = DEFAULTS.find(({ name }) => keyOf(name) === key)
     if (entry === undefined || key === ROOT_KEY) return entry?.level
-    const isOverruled = upwards(key).some(above => above !== key && this.#configured.has(above))
+    const isOverridden = withAncestors(key).some(above => above !== key && this.#configured.has(above))
     const root = this.#configured.get(ROOT_KEY)
-    const rootSaysMore = root !== undefined && rankOf(root.level) < rankOf(entry.level)
-    return isOverruled || rootSaysMore ? undefined : entry.level
+    const isRootMoreVerbose = root !== undefined && rankOf(root.level) < rankOf(entry.level)
+    return isOverridden || isRootMoreVerbose ? undefined : entry.level
   }
 }
 
@@ -92,7 +92,7 @@ function keyOf(name: string): string {
 }
 
 /** Returns the key and its ancestors: `a.b.c`, `a.b`, `a`. */
-function upwards(key: string): string[] {
+function withAncestors(key: string): string[] {
   const keys = [key]
   for (let dot = key.lastIndexOf('.'); dot > 0; dot = key.lastIndexOf('.', dot - 1))
     keys.push(key.slice(0, dot))

@@ -10,10 +10,10 @@ export interface LogFiles {
   close(): void
 }
 
-export type Report = (fields: object, message: string) => void
+export type WarningReporter = (fields: object, message: string) => void
 
 /** Opens the configured log files: the main log, which receives all records, and optionally a separate audit log. */
-export function openLogFiles(settings: Settings, cwd: string, report: Report): LogFiles {
+export function openLogFiles(settings: Settings, cwd: string, report: WarningReporter): LogFiles {
   const logback = findLogbackFiles(settings, cwd, report)
   const mainPath = configuredPath(settings) ?? logback?.main
   const main = mainPath === undefined ? undefined : openFile(settings, mainPath, report)
@@ -36,7 +36,11 @@ function configuredPath(settings: Settings): string | undefined {
   return settings.string('logging.file.name') ?? (directory && join(directory, 'spring.log'))
 }
 
-function findLogbackFiles(settings: Settings, cwd: string, report: Report): LogbackFiles | undefined {
+function findLogbackFiles(
+  settings: Settings,
+  cwd: string,
+  report: WarningReporter
+): LogbackFiles | undefined {
   const location = settings.string('logging.config')
   if (location === undefined) return undefined
   const files = logbackFiles(location, cwd)
@@ -46,7 +50,7 @@ function findLogbackFiles(settings: Settings, cwd: string, report: Report): Logb
   return files
 }
 
-function openFile(settings: Settings, path: string, report: Report): RotatingFile {
+function openFile(settings: Settings, path: string, report: WarningReporter): RotatingFile {
   return new RotatingFile({
     path,
     bytesMax: settings.number('logging.file.max-size'),

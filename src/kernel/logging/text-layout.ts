@@ -1,4 +1,4 @@
-import { safeText } from './fields.js'
+import { sanitizeText } from './fields.js'
 import type { Level } from './level.js'
 
 /** A record as pino writes it. */
@@ -16,13 +16,13 @@ const LOGGER_WIDTH = 40
 const LOGGER_LENGTH_MAX = 39
 
 /** Formats a record in Spring Boot's layout: `2022-08-01 10:11:12.123  INFO 1 --- [main] i.a.a.AxonServer : message key=value`. */
-export function textLine(record: LogRecord, pid: number): string {
+export function formatTextLine(record: LogRecord, pid: number): string {
   const { timestamp, level, thread, logger, message, exception, ...fields } = record
-  const name = shortName(logger).padEnd(LOGGER_WIDTH)
+  const name = abbreviateLoggerName(logger).padEnd(LOGGER_WIDTH)
   const head = `${localTime(timestamp)} ${level.padStart(5)} ${pid} --- [${thread}] ${name} :`
   // Indent every continuation line with a tab, so that text in an exception cannot pass for a record.
   const stack = exception === undefined ? '' : `\n${exception}`.replaceAll('\n', '\n\t')
-  return `${head} ${safeText(message)}${fieldText(fields)}${stack}\n`
+  return `${head} ${sanitizeText(message)}${fieldText(fields)}${stack}\n`
 }
 
 function fieldText(fields: Readonly<Record<string, unknown>>): string {
@@ -37,7 +37,7 @@ function valueText(value: unknown): string {
 }
 
 /** Abbreviates a long logger name from the left until it fits, as in `i.a.axonserver.grpc.Gateway`. */
-export function shortName(logger: string): string {
+export function abbreviateLoggerName(logger: string): string {
   const elements = logger.split('.')
   let length = logger.length
   for (let i = 0; i < elements.length - 1 && length > LOGGER_LENGTH_MAX; i++) {

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { ADMIN_GROUP } from '../../../src/cluster/index.js'
-import { OWN_PROPERTIES } from '../../../src/kernel/config/properties/own.js'
+import { MYELIN_PROPERTIES } from '../../../src/kernel/config/properties/myelin.js'
 import { freePorts } from '../../support/free-ports.js'
 import { repository } from '../../support/repository.js'
 import { RaftProcess } from './raft-process.js'
@@ -184,5 +184,5 @@ async function linkAll(names: readonly string[], ports: readonly number[]): Prom
 }
 
 function defaultOf(name: string): string {
-  return OWN_PROPERTIES.find(property => property.name === name)!.default!
+  return MYELIN_PROPERTIES.find(property => property.name === name)!.default!
 }

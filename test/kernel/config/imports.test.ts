@@ -3,7 +3,7 @@ import { loadConfiguration } from '../../../src/kernel/config/index.js'
 
 const MAIN = 'axonserver.properties'
 const NAME = 'axoniq.axonserver.name'
-const WANTED = `${NAME}=wanted\n`
+const EXPECTED = `${NAME}=wanted\n`
 const OTHER = `${NAME}=other\n`
 
 type Files = Parameters<Test['testdir']>[0]
@@ -14,54 +14,54 @@ const importing = (what: string) => `spring.config.import=${what}\n${OTHER}`
 const READ: readonly Row<never>[] = [
   [
     'an import overrides the importing file',
-    { [MAIN]: importing('file:a.properties'), 'a.properties': WANTED }
+    { [MAIN]: importing('file:a.properties'), 'a.properties': EXPECTED }
   ],
   [
     'the last import wins',
-    { [MAIN]: importing('a.properties,b.properties'), 'a.properties': OTHER, 'b.properties': WANTED }
+    { [MAIN]: importing('a.properties,b.properties'), 'a.properties': OTHER, 'b.properties': EXPECTED }
   ],
   [
     'a later file overrides an import',
-    { [MAIN]: importing('a.properties'), 'a.properties': OTHER, config: { [MAIN]: WANTED } }
+    { [MAIN]: importing('a.properties'), 'a.properties': OTHER, config: { [MAIN]: EXPECTED } }
   ],
   [
     'a plain path is relative to the importing file',
-    { config: { [MAIN]: importing('a.properties'), 'a.properties': WANTED } }
+    { config: { [MAIN]: importing('a.properties'), 'a.properties': EXPECTED } }
   ],
   [
     'a file: path is relative to the working directory',
-    { config: { [MAIN]: importing('file:a.properties') }, 'a.properties': WANTED }
+    { config: { [MAIN]: importing('file:a.properties') }, 'a.properties': EXPECTED }
   ],
   [
     'imports can be nested, and cycles terminate',
     {
       [MAIN]: importing('a.properties'),
       'a.properties': importing('b.properties'),
-      'b.properties': `spring.config.import=a.properties,${MAIN}\n${WANTED}`
+      'b.properties': `spring.config.import=a.properties,${MAIN}\n${EXPECTED}`
     }
   ],
   [
     'an extension hint selects the format',
     { [MAIN]: importing('secrets[.yaml]'), secrets: `${NAME}: wanted\n` }
   ],
-  ['a directory', { [MAIN]: importing('more/'), more: { [MAIN]: WANTED } }],
+  ['a directory', { [MAIN]: importing('more/'), more: { [MAIN]: EXPECTED } }],
   [
     'a wildcard',
-    { [MAIN]: importing('optional:more/*/a.properties'), more: { one: { 'a.properties': WANTED } } }
+    { [MAIN]: importing('optional:more/*/a.properties'), more: { one: { 'a.properties': EXPECTED } } }
   ],
-  ['a placeholder', { [MAIN]: importing(`\${FILE}`), 'a.properties': WANTED }, { FILE: 'a.properties' }],
+  ['a placeholder', { [MAIN]: importing(`\${FILE}`), 'a.properties': EXPECTED }, { FILE: 'a.properties' }],
   [
     'an import in the environment',
-    { [MAIN]: OTHER, 'a.properties': WANTED },
+    { [MAIN]: OTHER, 'a.properties': EXPECTED },
     { SPRING_CONFIG_IMPORT: 'a.properties' }
   ],
   [
     'optional locations that do not exist',
-    { [MAIN]: `spring.config.import=optional:a.yml,optional:configtree:none/\n${WANTED}` }
+    { [MAIN]: `spring.config.import=optional:a.yml,optional:configtree:none/\n${EXPECTED}` }
   ],
   [
     'a group of locations',
-    { 'a.properties': WANTED },
+    { 'a.properties': EXPECTED },
     { SPRING_CONFIG_LOCATION: 'optional:none/;a.properties' }
   ],
   [
@@ -69,31 +69,38 @@ const READ: readonly Row<never>[] = [
     {
       [MAIN]: importing('a.properties'),
       'a.properties': 'spring.profiles.active=prod',
-      'axonserver-prod.properties': WANTED
+      'axonserver-prod.properties': EXPECTED
     }
   ],
   [
     'an import in a profile-specific file',
-    { 'axonserver-prod.properties': importing('a.properties'), 'a.properties': WANTED },
+    { 'axonserver-prod.properties': importing('a.properties'), 'a.properties': EXPECTED },
     { SPRING_PROFILES_ACTIVE: 'prod' }
   ],
   [
     'an inactive document imports nothing',
-    { [MAIN]: `${WANTED}#---\nspring.config.activate.onProfile[0]=dev\n${importing('none.yml')}` }
+    { [MAIN]: `${EXPECTED}#---\nspring.config.activate.onProfile[0]=dev\n${importing('none.yml')}` }
   ],
   [
     'included profiles accumulate',
-    { [MAIN]: 'spring.profiles.include=tls', 'axonserver-tls.properties': WANTED },
+    { [MAIN]: 'spring.profiles.include=tls', 'axonserver-tls.properties': EXPECTED },
     { SPRING_PROFILES_INCLUDE: 'eu' }
   ],
   [
     'a group of profiles',
-    { [MAIN]: 'spring.profiles.group.prod=tls,prod', 'axonserver-tls.properties': WANTED },
+    { [MAIN]: 'spring.profiles.group.prod=tls,prod', 'axonserver-tls.properties': EXPECTED },
     { SPRING_PROFILES_ACTIVE: 'prod' }
   ],
-  ['the default profile', { 'axonserver-default.properties': WANTED }],
-  ['another default profile', { [MAIN]: 'spring.profiles.default=tls', 'axonserver-tls.properties': WANTED }],
-  ['a different base name without matching files', { [MAIN]: WANTED }, { SPRING_CONFIG_NAME: 'application' }]
+  ['the default profile', { 'axonserver-default.properties': EXPECTED }],
+  [
+    'another default profile',
+    { [MAIN]: 'spring.profiles.default=tls', 'axonserver-tls.properties': EXPECTED }
+  ],
+  [
+    'a different base name without matching files',
+    { [MAIN]: EXPECTED },
+    { SPRING_CONFIG_NAME: 'application' }
+  ]
 ]
 
 const REFUSED: readonly Row<RegExp>[] = [

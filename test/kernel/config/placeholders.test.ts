@@ -57,8 +57,8 @@ t.test('rejects placeholders that expand to an excessive length', async t => {
 
 t.test('every value is either expanded or rejected with a configuration error', async () => {
   const resolver = { set: () => ({ text: 'v', secret: false }), builtIn: () => undefined }
-  const parts = fc.array(fc.constantFrom('${', '}', ':', 'a', '$', '{'), { maxLength: 40 })
+  const fragments = fc.array(fc.constantFrom('${', '}', ':', 'a', '$', '{'), { maxLength: 40 })
   fc.assert(
-    fc.property(parts, texts => typeof expandPlaceholders(texts.join(''), resolver).text === 'string')
+    fc.property(fragments, texts => typeof expandPlaceholders(texts.join(''), resolver).text === 'string')
   )
 })

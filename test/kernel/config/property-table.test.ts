@@ -19,9 +19,9 @@ t.test('the table contains every name that existing files may use', async t => {
 
 t.test('names are unique in every spelling, and every property has a description', async t => {
   const spelled = new Map<string, string>()
-  for (const { name, aliases = [], doc, accepted } of PROPERTY_TABLE) {
+  for (const { name, aliases = [], doc, noEffect } of PROPERTY_TABLE) {
     t.match(doc, /^\S.*\.$/, `${name} has a description`)
-    if (accepted !== undefined) t.match(accepted, /^\S.*\.$/, `the table says why ${name} has no effect`)
+    if (noEffect !== undefined) t.match(noEffect, /^\S.*\.$/, `the table says why ${name} has no effect`)
     for (const written of [name, ...aliases]) {
       const id = written.toLowerCase().replace(/[-_.]/g, '')
       t.notOk(spelled.has(id), `${written} and ${spelled.get(id)} are the same name`)

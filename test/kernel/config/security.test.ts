@@ -2,7 +2,7 @@ import t from 'tap'
 import { readConfiguration } from '../../../src/kernel/config/configuration.js'
 import { checkConfiguration, environmentName, loadConfiguration } from '../../../src/kernel/config/index.js'
 
-type Verdict = 'refused' | 'exposed' | 'warned' | 'accepted'
+type Decision = 'refused' | 'exposed' | 'warned' | 'accepted'
 
 /** `_` stands for `axoniq.axonserver`. The first property in each row is the one under test. */
 const TLS = '_.ssl.enabled=true'
@@ -11,7 +11,7 @@ const ACCESS = '_.accesscontrol.enabled=true'
 const CLIENTS_ONLY = `_.ssl.client-auth=require ${TLS}`
 const MUTUAL = `${CLIENTS_ONLY} _.ssl.internal-client-auth=require`
 
-const ROWS: Record<Verdict, readonly string[]> = {
+const ROWS: Record<Decision, readonly string[]> = {
   refused: [
     '_.ssl.client-auth=require',
     '_.ssl.client-auth=REQUIRE _.ssl.enabled=false',
@@ -133,13 +133,13 @@ const ROWS: Record<Verdict, readonly string[]> = {
 }
 
 type Pairs = readonly (readonly [string, string])[]
-interface Given {
+interface Inputs {
   readonly argv?: readonly string[]
   readonly env?: NodeJS.ProcessEnv
 }
 
 const camelCase = (key: string) => key.replace(/-(\w)/g, (_, letter: string) => letter.toUpperCase())
-const SPELLINGS: Record<string, (pairs: Pairs) => Given> = {
+const SPELLINGS: Record<string, (pairs: Pairs) => Inputs> = {
   arguments: pairs => ({ argv: pairs.map(([key, value]) => `--${key}=${value}`) }),
   'camel case': pairs => ({ argv: pairs.map(([key, value]) => `-D${camelCase(key)}=${value}`) }),
   environment: pairs => ({
@@ -156,19 +156,19 @@ function pairsOf(row: string): Pairs {
 
 const empty = t.testdir()
 
-function judged({ argv = [], env = {} }: Given, cwd = empty) {
+function review({ argv = [], env = {} }: Inputs, cwd = empty) {
   const { problems, refusals, exposures, warnings } = readConfiguration({ argv, env, cwd })
   const found = Object.entries({ invalid: problems, refused: refusals, exposed: exposures, warned: warnings })
-  const [verdict = 'accepted', messages = []] = found.find(([, messages]) => messages.length > 0) ?? []
-  return { verdict, text: messages.join('\n') }
+  const [decision = 'accepted', messages = []] = found.find(([, messages]) => messages.length > 0) ?? []
+  return { decision, text: messages.join('\n') }
 }
 
 for (const [expected, rows] of Object.entries(ROWS)) {
   t.test(`settings that are ${expected}, in every spelling`, async t => {
     for (const row of rows) {
       const pairs = pairsOf(row)
-      const results = Object.values(SPELLINGS).map(spell => judged(spell(pairs)))
-      t.strictSame([...new Set(results.map(({ verdict }) => verdict))], [expected], row)
+      const results = Object.values(SPELLINGS).map(spell => review(spell(pairs)))
+      t.strictSame([...new Set(results.map(({ decision }) => decision))], [expected], row)
       const { text } = results[0]!
       t.notMatch(text, 'hunter2', 'no value is shown')
       if (expected === 'refused')
@@ -178,13 +178,13 @@ for (const [expected, rows] of Object.entries(ROWS)) {
 }
 
 t.test('rejects JVM options that would restrict TLS', async t => {
-  const verdict = (option: string, row = TLS) =>
-    judged({ ...SPELLINGS.arguments!(pairsOf(row)), env: { JDK_JAVA_OPTIONS: `-D${option}` } }).verdict
-  t.equal(verdict('jdk.tls.server.protocols=TLSv1.3'), 'refused')
-  t.equal(verdict('jdk.tls.server.protocols=TLSv1.2,TLSv1.3'), 'accepted')
-  t.equal(verdict('jdk.tls.disabledAlgorithms=SSLv3,TLSv1.1'), 'accepted')
-  t.equal(verdict('javax.net.ssl.trustStore=ca.jks'), 'refused')
-  t.equal(verdict('javax.net.ssl.trustStore=ca.jks', ACCESS), 'accepted')
+  const decision = (option: string, row = TLS) =>
+    review({ ...SPELLINGS.arguments!(pairsOf(row)), env: { JDK_JAVA_OPTIONS: `-D${option}` } }).decision
+  t.equal(decision('jdk.tls.server.protocols=TLSv1.3'), 'refused')
+  t.equal(decision('jdk.tls.server.protocols=TLSv1.2,TLSv1.3'), 'accepted')
+  t.equal(decision('jdk.tls.disabledAlgorithms=SSLv3,TLSv1.1'), 'accepted')
+  t.equal(decision('javax.net.ssl.trustStore=ca.jks'), 'refused')
+  t.equal(decision('javax.net.ssl.trustStore=ca.jks', ACCESS), 'accepted')
 })
 
 t.test(
@@ -193,13 +193,16 @@ t.test(
     const yaml =
       'management:\n  server:\n    ssl:\n      enabled: true\naxoniq.axonserver.accesscontrol.enabled: true\n'
     const cwd = t.testdir({ 'axonserver.yml': yaml })
-    t.match(judged({}, cwd), { verdict: 'refused', text: 'management.server.ssl.enabled (axonserver.yml:4)' })
+    t.match(review({}, cwd), {
+      decision: 'refused',
+      text: 'management.server.ssl.enabled (axonserver.yml:4)'
+    })
     const env = { MANAGEMENT_SERVER_SSL_ENABLED: 'false' }
-    t.equal(judged({ env }, cwd).verdict, 'accepted')
+    t.equal(review({ env }, cwd).decision, 'accepted')
     const access = (value: string) =>
-      judged({ env: { ...env, AXONIQ_AXONSERVER_ACCESSCONTROL_ENABLED: value } }, cwd)
-    t.match(access(''), { verdict: 'refused', text: /is empty, which would disable/ })
-    t.equal(access('false').verdict, 'accepted')
+      review({ env: { ...env, AXONIQ_AXONSERVER_ACCESSCONTROL_ENABLED: value } }, cwd)
+    t.match(access(''), { decision: 'refused', text: /is empty, which would disable/ })
+    t.equal(access('false').decision, 'accepted')
   }
 )
 
@@ -207,7 +210,7 @@ t.test('rejects YAML in a properties file if it contains security settings', asy
   const cwd = t.testdir({
     'axonserver.properties': 'axoniq:\n  axonserver:\n    accesscontrol:\n      enabled: true\n'
   })
-  t.match(judged({}, cwd), { verdict: 'refused', text: /looks like YAML/ })
+  t.match(review({}, cwd), { decision: 'refused', text: /looks like YAML/ })
 })
 
 t.test(

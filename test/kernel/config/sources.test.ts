@@ -7,7 +7,7 @@ import { unprivileged, unprivilegedDirectory } from '../../support/unprivileged.
 
 const key = 'axoniq.axonserver.name'
 
-interface Given {
+interface Inputs {
   readonly files?: Readonly<Record<string, string>>
   readonly env?: NodeJS.ProcessEnv
   readonly argv?: readonly string[]
@@ -16,7 +16,7 @@ interface Given {
 function loader(t: { testdir(): string }) {
   const cwd = t.testdir()
   let count = 0
-  return ({ files = {}, env = {}, argv = [] }: Given) => {
+  return ({ files = {}, env = {}, argv = [] }: Inputs) => {
     const directory = join(cwd, String(count++))
     mkdirSync(directory)
     for (const [path, content] of Object.entries(files)) {
@@ -31,7 +31,7 @@ t.test('each source overrides the previous one', async t => {
   const load = loader(t)
   const properties = (value: string) => `${key}=${value}\n`
   const yaml = (value: string) => `axoniq:\n  axonserver:\n    name: ${value}\n`
-  const steps: Given[] = [
+  const steps: Inputs[] = [
     { files: { 'axonserver.yaml': yaml('yaml') } },
     { files: { 'axonserver.yml': yaml('yml') } },
     { files: { 'axonserver.properties': properties('properties') } },
@@ -189,7 +189,7 @@ server.port: 2
 
 t.test('a list may use commas or indexes, and comes entirely from the highest-priority source', async t => {
   const load = loader(t)
-  const contexts = (given: Given) => load(given).settings.list('axoniq.axonserver.autocluster.contexts')
+  const contexts = (given: Inputs) => load(given).settings.list('axoniq.axonserver.autocluster.contexts')
   const file = 'axoniq.axonserver.autocluster.contexts[1]=b\naxoniq.axonserver.autocluster.contexts[0]=a,x\n'
   t.same(contexts({ files: { 'axonserver.properties': file } }), ['a,x', 'b'])
   const env = { AXONIQ_AXONSERVER_AUTOCLUSTER_CONTEXTS_0_: 'c' }

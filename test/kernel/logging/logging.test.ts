@@ -5,10 +5,10 @@ import { Writable } from 'node:stream'
 import fc from 'fast-check'
 import t from 'tap'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
-import { safeText } from '../../../src/kernel/logging/fields.js'
+import { sanitizeText } from '../../../src/kernel/logging/fields.js'
 import { createLogger, type LogStream } from '../../../src/kernel/logging/index.js'
 import { LevelTable } from '../../../src/kernel/logging/level-table.js'
-import { shortName } from '../../../src/kernel/logging/text-layout.js'
+import { abbreviateLoggerName } from '../../../src/kernel/logging/text-layout.js'
 
 const prefix = /^\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\.\d{3} /
 
@@ -59,7 +59,9 @@ t.test('values from requests cannot inject line breaks or terminal control codes
   t.equal(lines.length, 1)
   t.equal(lines[0]!.split('\n').length, 2)
   t.match(lines[0], /connected_again clientId=x__y component="a_2026-01-01 fake_b_\[31m_"\n$/)
-  fc.assert(fc.property(fc.string({ unit: 'binary' }), text => !/[\p{Cc}\u2028\u2029]/u.test(safeText(text))))
+  fc.assert(
+    fc.property(fc.string({ unit: 'binary' }), text => !/[\p{Cc}\u2028\u2029]/u.test(sanitizeText(text)))
+  )
 })
 
 t.test('long values are truncated, payloads are replaced by their size, and secrets are masked', async t => {
@@ -133,7 +135,7 @@ t.test("Myelin's loggers and the audit log default to INFO, all others to WARN",
 t.test('a level applies to all descendant loggers and overrides the default', async t => {
   const level = (configured: Readonly<Record<string, string>>, name: string) => {
     const table = new LevelTable(Object.entries(configured) as [string, 'INFO'][])
-    table.note(name)
+    table.register(name)
     return table.entries().get(name)?.effective
   }
   const ours = 'io.axoniq.axonserver.grpc'
@@ -179,12 +181,12 @@ t.test('the number of remembered logger names is bounded', async t => {
 })
 
 t.test('long names are abbreviated from the left', async t => {
-  t.equal(shortName('io.axoniq.axonserver.AxonServer'), 'io.axoniq.axonserver.AxonServer')
+  t.equal(abbreviateLoggerName('io.axoniq.axonserver.AxonServer'), 'io.axoniq.axonserver.AxonServer')
   t.equal(
-    shortName('io.axoniq.axonserver.grpc.internal.MessagingClusterServer'),
+    abbreviateLoggerName('io.axoniq.axonserver.grpc.internal.MessagingClusterServer'),
     'i.a.a.g.internal.MessagingClusterServer'
   )
-  t.ok(shortName(`a.${'b'.repeat(100)}`).length <= 39)
+  t.ok(abbreviateLoggerName(`a.${'b'.repeat(100)}`).length <= 39)
 })
 
 t.test('every record is also written to the log file', async t => {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs'
 import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { addressesOf, bareHost } from '../../../kernel/index.js'
+import { bareHost, lookupAddresses } from '../../../kernel/index.js'
 
 /** A server with access control writes this file, for commands that run in its directory. */
 const TOKEN_FILE = 'security/.token'
@@ -23,7 +23,7 @@ export async function isThisMachine(host: string): Promise<boolean> {
   own.addAddress('::1', 'ipv6')
   for (const { address } of Object.values(networkInterfaces()).flatMap(found => found ?? []))
     own.addAddress(address, familyOf(address))
-  const found = await addressesOf(bareHost(host)).catch(() => [])
+  const found = await lookupAddresses(bareHost(host)).catch(() => [])
   return found.length > 0 && found.every(({ address }) => own.check(address, familyOf(address)))
 }
 

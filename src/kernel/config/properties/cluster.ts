@@ -1,6 +1,6 @@
 import { dataSize, duration, flag, group, int, list, text } from '../property.js'
 
-const THREADS = { accepted: 'Myelin does not use dedicated threads for messages between nodes.' }
+const THREADS = { noEffect: 'Myelin does not use dedicated threads for messages between nodes.' }
 
 export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   text(
@@ -19,7 +19,7 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
     'Which of the `autocluster.contexts` to create as DCB contexts: a list of names, or `true` for all.'
   ),
   flag('.cluster.enabled', false, 'Legacy flag that enables clustering.', {
-    accepted: 'Clustering is always available.'
+    noEffect: 'Clustering is always available.'
   }),
   duration(
     '.cluster.connection-check-delay',
@@ -109,18 +109,18 @@ function flowControl(kind: 'command' | 'query') {
   ]
 }
 
-const MAPPED = { accepted: 'Myelin does not memory-map files.' }
+const MAPPED = { noEffect: 'Myelin does not memory-map files.' }
 const TRIMMED = {
-  accepted: 'The journal deletes entries once no checkpoint or follower needs them.'
+  noEffect: 'The journal deletes entries once no checkpoint or follower needs them.'
 }
-const SYNCED = { accepted: 'Data is always fsynced before it is acknowledged.' }
+const SYNCED = { noEffect: 'Data is always fsynced before it is acknowledged.' }
 
 export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.replication', [
   dataSize('.segment-size', '16MB', 'Size of a replication log segment.', {
-    accepted: 'All replication groups share one journal; see myelin.journal.segment-size.'
+    noEffect: 'All replication groups share one journal; see myelin.journal.segment-size.'
   }),
   int('.max-indexes-in-memory', 10, 'Maximum number of replication log indexes to keep open.', {
-    accepted: 'The journal keeps its index in memory.'
+    noEffect: 'The journal keeps its index in memory.'
   }),
   int(
     '.flow-buffer',
@@ -186,7 +186,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
     10,
     'Maximum number of entries sent to one follower before moving on to the next.',
     {
-      accepted: 'Batches are limited by size in bytes.'
+      noEffect: 'Batches are limited by size in bytes.'
     }
   ),
   int(
@@ -198,7 +198,7 @@ export const REPLICATION_PROPERTIES = group('Replication', 'axoniq.axonserver.re
     }
   ),
   int('.max-snapshot-chunks-per-batch', 1000, 'Maximum number of objects in one Raft snapshot message.', {
-    accepted: 'Snapshot messages are limited by size in bytes.'
+    noEffect: 'Snapshot messages are limited by size in bytes.'
   }),
   int(
     '.min-active-backups',

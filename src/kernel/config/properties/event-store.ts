@@ -1,11 +1,21 @@
-import { choice, dataSize, duration, durationList, flag, float, group, int, type Row } from '../property.js'
+import {
+  choice,
+  dataSize,
+  duration,
+  durationList,
+  flag,
+  float,
+  group,
+  int,
+  type PropertyRow
+} from '../property.js'
 
 const INDEX_FORMATS = ['JUMP_SKIP_INDEX', 'BLOOM_FILTER_INDEX']
-const RETRIED = {
-  accepted: 'Aggregates are read from the local disk, so a retry would give the same result.'
+const NO_RETRIES = {
+  noEffect: 'Aggregates are read from the local disk, so a retry would give the same result.'
 }
-const LED = {
-  accepted:
+const WAITS_FOR_LEADER = {
+  noEffect:
     'Requests that need a leader wait for one; see axoniq.axonserver.replication.wait-for-leader-timeout.'
 }
 
@@ -25,7 +35,7 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
     2000,
     'Interval between checks for event streams without permits.',
     {
-      accepted: 'Each stream has its own timer.'
+      noEffect: 'Each stream has its own timer.'
     }
   ),
   int(
@@ -40,14 +50,14 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
     min: 1
   }),
   choice('.enterprise.default-index-type', INDEX_FORMATS, 'JUMP_SKIP_INDEX', 'Index type of new contexts.', {
-    accepted: 'Myelin has only one index type.'
+    noEffect: 'Myelin has only one index type.'
   }),
   choice(
     '.read-sequence-validation-strategy',
     ['LOG', 'FAIL'],
     'LOG',
     'Whether a gap in the sequence numbers of an aggregate is logged (`LOG`) or fails the read (`FAIL`).',
-    { accepted: 'Myelin never stores a gap, so a gap indicates corruption and always fails the read.' }
+    { noEffect: 'Myelin never stores a gap, so a gap indicates corruption and always fails the read.' }
   ),
   flag(
     '.check-sequence-nr-for-snapshots',
@@ -55,10 +65,10 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
     "Reject a snapshot whose sequence number is higher than that of the aggregate's last event."
   ),
   int('.event.aggregate.prefetch', 5, 'Number of events to prefetch when reading an aggregate.', {
-    accepted: 'HTTP/2 flow control determines how many events are prefetched.'
+    noEffect: 'HTTP/2 flow control determines how many events are prefetched.'
   }),
-  int('.event.aggregate.retry.attempts', 3, 'Maximum number of attempts to read an aggregate.', RETRIED),
-  duration('.event.aggregate.retry.delay', 100, 'Delay between attempts to read an aggregate.', RETRIED),
+  int('.event.aggregate.retry.attempts', 3, 'Maximum number of attempts to read an aggregate.', NO_RETRIES),
+  duration('.event.aggregate.retry.delay', 100, 'Delay between attempts to read an aggregate.', NO_RETRIES),
   duration(
     '.event.aggregate.timeout',
     30_000,
@@ -66,9 +76,14 @@ export const EVENT_STORE_PROPERTIES = group('Event store', 'axoniq.axonserver', 
   ),
   int('.event.leader.retry.attempts', 3, 'Maximum number of attempts to find the leader of a context.', {
     min: 0,
-    ...LED
+    ...WAITS_FOR_LEADER
   }),
-  duration('.event.leader.retry.delay', 100, 'Delay between attempts to find the leader of a context.', LED),
+  duration(
+    '.event.leader.retry.delay',
+    100,
+    'Delay between attempts to find the leader of a context.',
+    WAITS_FOR_LEADER
+  ),
   flag('.event-transformation.enabled', true, 'Enable event transformations.')
 ])
 
@@ -80,29 +95,29 @@ export const EVENT_FILE_PROPERTIES = storeProperties(
 
 export const SNAPSHOT_FILE_PROPERTIES = storeProperties('snapshot', [
   dataSize('.segment-size', '256MB', 'Size of a new snapshot segment.', {
-    accepted: 'Snapshots are stored in the state store.',
+    noEffect: 'Snapshots are stored in the state store.',
     min: 1,
     max: 2_147_483_647
   })
 ])
 
-function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<string>>(
+function storeProperties<Kind extends 'event' | 'snapshot', More extends PropertyRow<string>>(
   kind: Kind,
   more: readonly More[],
   indexAliases: readonly string[] = []
 ) {
-  const index = { accepted: 'Indexes are not stored in per-segment files.' }
-  const mapped = { accepted: 'Myelin does not memory-map files.' }
-  const synced = { accepted: 'Data is always fsynced before it is acknowledged.' }
-  const tiers = { accepted: 'Snapshots have only one storage tier.' }
-  const searched = { accepted: 'The whole index is always searched.' }
+  const index = { noEffect: 'Indexes are not stored in per-segment files.' }
+  const mapped = { noEffect: 'Myelin does not memory-map files.' }
+  const synced = { noEffect: 'Data is always fsynced before it is acknowledged.' }
+  const tiers = { noEffect: 'Snapshots have only one storage tier.' }
+  const searched = { noEffect: 'The whole index is always searched.' }
   return group(`${kind === 'event' ? 'Event' : 'Snapshot'} files`, `axoniq.axonserver.${kind}`, [
     ...more,
     float('.bloom-index-fpp', 0.03, `False positive probability of the Bloom filters for ${kind}s.`, index),
     duration('.force-interval', 1000, `Interval between fsyncs of ${kind} segments.`, synced),
     duration('.sync-interval', 1000, `Interval at which full ${kind} segments are closed.`, synced),
     int('.validation-segments', 10, `Number of ${kind} segments to validate after an unclean shutdown.`, {
-      accepted: 'Everything written since the last checkpoint is validated.'
+      noEffect: 'Everything written since the last checkpoint is validated.'
     }),
     int('.memory-mapped-segments', 5, `Number of ${kind} segments to memory-map.`, mapped),
     duration(
@@ -124,7 +139,7 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
       }
     ),
     int('.events-per-segment-prefetch', 10, `Number of ${kind}s that a stream prefetches from a segment.`, {
-      accepted: 'Read-ahead is measured in bytes; see myelin.event.read-cache-size.'
+      noEffect: 'Read-ahead is measured in bytes; see myelin.event.read-cache-size.'
     }),
     flag('.use-mmap-index', null, `Memory-map ${kind} indexes.`, mapped),
     flag('.force-clean-mmap-index', null, `Unmap ${kind} indexes when they are closed.`, mapped),
@@ -139,7 +154,7 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
       index
     ),
     dataSize('.read-buffer-size', 32_768, `Buffer size for each reader of ${kind} segments.`, {
-      accepted: 'All readers share one cache; see myelin.event.read-cache-size.'
+      noEffect: 'All readers share one cache; see myelin.event.read-cache-size.'
     }),
     int(
       '.segments-for-sequence-number-check',
@@ -155,10 +170,10 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Row<str
         )
       : durationList('.retention-time', '7d', `How long ${kind}s stay in each storage tier.`, tiers),
     choice('.index-format', INDEX_FORMATS, null, `Index type for ${kind}s.`, {
-      accepted: 'Myelin has only one index type.'
+      noEffect: 'Myelin has only one index type.'
     }),
     int('.flags', 0, `Flags passed to the storage transformer for ${kind}s.`, {
-      accepted: 'Myelin has no storage transformers.'
+      noEffect: 'Myelin has no storage transformers.'
     }),
     int(
       '.global-index-segments-check',

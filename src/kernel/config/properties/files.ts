@@ -3,14 +3,14 @@ import { group, path, text } from '../property.js'
 export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', [
   path('.event.storage', './data', 'Directory for event segments. Each context has its own subdirectory.'),
   path('.snapshot.storage', './data', 'Directory for snapshot files.', {
-    accepted: 'Snapshots are stored in the state store, under axoniq.axonserver.controldb-path.'
+    noEffect: 'Snapshots are stored in the state store, under axoniq.axonserver.controldb-path.'
   }),
   path('.event.storages.<name>', null, 'Additional named storage locations for events.', {
-    accepted:
+    noEffect:
       'A node stores all of its events in one location. To move old events to a cheaper disk, add a SECONDARY node.'
   }),
   path('.snapshot.storages.<name>', null, 'Additional named storage locations for snapshots.', {
-    accepted: 'Snapshots have only one storage tier.'
+    noEffect: 'Snapshots have only one storage tier.'
   }),
   path(
     '.controldb-path',
@@ -33,10 +33,10 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
     'Directory for the system token, which is generated on first startup.'
   ),
   path('.enterprise.license-directory', '.', 'Directory that contains the license file.', {
-    accepted: 'Myelin does not need a license key.'
+    noEffect: 'Myelin does not need a license key.'
   }),
   path('.transformation.storage', 'transformation', 'Directory for event transformations in progress.', {
-    accepted: 'Pending changes are stored in the state store.'
+    noEffect: 'Pending changes are stored in the state store.'
   }),
   path(
     '.clustertemplate.path',
@@ -45,7 +45,7 @@ export const LOCATION_PROPERTIES = group('File locations', 'axoniq.axonserver', 
   )
 ])
 
-const SUFFIX = { accepted: 'File names are fixed.' }
+const SUFFIX = { noEffect: 'File names are fixed.' }
 
 export const FILE_NAME_PROPERTIES = group('File names', 'axoniq.axonserver', [
   text('.event.events-suffix', '.events', 'File extension of event segments.', SUFFIX),

@@ -3,21 +3,21 @@ import { choice, duration, flag, group, int, list, text } from '../property.js'
 export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring', [
   text('.application.name', 'Axon Server', 'Default value of `info.app.name`.'),
   text('.datasource.url', null, 'JDBC URL of the control database.', {
-    accepted: 'There is no relational control database.',
+    noEffect: 'There is no relational control database.',
     sensitive: true
   }),
   text('.datasource.username', 'sa', 'User name for the control database.', {
-    accepted: 'There is no relational control database.'
+    noEffect: 'There is no relational control database.'
   }),
   text('.datasource.password', '', 'Password for the control database.', {
-    accepted: 'There is no relational control database.',
+    noEffect: 'There is no relational control database.',
     sensitive: true
   }),
   flag('.h2.console.enabled', false, 'Enable the H2 console of the control database.', {
-    accepted: 'There is no relational control database.'
+    noEffect: 'There is no relational control database.'
   }),
   text('.h2.console.path', '/h2-console', 'URL path of the H2 console.', {
-    accepted: 'There is no relational control database.'
+    noEffect: 'There is no relational control database.'
   }),
   list(
     '.profiles.active',
@@ -47,10 +47,10 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring',
   flag('springdoc.api-docs.enabled', true, 'Serve the OpenAPI document, which Swagger UI requires.'),
   flag('springdoc.swagger-ui.enabled', true, 'Serve Swagger UI.'),
   text('springdoc.swagger-ui.operationsSorter', 'alpha', 'Sort order of operations in Swagger UI.', {
-    accepted: 'Swagger UI always sorts by name.'
+    noEffect: 'Swagger UI always sorts by name.'
   }),
   text('springdoc.swagger-ui.tagsSorter', 'alpha', 'Sort order of tags in Swagger UI.', {
-    accepted: 'Swagger UI always sorts by name.'
+    noEffect: 'Swagger UI always sorts by name.'
   }),
   text('server.servlet.context-path', '', 'Prefix for all HTTP paths.'),
   int(

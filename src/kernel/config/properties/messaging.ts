@@ -1,7 +1,7 @@
-import { choice, dataSize, duration, flag, group, int, list, onUnlessFalse, text } from '../property.js'
+import { choice, dataSize, duration, flag, group, int, lenientFlag, list, text } from '../property.js'
 
-const CLIENT_SIDE = { accepted: 'Clients configure their own permits.' }
-const THREADS = { accepted: 'Myelin does not use this thread pool.' }
+const CLIENT_SIDE = { noEffect: 'Clients configure their own permits.' }
+const THREADS = { noEffect: 'Myelin does not use this thread pool.' }
 
 export const MESSAGING_PROPERTIES = group('Messaging', 'axoniq.axonserver', [
   dataSize(
@@ -105,9 +105,9 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
     { min: 1 }
   ),
   duration('.min-keep-alive-time', '1000ms', 'Minimum interval that clients must leave between pings.', {
-    accepted: 'Myelin does not limit how often clients ping.'
+    noEffect: 'Myelin does not limit how often clients ping.'
   }),
-  onUnlessFalse(
+  lenientFlag(
     '.heartbeat.enabled',
     false,
     'Send heartbeats to clients, and disconnect clients whose heartbeats stop.'
@@ -157,7 +157,7 @@ export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axons
   ),
   int('.event-store-processors-thread-count', 8, 'Number of threads that process events.', THREADS),
   int('.grpc-buffered-messages', 500, 'Number of messages that a gRPC stream buffers.', {
-    accepted: 'Stream buffers are limited by size in bytes; see myelin.grpc.stream-buffer-bytes.'
+    noEffect: 'Stream buffers are limited by size in bytes; see myelin.grpc.stream-buffer-bytes.'
   }),
   duration('.websocket-update.rate', 1000, 'Interval between updates to the dashboard.', { min: 1 }),
   duration(
@@ -175,7 +175,7 @@ export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axons
     }
   ),
   int('.metrics-synchronization-rate', 0, 'Rate at which metrics are synchronized.', {
-    accepted: 'Metrics are computed when they are read.'
+    noEffect: 'Metrics are computed when they are read.'
   }),
   flag(
     '.legacy-metrics-enabled',
@@ -184,9 +184,9 @@ export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axons
   )
 ])
 
-const ALWAYS = { accepted: 'gRPC metrics are always published with the other metrics.' }
-const TRACING = { accepted: 'Myelin does not export traces to Jaeger.' }
-const PAGES = { accepted: 'Myelin has no zPages.' }
+const ALWAYS = { noEffect: 'gRPC metrics are always published with the other metrics.' }
+const TRACING = { noEffect: 'Myelin does not export traces to Jaeger.' }
+const PAGES = { noEffect: 'Myelin has no zPages.' }
 
 export const GRPC_METRICS_PROPERTIES = group('gRPC metrics', 'axoniq.axonserver.metrics.grpc', [
   flag('.enabled', false, 'Collect gRPC metrics.', ALWAYS),
@@ -287,7 +287,7 @@ export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
     false,
     'Legacy flag that requires a login for the actuator. The server refuses to start if it is `true`.',
     {
-      accepted: 'Access control is configured under axoniq.axonserver.accesscontrol.'
+      noEffect: 'Access control is configured under axoniq.axonserver.accesscontrol.'
     }
   ),
   text('info.app.name', null, 'Product name shown in `/actuator/info`.', {

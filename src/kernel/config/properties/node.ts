@@ -1,4 +1,4 @@
-import { flag, group, int, onUnlessFalse, path, text } from '../property.js'
+import { flag, group, int, lenientFlag, path, text } from '../property.js'
 
 const PORT = { min: 0, max: 65535 }
 
@@ -37,7 +37,7 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     null,
     'Tags of this node. Clients are directed to the node that matches the most of their tags.'
   ),
-  onUnlessFalse(
+  lenientFlag(
     '.devmode.enabled',
     false,
     'Enable development mode, in which events can be purged through the REST API.'
@@ -58,13 +58,13 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     'Direct clients only to nodes that have the `PRIMARY` or `MESSAGING_ONLY` role in their context.'
   ),
   flag('.set-web-socket-allowed-origins', false, 'Restrict the origins that may open dashboard WebSockets.', {
-    accepted: 'The dashboard does not use WebSockets.'
+    noEffect: 'The dashboard does not use WebSockets.'
   }),
   text('.web-socket-allowed-origins', '*', 'Origins that may open dashboard WebSockets.', {
-    accepted: 'The dashboard does not use WebSockets.'
+    noEffect: 'The dashboard does not use WebSockets.'
   }),
   flag('.experimental.<feature>', null, 'Enable an experimental feature.', {
-    accepted: 'Myelin has no experimental feature with that name.'
+    noEffect: 'Myelin has no experimental feature with that name.'
   }),
   flag(
     '.experimental.allow-empty-domain',
@@ -72,10 +72,10 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     'Treat an empty `internal-domain` as "no domain" rather than as unset.'
   ),
   flag('.preview.persistent-streams', false, 'Enable the preview of persistent streams.', {
-    accepted: 'This feature needs no preview flag.'
+    noEffect: 'This feature needs no preview flag.'
   }),
   flag('.preview.event-transformation', false, 'Enable the preview of event transformations.', {
-    accepted: 'This feature needs no preview flag.'
+    noEffect: 'This feature needs no preview flag.'
   }),
   path(
     '.recoveryfile',
@@ -83,7 +83,7 @@ export const NODE_PROPERTIES = group('Node', 'axoniq.axonserver', [
     'If this file exists at startup, the node names and addresses in the cluster metadata are updated from it.'
   ),
   int('internal.server.port', 8080, 'HTTP port to report when `server.port` is unknown.', {
-    accepted: 'server.port is always known.',
+    noEffect: 'server.port is always known.',
     ...PORT
   })
 ])

@@ -124,7 +124,7 @@ export const ACCESS_CONTROL_PROPERTIES = group('Access control', 'axoniq.axonser
   flag('.same-origin', false, 'Allow pages of the same origin to show the dashboard in a frame.')
 ])
 
-const LDAP = { accepted: 'Myelin manages users itself and does not support LDAP.' }
+const LDAP = { noEffect: 'Myelin manages users itself and does not support LDAP.' }
 
 export const LDAP_PROPERTIES = group('LDAP', 'axoniq.axonserver.enterprise.ldap', [
   flag(
@@ -150,7 +150,7 @@ export const LDAP_PROPERTIES = group('LDAP', 'axoniq.axonserver.enterprise.ldap'
   path('.trust-manager-file', null, 'CA certificates (PEM) used to verify the LDAP server.', LDAP)
 ])
 
-const OAUTH = { accepted: 'Myelin manages users itself and does not support OAuth2.' }
+const OAUTH = { noEffect: 'Myelin manages users itself and does not support OAuth2.' }
 const REGISTRATION = 'spring.security.oauth2.client.registration.<google|oidcclient>'
 
 export const OAUTH_PROPERTIES = group('OAuth2', 'axoniq.axonserver.enterprise.oauth2', [

@@ -38,6 +38,6 @@ const REASONS = new Map(
 
 /** Marks a property whose feature is missing as accepted without effect. */
 export function markToCome(property: Property): Property {
-  const accepted = REASONS.get(property.name)
-  return accepted === undefined ? property : { ...property, accepted }
+  const noEffect = REASONS.get(property.name)
+  return noEffect === undefined ? property : { ...property, noEffect }
 }

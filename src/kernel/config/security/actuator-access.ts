@@ -1,7 +1,7 @@
 import type { Settings } from '../../settings.js'
 
 /** Returns whether an actuator endpoint, such as `env`, is both exposed and enabled. */
-export function offersEndpoint(settings: Settings, id: string): boolean {
+export function isEndpointAvailable(settings: Settings, id: string): boolean {
   const names = (list: readonly string[]) => list.some(name => name === '*' || name.toLowerCase() === id)
   const isExposed =
     names(settings.list('management.endpoints.web.exposure.include')) &&

@@ -1,6 +1,6 @@
 import type { Settings } from '../../settings.js'
 import { isLoopback } from './addresses.js'
-import { httpClientAuth, tlsDemand } from './tls-demand.js'
+import { httpClientAuth, tlsEnabledBy } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */
 export interface Exposure {
@@ -13,9 +13,9 @@ export interface Exposure {
  * Finds ports through which mutual TLS can be bypassed even though every setting takes effect. A firewall may block such a port, so
  * exposures do not prevent startup. They are errors in `myelin config check`, and warnings in the log and in `myelin status`.
  */
-export function exposuresOf(settings: Settings): Exposure[] {
+export function findExposures(settings: Settings): Exposure[] {
   const isMutual =
-    tlsDemand(settings, 'grpc') !== undefined &&
+    tlsEnabledBy(settings, 'grpc') !== undefined &&
     settings.string('axoniq.axonserver.ssl.client-auth') === 'require'
   return isMutual ? [...openHttpPort(settings), ...openInternalPort(settings)] : []
 }
@@ -23,7 +23,7 @@ export function exposuresOf(settings: Settings): Exposure[] {
 function openHttpPort(settings: Settings): Exposure[] {
   if (!hasPlugin(settings, 'rest') || isLoopback(settings.string('server.address') ?? '')) return []
   const { mode, property } = httpClientAuth(settings)
-  const hasHttps = tlsDemand(settings, 'http') !== undefined
+  const hasHttps = tlsEnabledBy(settings, 'http') !== undefined
   if (hasHttps && mode === 'require') return []
   const hasAccessControl = settings.boolean('axoniq.axonserver.accesscontrol.enabled')
   const isWaived = property === 'server.ssl.client-auth' && mode !== 'require'

@@ -1,14 +1,22 @@
 import { isWildcard } from './addresses.js'
-import { ENABLE_ACCESS_CONTROL, missingEncryption, missingLogin } from './missing-features.js'
-import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
-import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-demand.js'
+import {
+  type ActiveProtections,
+  isDisabledValue,
+  type RuleOutcome,
+  refuse,
+  type SecurityRule,
+  type Setting,
+  warn
+} from './rule.js'
+import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-settings.js'
+import { ENABLE_ACCESS_CONTROL, unsupportedEncryption, unsupportedLogin } from './unsupported-features.js'
 
 /** Rules for known properties that have no effect, either at all or unless another property is set. */
-export const KNOWN_RULES: readonly Rule[] = [
-  { keys: /^(axoniqaxonserversslenabled|serversslenabled)$/, judge: () => undefined },
+export const KNOWN_RULES: readonly SecurityRule[] = [
+  { keys: /^(axoniqaxonserversslenabled|serversslenabled)$/, evaluate: () => undefined },
   {
     keys: /^axoniqaxonserverssl/,
-    judge: (setting, protection) => {
+    evaluate: (setting, protection) => {
       // HTTPS shares these properties, but client-auth=require always refers to gRPC.
       const isShared =
         /ssl(trustmanagerfile|clientcertprincipal|clientauth)$/.test(setting.id) &&
@@ -24,20 +32,20 @@ export const KNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^serverssl/,
-    judge: (setting, { hasHttps, settings }) =>
+    evaluate: (setting, { hasHttps, settings }) =>
       hasHttps
         ? undefined
         : withoutTls(setting, settings.isSet('server.ssl.enabled'), 'the HTTP port', ENABLE_HTTPS)
   },
-  { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, judge: judgeToken },
+  { keys: /^(axoniqaxonserver|myelin)accesscontrol(\w*token|systemtokenfile)$/, evaluate: evaluateToken },
   {
     keys: /^axoniqaxonserverenterprise(ldap|oauth2)enabled$/,
-    judge: ({ value }, protection) => (isOff(value) ? undefined : missingLogin(protection))
+    evaluate: ({ value }, protection) => (isDisabledValue(value) ? undefined : unsupportedLogin(protection))
   },
-  { keys: /^axoniqaxonserverexperimental\w*encrypt/, judge: missingEncryption },
+  { keys: /^axoniqaxonserverexperimental\w*encrypt/, evaluate: unsupportedEncryption },
   {
     keys: /^springprofiles/,
-    judge: ({ value }) =>
+    evaluate: ({ value }) =>
       value.includes('${')
         ? refuse(
             'contains an unresolved placeholder, so files that may contain security settings would not be read. Define the variable, or give the placeholder a default'
@@ -46,8 +54,8 @@ export const KNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^managementsecurityenabled$/,
-    judge: ({ value }) =>
-      isOff(value)
+    evaluate: ({ value }) =>
+      isDisabledValue(value)
         ? undefined
         : refuse(
             'requires a login for the actuator, but its health, info and metrics endpoints are public. Restrict access with management.server.port and management.server.address, or with management.endpoints.web.exposure.include, and remove this property'
@@ -55,7 +63,7 @@ export const KNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^managementserveraddress$/,
-    judge: ({ value }, { settings }) => {
+    evaluate: ({ value }, { settings }) => {
       const hasOwnPort = settings.number('management.server.port') !== settings.number('server.port')
       if (hasOwnPort || isWildcard(value) || value === settings.string('server.address')) return undefined
       return refuse(
@@ -68,24 +76,24 @@ export const KNOWN_RULES: readonly Rule[] = [
 /** Evaluates a TLS setting for a port without TLS. `isExplicitlyDisabled` means that TLS is set to false rather than left unset. */
 function withoutTls(
   { id, value }: Setting,
-  isSwitchedOff: boolean,
+  isExplicitlyDisabled: boolean,
   ports: string,
   remedy: string
-): Outcome | undefined {
-  if (isOff(value) || (id.endsWith('protocol') && !excludesTls12(value))) return undefined
+): RuleOutcome | undefined {
+  if (isDisabledValue(value) || (id.endsWith('protocol') && !excludesTls12(value))) return undefined
   if (id.endsWith('clientauth') && /^(require|need)$/i.test(value))
     return refuse(
       `requires client certificates, but TLS is disabled on ${ports}, so anyone could connect. ${remedy}, or remove this property`
     )
   const isRestriction = id.endsWith('ciphers') || (/protocols?$/.test(id) && excludesTls12(value))
-  if (isRestriction && !isSwitchedOff)
+  if (isRestriction && !isExplicitlyDisabled)
     return refuse(
       `restricts TLS, but TLS is disabled on ${ports}, so traffic would not be encrypted. ${remedy}, or remove this property`
     )
   return warn(`has no effect because TLS is disabled on ${ports}. ${remedy}, or remove this property`)
 }
 
-function judgeToken({ value }: Setting, { hasAccessControl }: Protection): Outcome | undefined {
+function evaluateToken({ value }: Setting, { hasAccessControl }: ActiveProtections): RuleOutcome | undefined {
   if (!hasAccessControl)
     return warn(
       `has no effect because access control is disabled, so anyone has full access. ${ENABLE_ACCESS_CONTROL}, or remove this property`

@@ -1,14 +1,22 @@
 import type { Settings } from '../../settings.js'
-import { normaliseEnvironmentName } from '../key.js'
+import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
 import type { MatchedEntry, RawEntry, Source } from '../sources/source.js'
 import { nearestName } from '../suggestion.js'
 import { isWildcard } from './addresses.js'
-import { exposuresOf } from './exposures.js'
+import { findExposures } from './exposures.js'
 import { KNOWN_RULES } from './known-rules.js'
-import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
-import { tlsDemand } from './tls-demand.js'
+import {
+  type ActiveProtections,
+  isDisabledValue,
+  type RuleOutcome,
+  refuse,
+  type SecurityRule,
+  type Setting,
+  warn
+} from './rule.js'
+import { tlsEnabledBy } from './tls-settings.js'
 import { UNKNOWN_RULES } from './unknown-rules.js'
 
 export interface SecurityReview {
@@ -45,22 +53,22 @@ export function reviewSecurity(
   resolved: ResolvedValues,
   sources: readonly Source[]
 ): SecurityReview {
-  const protection: Protection = {
+  const protection: ActiveProtections = {
     settings,
-    hasGrpcTls: tlsDemand(settings, 'grpc') !== undefined,
-    hasHttps: tlsDemand(settings, 'http') !== undefined,
+    hasGrpcTls: tlsEnabledBy(settings, 'grpc') !== undefined,
+    hasHttps: tlsEnabledBy(settings, 'http') !== undefined,
     hasAccessControl: settings.boolean('axoniq.axonserver.accesscontrol.enabled')
   }
   const refusals: string[] = []
   const warnings: string[] = []
-  const report = (key: string, where: string, outcome: Outcome | undefined) => {
+  const report = (key: string, where: string, outcome: RuleOutcome | undefined) => {
     if (outcome === undefined) return
     const messages = outcome.action === 'refuse' ? refusals : warnings
     messages.push(`${key} (${where}) ${outcome.text}.`)
   }
   for (const { match, value, where } of resolved.set.values()) {
     const setting = { id: idOf(match.name), key: match.name, value: [value].flat().join(',') }
-    report(match.name, where, judge(KNOWN_RULES, setting, protection))
+    report(match.name, where, applyRules(KNOWN_RULES, setting, protection))
   }
   for (const { match, where } of blankedSwitches(sources, resolved))
     report(
@@ -73,25 +81,30 @@ export function reviewSecurity(
   for (const [id, entries] of unknownEntries(sources)) {
     const { key, where } = entries[0]!
     const setting = { id, key, value: entries.map(resolved.textOf).join(',') }
-    const outcome = judgeTypo(setting, resolved) ?? judge(UNKNOWN_RULES, setting, protection)
+    const outcome = evaluateTypo(setting, resolved) ?? applyRules(UNKNOWN_RULES, setting, protection)
     // `findUnknownKeys` already warns about keys in Myelin's own namespaces.
     if (outcome?.action === 'refuse' || !/^(axoniq|myelin)/.test(id)) report(key, where, outcome)
   }
-  const exposures = exposuresOf(settings).map(
+  const exposures = findExposures(settings).map(
     ({ title, meaning, remedy }) => `${title}. ${meaning}. ${remedy}.`
   )
   return { refusals, warnings, exposures }
 }
 
-function judge(rules: readonly Rule[], setting: Setting, protection: Protection): Outcome | undefined {
-  return rules.find(({ keys }) => keys.test(setting.id))?.judge(setting, protection)
+function applyRules(
+  rules: readonly SecurityRule[],
+  setting: Setting,
+  protection: ActiveProtections
+): RuleOutcome | undefined {
+  return rules.find(({ keys }) => keys.test(setting.id))?.evaluate(setting, protection)
 }
 
 /** Detects a security property that is misspelled or has the wrong prefix. */
-function judgeTypo(setting: Setting, { set }: ResolvedValues): Outcome | undefined {
-  const meant = isOff(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
+function evaluateTypo(setting: Setting, { set }: ResolvedValues): RuleOutcome | undefined {
+  const meant =
+    isDisabledValue(setting.value) || isWildcard(setting.value) ? undefined : switchMeantBy(setting)
   if (meant === undefined) return undefined
-  if (!isOff(String(set.get(meant)?.value ?? '')))
+  if (!isDisabledValue(String(set.get(meant)?.value ?? '')))
     return warn(`has no effect, and ${meant} is already set. Remove it`)
   return refuse(
     `is not a known property, so it would provide no protection. Change it to ${meant}, or remove it`
@@ -110,7 +123,7 @@ function* blankedSwitches(sources: readonly Source[], { set }: ResolvedValues): 
   const entries = sources.flatMap(({ matched }) => matched)
   for (const name of SWITCHES.filter(name => !set.has(name))) {
     const own = entries.filter(({ match }) => match.name === name)
-    if (own.slice(0, -1).some(({ value }) => !isOff(String(value)))) yield own.at(-1)!
+    if (own.slice(0, -1).some(({ value }) => !isDisabledValue(String(value)))) yield own.at(-1)!
   }
 }
 
@@ -133,5 +146,5 @@ function unknownEntries(sources: readonly Source[]): Map<string, RawEntry[]> {
 const LIST_INDEX = /(\[\d+\]|_\d+_?)$/
 
 function idOf(key: string): string {
-  return normaliseEnvironmentName(key.replace(LIST_INDEX, '')).replace(/[^a-z0-9]/g, '')
+  return normalizeEnvironmentName(key.replace(LIST_INDEX, '')).replace(/[^a-z0-9]/g, '')
 }

@@ -11,7 +11,7 @@ export interface Setting {
 }
 
 /** The protections that are actually in effect. */
-export interface Protection {
+export interface ActiveProtections {
   readonly settings: Settings
   readonly hasGrpcTls: boolean
   readonly hasHttps: boolean
@@ -19,7 +19,7 @@ export interface Protection {
 }
 
 /** The consequence of ignoring a setting. `text` completes a message that starts with the key, and includes the remedy. */
-export interface Outcome {
+export interface RuleOutcome {
   readonly action: 'refuse' | 'warn'
   readonly text: string
 }
@@ -28,21 +28,21 @@ export interface Outcome {
  * A security rule. The first rule whose `keys` match a setting's `id` applies. `evaluate` returns undefined if the setting takes effect or
  * requests nothing stricter than what is in effect.
  */
-export interface Rule {
+export interface SecurityRule {
   readonly keys: RegExp
-  judge(setting: Setting, protection: Protection): Outcome | undefined
+  evaluate(setting: Setting, protection: ActiveProtections): RuleOutcome | undefined
 }
 
 /** Returns an outcome that prevents startup, for a setting that cannot be ignored safely. */
-export function refuse(text: string): Outcome {
+export function refuse(text: string): RuleOutcome {
   return { action: 'refuse', text }
 }
 
 /** Returns a warning, for a setting that has no effect but is safe to ignore. */
-export function warn(text: string): Outcome {
+export function warn(text: string): RuleOutcome {
   return { action: 'warn', text }
 }
 
-export function isOff(value: string): boolean {
+export function isDisabledValue(value: string): boolean {
   return /^(|false|no|off|0|none|disabled)$/i.test(value)
 }

@@ -1,9 +1,17 @@
 import { nearestName } from '../suggestion.js'
-import { offersEndpoint } from './actuator-access.js'
+import { isEndpointAvailable } from './actuator-access.js'
 import { isWildcard } from './addresses.js'
-import { missingEncryption, missingLogin } from './missing-features.js'
-import { isOff, type Outcome, type Protection, type Rule, refuse, type Setting, warn } from './rule.js'
-import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-demand.js'
+import {
+  type ActiveProtections,
+  isDisabledValue,
+  type RuleOutcome,
+  refuse,
+  type SecurityRule,
+  type Setting,
+  warn
+} from './rule.js'
+import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-settings.js'
+import { unsupportedEncryption, unsupportedLogin } from './unsupported-features.js'
 
 /** The prefixes of Myelin's own properties and of Spring's gRPC servers. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
@@ -28,13 +36,16 @@ const OBSOLETE_ALGORITHM = /^(SSLv\w+|D?TLSv1(\.[01])?|RC4|3?DES\w*|MD[25]\w*|an
 const UNUSED = warn('is not supported and has no effect. Remove it')
 
 /** Rules for unknown keys. Each security-related namespace ends with a catch-all rule, so that unanticipated keys are also rejected. */
-export const UNKNOWN_RULES: readonly Rule[] = [
+export const UNKNOWN_RULES: readonly SecurityRule[] = [
   // Additional configuration sources
-  { keys: /^springconfig(onnotfound|uselegacyprocessing)$|^springprofilesvalidate$/, judge: () => undefined },
+  {
+    keys: /^springconfig(onnotfound|uselegacyprocessing)$|^springprofilesvalidate$/,
+    evaluate: () => undefined
+  },
   {
     keys: /^spring(config|profiles)|^springcloud(config|vault|consulconfig|kubernetes(config|secrets))(uri|host|enabled)$/,
-    judge: ({ value }) =>
-      isOff(value)
+    evaluate: ({ value }) =>
+      isDisabledValue(value)
         ? undefined
         : refuse(
             'selects configuration sources in a way that is not supported, so security settings could be missed. Use spring.config.import or spring.profiles.active'
@@ -42,7 +53,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^(ssl|accesscontrol)$/,
-    judge: ({ value }) =>
+    evaluate: ({ value }) =>
       value === ''
         ? refuse(
             'looks like YAML, so the settings nested under it have no effect. Use full property names, or move them to axonserver.yml'
@@ -53,28 +64,28 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   // HTTPS
   {
     keys: /^serverssl(servername)?bundle/,
-    judge: (_, { hasHttps, settings }) =>
+    evaluate: (_, { hasHttps, settings }) =>
       !hasHttps && settings.isSet('server.ssl.enabled')
         ? UNUSED
         : refuse(`refers to an SSL bundle, which is not supported. ${ENABLE_HTTPS}, and remove this property`)
   },
-  { keys: /^springsslbundle/, judge: () => UNUSED },
+  { keys: /^springsslbundle/, evaluate: () => UNUSED },
   {
     keys: /^serverssltruststore$/,
-    judge: ({ value }, { hasHttps, settings }) =>
+    evaluate: ({ value }, { hasHttps, settings }) =>
       value !== '' && hasHttps && httpClientAuth(settings).mode !== 'none'
         ? refuse(
             'is not supported, so certificates from other CAs would be accepted. Export its CA certificates as PEM, set server.ssl.trust-certificate to that file, and remove this property'
           )
         : UNUSED
   },
-  { keys: /^management(server)?ssl/, judge: judgeActuatorTls },
-  { keys: /^serverssl/, judge: judgeUnknownProtection },
+  { keys: /^management(server)?ssl/, evaluate: evaluateActuatorTls },
+  { keys: /^serverssl/, evaluate: evaluateUnknownProtection },
 
   // TLS settings of the JVM
   {
     keys: /^javaxnetssltruststore$/,
-    judge: (_, { hasGrpcTls, settings }) =>
+    evaluate: (_, { hasGrpcTls, settings }) =>
       hasGrpcTls && !settings.isSet('axoniq.axonserver.ssl.internal-trust-manager-file')
         ? refuse(
             'is not supported, so nodes would trust all public CAs. Set axoniq.axonserver.ssl.internal-trust-manager-file to a PEM file with your CA certificates'
@@ -83,10 +94,10 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^jdktls(server(protocols|ciphersuites)|disabledalgorithms|namedgroups)$|^comsunnetsslcheckrevocation$|^javasecurityproperties$/,
-    judge: ({ id, value }, { hasGrpcTls, hasHttps }) => {
+    evaluate: ({ id, value }, { hasGrpcTls, hasHttps }) => {
       const isMet = id.endsWith('protocols')
         ? !excludesTls12(value)
-        : isOff(value) || value.split(',').every(name => OBSOLETE_ALGORITHM.test(name.trim()))
+        : isDisabledValue(value) || value.split(',').every(name => OBSOLETE_ALGORITHM.test(name.trim()))
       return isMet || !(hasGrpcTls || hasHttps)
         ? undefined
         : refuse(
@@ -98,7 +109,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   // Actuator
   {
     keys: /^managementendpointhealth(showcomponents|roles)$/,
-    judge: ({ id, value }, protection) => {
+    evaluate: ({ id, value }, protection) => {
       const details = protection.settings.string('management.endpoint.health.show-details')
       const isMet =
         details === 'never' ||
@@ -107,36 +118,37 @@ export const UNKNOWN_RULES: readonly Rule[] = [
           : /^always$/i.test(value) || (details === 'when-authorized' && /^when/i.test(value)))
       return isMet
         ? undefined
-        : whileOffered('health', protection, 'Set management.endpoint.health.show-details=never')
+        : rejectIfAvailable('health', protection, 'Set management.endpoint.health.show-details=never')
     }
   },
   {
     keys: /^managementendpointenv(showvalues|roles|(additional)?keystosanitize)$/,
-    judge: ({ value }, protection) => {
+    evaluate: ({ value }, protection) => {
       // With access control, only administrators can read `env`.
       const isMet =
         /^(|always)$/i.test(value) ||
         (protection.hasAccessControl && /^(when.?authorized|(ROLE_)?ADMIN)$/i.test(value))
-      return isMet ? undefined : whileOffered('env', protection)
+      return isMet ? undefined : rejectIfAvailable('env', protection)
     }
   },
   {
     keys: /^management(prometheusmetricsexport|metricsexportprometheus|(metricsexportdefaults|defaultsmetricsexport))enabled$/,
-    judge: ({ value }, protection) => (isOff(value) ? whileOffered('prometheus', protection) : undefined)
+    evaluate: ({ value }, protection) =>
+      isDisabledValue(value) ? rejectIfAvailable('prometheus', protection) : undefined
   },
 
   // Logins and sessions
   {
     keys: /^springsecurity(filter|oauth2client)|^axoniqaxonserverenterprise(ldap|oauth2)/,
-    judge: () => undefined
+    evaluate: () => undefined
   },
   {
     keys: /^springsecurity|^security(basic|user|oauth2)/,
-    judge: ({ value }, protection) => (isOff(value) ? undefined : missingLogin(protection))
+    evaluate: ({ value }, protection) => (isDisabledValue(value) ? undefined : unsupportedLogin(protection))
   },
   {
     keys: /^serverservletsessioncookiemaxage$/,
-    judge: ({ value }, { hasAccessControl }) =>
+    evaluate: ({ value }, { hasAccessControl }) =>
       hasAccessControl && !/^(-|$)/.test(value)
         ? refuse(
             'is not supported, so sessions would last longer than requested. Limit them with server.servlet.session.timeout, and remove this property'
@@ -145,7 +157,7 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: /^servertomcat(remoteip)?(internal|trusted)proxies$/,
-    judge: ({ value }, { settings }) =>
+    evaluate: ({ value }, { settings }) =>
       value === '.*' || settings.string('server.forward-headers-strategy') === 'none'
         ? undefined
         : refuse(
@@ -156,13 +168,13 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   // Unknown keys in Myelin's own namespaces
   {
     keys: new RegExp(`^${OWN}\\w*encrypt`),
-    judge: missingEncryption
+    evaluate: unsupportedEncryption
   },
   {
     keys: new RegExp(
       `^${OWN}\\w*(address|interface|(bind|listen)(host|ip|on|to)?)$|^springgrpcserverhost$|^(management)?server(bind|listen)(address|host)?$`
     ),
-    judge: ({ id, value }) =>
+    evaluate: ({ id, value }) =>
       isWildcard(value) || /advertis|public|external|mail/.test(id)
         ? undefined
         : refuse(
@@ -171,26 +183,26 @@ export const UNKNOWN_RULES: readonly Rule[] = [
   },
   {
     keys: new RegExp(`^${OWN}`),
-    judge: (setting, protection) => {
-      const words = setting.key
+    evaluate: (setting, protection) => {
+      const dottedKey = setting.key
         .replace(/([a-z])([A-Z])/g, '$1.$2')
         .replace(/[-_]/g, '.')
         .toLowerCase()
-      return SECURITY_WORD.test(words) ? judgeUnknownProtection(setting, protection) : undefined
+      return SECURITY_WORD.test(dottedKey) ? evaluateUnknownProtection(setting, protection) : undefined
     }
   }
 ]
 
-function judgeUnknownProtection(
+function evaluateUnknownProtection(
   { id, value }: Setting,
-  { hasGrpcTls, hasHttps }: Protection
-): Outcome | undefined {
+  { hasGrpcTls, hasHttps }: ActiveProtections
+): RuleOutcome | undefined {
   const isSwitchedOn = /^(true|yes|on|need|required?)$/i.test(value)
   const isCredential = CREDENTIAL.test(id) || nearestName(id, CREDENTIAL_FILES, 2) !== undefined
   if (isCredential && !isSwitchedOn && !(TRUST.test(id) && (hasGrpcTls || hasHttps))) return UNUSED
   const asksForNothing = PERMISSION.test(id)
     ? /^(|true|yes|on|1|\*)$/i.test(value)
-    : isOff(value) || (/protocols?$/.test(id) && !excludesTls12(value))
+    : isDisabledValue(value) || (/protocols?$/.test(id) && !excludesTls12(value))
   if (asksForNothing) return undefined
   return refuse(
     'looks like a security setting but is not a known property, so it would provide no protection. Fix it (see docs/security.md), or remove it'
@@ -198,25 +210,25 @@ function judgeUnknownProtection(
 }
 
 /** The actuator's port shares the TLS settings of the HTTP port, but never requests a client certificate. */
-function judgeActuatorTls(setting: Setting, protection: Protection): Outcome | undefined {
+function evaluateActuatorTls(setting: Setting, protection: ActiveProtections): RuleOutcome | undefined {
   const { id, value } = setting
-  if (isOff(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
+  if (isDisabledValue(value) || (id.endsWith('clientauth') && /^want$/i.test(value))) return undefined
   if (/ssl(enabled|keystore|certificate)$/.test(id))
     return protection.hasHttps
       ? warn('has no effect: the actuator uses the certificate of the HTTP port. Remove it')
       : refuse(`enables TLS on the actuator port, which uses TLS only if the HTTP port does. ${ENABLE_HTTPS}`)
-  const outcome = judgeUnknownProtection(setting, protection)
+  const outcome = evaluateUnknownProtection(setting, protection)
   if (outcome?.action !== 'refuse') return outcome
   return refuse(
     'is not supported: the actuator port uses the server.ssl settings and never requests a client certificate. Set it under server.ssl, or restrict the port with management.server.address, and remove this property'
   )
 }
 
-function whileOffered(
+function rejectIfAvailable(
   endpoint: string,
-  { settings }: Protection,
+  { settings }: ActiveProtections,
   remedy = `Add ${endpoint} to management.endpoints.web.exposure.exclude`
-): Outcome | undefined {
-  if (!offersEndpoint(settings, endpoint)) return undefined
+): RuleOutcome | undefined {
+  if (!isEndpointAvailable(settings, endpoint)) return undefined
   return refuse(`is not supported, so the ${endpoint} endpoint would expose more than intended. ${remedy}`)
 }

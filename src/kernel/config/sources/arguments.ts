@@ -1,6 +1,6 @@
 import type { RawEntry } from './source.js'
 
-export interface Arguments {
+export interface ArgumentProperties {
   /** Arguments of the form `--name=value`. */
   readonly options: readonly RawEntry[]
   /** Java-style system properties of the form `-Dname=value`. */
@@ -8,7 +8,7 @@ export interface Arguments {
 }
 
 /** Extracts the properties from command-line arguments, ignoring all other arguments. */
-export function parseArguments(argv: readonly string[]): Arguments {
+export function parseArguments(argv: readonly string[]): ArgumentProperties {
   const options: RawEntry[] = []
   for (const argument of argv) {
     const match = /^--([A-Za-z][^=]*)(?:=(.*))?$/s.exec(argument)
@@ -20,22 +20,22 @@ export function parseArguments(argv: readonly string[]): Arguments {
 /** Extracts the `-D` options from `JAVA_OPTS` and the JVM's other option variables. */
 export function parseJavaOptions(env: NodeJS.ProcessEnv): RawEntry[] {
   return ['JAVA_OPTS', 'JAVA_TOOL_OPTIONS', 'JDK_JAVA_OPTIONS', '_JAVA_OPTIONS'].flatMap(name =>
-    parseSystemProperties(splitWords(env[name] ?? ''), name)
+    parseSystemProperties(splitArguments(env[name] ?? ''), name)
   )
 }
 
-function parseSystemProperties(words: readonly string[], origin: string): RawEntry[] {
+function parseSystemProperties(args: readonly string[], origin: string): RawEntry[] {
   const entries: RawEntry[] = []
-  for (const word of words) {
-    const match = /^-D([^=]+)(?:=(.*))?$/s.exec(word)
+  for (const arg of args) {
+    const match = /^-D([^=]+)(?:=(.*))?$/s.exec(arg)
     if (match !== null) entries.push({ key: match[1]!, value: match[2], where: `${origin} -D${match[1]}` })
   }
   return entries
 }
 
 /** Splits on whitespace, except inside quotes. */
-function splitWords(text: string): string[] {
-  const words: string[] = []
-  for (const [word] of text.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g)) words.push(word.replace(/["']/g, ''))
-  return words
+function splitArguments(text: string): string[] {
+  const args: string[] = []
+  for (const [arg] of text.matchAll(/(?:[^\s"']|"[^"]*"|'[^']*')+/g)) args.push(arg.replace(/["']/g, ''))
+  return args
 }

@@ -1,5 +1,5 @@
 import { ConfigurationError } from '../configuration-error.js'
-import { normaliseKey } from '../key.js'
+import { normalizeKey } from '../key.js'
 import type { RawEntry } from './source.js'
 
 /** One document in a configuration file. It may apply only to certain profiles. */
@@ -12,8 +12,8 @@ export interface FileDocument {
 const ON_PROFILE = /^spring\.(config\.activate\.onprofile|profiles)(\[\d+\])?$/
 
 /** Creates a document from its entries, separating out the profile condition. Throws for profile expressions such as `a & b`. */
-export function documentOf(entries: readonly RawEntry[]): FileDocument {
-  const conditions = entries.filter(({ key }) => ON_PROFILE.test(normaliseKey(key)))
+export function createDocument(entries: readonly RawEntry[]): FileDocument {
+  const conditions = entries.filter(({ key }) => ON_PROFILE.test(normalizeKey(key)))
   const [condition] = conditions
   const names = condition && conditions.flatMap(({ value = [] }) => value).flatMap(value => value.split(','))
   const expression = names?.find(name => /[&|()]/.test(name))

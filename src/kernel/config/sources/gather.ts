@@ -1,5 +1,5 @@
 import type { PropertyIndex } from '../property-index.js'
-import { listSetting, mergeSources } from '../resolved-values.js'
+import { mergeSources, resolveList } from '../resolved-values.js'
 import { parseArguments, parseJavaOptions } from './arguments.js'
 import { parseJson, readEnvironment } from './environment.js'
 import { fileReader } from './files.js'
@@ -9,7 +9,7 @@ import { activeProfiles } from './profiles.js'
 import { matchFileEntries, type RawEntry, type Source } from './source.js'
 
 /** The inputs from which the configuration is read. */
-export interface Surroundings {
+export interface ConfigurationInputs {
   readonly argv: readonly string[]
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
@@ -18,22 +18,22 @@ export interface Surroundings {
 }
 
 /** Reads all configuration sources, in order of increasing precedence. */
-export function gatherSources(surroundings: Surroundings, index: PropertyIndex): Source[] {
-  const { cwd, env, file } = surroundings
-  const given = givenSources(surroundings, index)
-  const setting = (sources: readonly Source[], name: string) => listSetting(sources, name, index, env)
+export function gatherSources(inputs: ConfigurationInputs, index: PropertyIndex): Source[] {
+  const { cwd, env, file } = inputs
+  const nonFile = readNonFileSources(inputs, index)
+  const setting = (sources: readonly Source[], name: string) => resolveList(sources, name, index, env)
   const locations = findLocations({
     cwd,
     file,
-    location: setting(given.all, LOCATION),
-    additional: setting(given.all, ADDITIONAL_LOCATION)
+    location: setting(nonFile.all, LOCATION),
+    additional: setting(nonFile.all, ADDITIONAL_LOCATION)
   })
   // As in Axon Server, the base name of the files can be changed only on the command line.
-  const [baseName = 'axonserver'] = setting([given.options], NAME)
-  const search = { locations, baseName, given: given.all, index, env, cwd }
-  const profiles = activeProfiles([...readDocuments(search, undefined), ...given.all], index, env)
+  const [baseName = 'axonserver'] = setting([nonFile.options], NAME)
+  const search = { locations, baseName, nonFileSources: nonFile.all, index, env, cwd }
+  const profiles = activeProfiles([...readDocuments(search, undefined), ...nonFile.all], index, env)
   const files = readDocuments(search, profiles)
-  const sources = [...files, ...given.all]
+  const sources = [...files, ...nonFile.all]
   const problems = [
     ...misplacedLocations(files),
     ...unusedNames(sources, search),
@@ -60,7 +60,7 @@ function* unusedNames(
 ): Generator<string> {
   const directories = locations.filter(({ kind }) => kind === 'directory')
   const hasFiles = (name: string) => fileReader(directories, name, cwd, index).base().length > 0
-  if (!listSetting(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
+  if (!resolveList(sources, NAME, index, env).some(name => name !== baseName && hasFiles(name))) return
   const { where } = mergeSources(sources).get(NAME)!
   yield `${NAME} (${where}) works only on the command line, and only with a single name. ${UNREAD} Pass --${NAME}=<name>, or remove it.`
 }
@@ -76,12 +76,12 @@ function* lateProfiles(
 }
 
 /** The sources other than files: environment variables, system properties, inline JSON and arguments. */
-interface GivenSources {
+interface NonFileSources {
   readonly all: readonly Source[]
   readonly options: Source
 }
 
-function givenSources({ argv, env }: Surroundings, index: PropertyIndex): GivenSources {
+function readNonFileSources({ argv, env }: ConfigurationInputs, index: PropertyIndex): NonFileSources {
   const written = parseArguments(argv)
   const system = matchFileEntries([...parseJavaOptions(env), ...written.system], index)
   const options = matchFileEntries(written.options, index)

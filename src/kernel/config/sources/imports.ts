@@ -1,8 +1,8 @@
 import { dirname } from 'node:path'
 import type { PropertyIndex } from '../property-index.js'
-import { listSetting } from '../resolved-values.js'
+import { resolveList } from '../resolved-values.js'
 import { type FileSource, fileReader } from './files.js'
-import { type Location, locationsOf } from './locations.js'
+import { type Location, resolveLocations } from './locations.js'
 import { isActive } from './profiles.js'
 import type { Source } from './source.js'
 
@@ -11,7 +11,7 @@ export interface FileSearch {
   /** The name of the files to read from a directory, without extension. */
   readonly baseName: string
   /** The sources other than files. */
-  readonly given: readonly Source[]
+  readonly nonFileSources: readonly Source[]
   readonly index: PropertyIndex
   readonly env: NodeJS.ProcessEnv
   readonly cwd: string
@@ -24,7 +24,7 @@ const IMPORT = 'spring.config.import'
  * breaks cycles. If `profiles` is undefined (not yet known), reads only documents without a profile condition.
  */
 export function readDocuments(search: FileSearch, profiles: readonly string[] | undefined): FileSource[] {
-  const { baseName, given, index, env, cwd } = search
+  const { baseName, nonFileSources, index, env, cwd } = search
   const documents: FileSource[] = []
   const seen = new Set<string>()
 
@@ -41,8 +41,8 @@ export function readDocuments(search: FileSearch, profiles: readonly string[] | 
   const readImports = ({ matched }: Source, directory: string): void => {
     const entry = matched.find(({ match }) => match.name === IMPORT)
     if (entry === undefined) return
-    const written = listSetting([...documents, ...given], IMPORT, index, env, entry)
-    for (const location of locationsOf(written, `${IMPORT} (${entry.where})`, cwd, directory)) {
+    const written = resolveList([...documents, ...nonFileSources], IMPORT, index, env, entry)
+    for (const location of resolveLocations(written, `${IMPORT} (${entry.where})`, cwd, directory)) {
       if (seen.has(location.path)) continue
       seen.add(location.path)
       read([location])
@@ -50,6 +50,6 @@ export function readDocuments(search: FileSearch, profiles: readonly string[] | 
   }
 
   read(search.locations)
-  for (const source of given) readImports(source, cwd)
+  for (const source of nonFileSources) readImports(source, cwd)
   return documents
 }

@@ -11,7 +11,7 @@ export interface Location {
 }
 
 /** Matches `optional:file:secrets[.yaml]`. A scheme has at least two letters, to distinguish it from a Windows drive letter. */
-const PLACE = /^(?:optional:)?(?:([a-z][a-z0-9-]+):(?:\/\/)?)?(.*?)(?:\[(\.\w+)\])?$/s
+const LOCATION = /^(?:optional:)?(?:([a-z][a-z0-9-]+):(?:\/\/)?)?(.*?)(?:\[(\.\w+)\])?$/s
 /** Classpath locations inside Axon Server's JAR, which contain only its defaults. */
 const PACKAGED_DEFAULTS = /^\/?(config\/)?((axonserver|application)\.(properties|ya?ml))?$/
 
@@ -29,8 +29,8 @@ export function findLocations({ cwd, file, location, additional }: LocationOptio
   if (file !== undefined) return readPath(resolve(cwd, file), file, `The file ${file} does not exist.`)
   const usual = location.length > 0 ? location : ['optional:./', 'optional:./config/', 'optional:./config/*/']
   return [
-    ...locationsOf(usual, 'spring.config.location', cwd),
-    ...locationsOf(additional, 'spring.config.additional-location', cwd)
+    ...resolveLocations(usual, 'spring.config.location', cwd),
+    ...resolveLocations(additional, 'spring.config.additional-location', cwd)
   ]
 }
 
@@ -41,25 +41,30 @@ export function findLocations({ cwd, file, location, additional }: LocationOptio
  * @param origin The property that lists the locations, for error messages.
  * @param base The directory against which paths without `file:` are resolved.
  */
-export function locationsOf(values: readonly string[], origin: string, cwd: string, base = cwd): Location[] {
+export function resolveLocations(
+  values: readonly string[],
+  origin: string,
+  cwd: string,
+  base = cwd
+): Location[] {
   return values
     .flatMap(group => group.split(';'))
     .flatMap(item => {
       const written = item.trim()
       const isOptional = written.startsWith('optional:')
-      const [, scheme, place = '', hint] = PLACE.exec(written)!
-      if (place.includes('${'))
+      const [, scheme, target = '', hint] = LOCATION.exec(written)!
+      if (target.includes('${'))
         throw new ConfigurationError([
           `${origin} contains an unresolved placeholder. Define the variable, or give the placeholder a default.`
         ])
-      if (scheme === 'classpath' && (isOptional || PACKAGED_DEFAULTS.test(place))) return []
-      if (scheme === 'configtree' && isOptional && !isDirectory(resolve(cwd, place))) return []
+      if (scheme === 'classpath' && (isOptional || PACKAGED_DEFAULTS.test(target))) return []
+      if (scheme === 'configtree' && isOptional && !isDirectory(resolve(cwd, target))) return []
       if (scheme !== undefined && scheme !== 'file')
         throw new ConfigurationError([
           `${origin} refers to a ${scheme}: location, which Myelin cannot read and which may contain security settings. Move its properties to a file or to environment variables, and remove the location.`
         ])
       const missing = `${origin} refers to ${written}, which does not exist. Use optional:${written} if that is intended.`
-      const path = resolve(scheme === undefined ? base : cwd, place)
+      const path = resolve(scheme === undefined ? base : cwd, target)
       return readPath(path, written, isOptional ? undefined : missing).map(found => ({
         ...found,
         ...(hint && { format: hint })

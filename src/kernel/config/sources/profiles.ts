@@ -1,6 +1,6 @@
-import { normaliseEnvironmentName } from '../key.js'
+import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyIndex } from '../property-index.js'
-import { itemsOf, listSetting, resolveValues } from '../resolved-values.js'
+import { itemsOf, resolveList, resolveValues } from '../resolved-values.js'
 import type { Source } from './source.js'
 
 const INCLUDE = 'spring.profiles.include'
@@ -22,14 +22,14 @@ export function activeProfiles(
     if (profiles.has(profile)) return
     profiles.add(profile)
     const group = groups.find(
-      ({ match }) => normaliseEnvironmentName(match.mapKey!) === normaliseEnvironmentName(profile)
+      ({ match }) => normalizeEnvironmentName(match.mapKey!) === normalizeEnvironmentName(profile)
     )
     for (const member of itemsOf(group?.value ?? [])) activate(member)
   }
   // Unlike other properties, includes accumulate across sources.
   const included = sources.flatMap(({ matched }) => matched.filter(({ match }) => match.name === INCLUDE))
   const named = [
-    ...included.flatMap(entry => listSetting(sources, INCLUDE, index, env, entry)),
+    ...included.flatMap(entry => resolveList(sources, INCLUDE, index, env, entry)),
     ...itemsOf(set.get('spring.profiles.active')?.value ?? [])
   ]
   const defaults = itemsOf(set.get('spring.profiles.default')?.value ?? 'default')

@@ -1,5 +1,5 @@
 import { type Comment, type Pair, parseLines } from 'dot-properties'
-import { documentOf, type FileDocument } from './document.js'
+import { createDocument, type FileDocument } from './document.js'
 import type { RawEntry } from './source.js'
 
 /** Parses a Java properties file. A `#---` or `!---` line starts a new document, which can have its own profile condition. */
@@ -19,5 +19,5 @@ export function parseProperties(text: string, label: string): FileDocument[] {
     for (; position < range[0]; position++) if (source[position] === '\n') line++
     entries.push({ key, value, where: `${label}:${line}` })
   }
-  return documents.map(documentOf)
+  return documents.map(createDocument)
 }

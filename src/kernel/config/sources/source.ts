@@ -1,4 +1,4 @@
-import type { Match, PropertyIndex } from '../property-index.js'
+import type { PropertyIndex, PropertyMatch } from '../property-index.js'
 
 /** A key and its value as written in the source. */
 export interface RawEntry {
@@ -21,19 +21,19 @@ export interface Source {
 }
 
 export interface MatchedEntry {
-  readonly match: Match
+  readonly match: PropertyMatch
   readonly value: string | readonly string[]
   readonly where: string
 }
 
-type Finder = (key: string) => Match | undefined
+type Finder = (key: string) => PropertyMatch | undefined
 
 /** Matches the entries of one source to properties. If the source sets a property twice, the last entry wins. */
 export function matchEntries(entries: readonly RawEntry[], find: Finder): Source {
   const matched = new Map<string, MatchedEntry>()
   const lists = new Map<
     string,
-    { readonly entry: RawEntry; readonly match: Match; readonly items: string[] }
+    { readonly entry: RawEntry; readonly match: PropertyMatch; readonly items: string[] }
   >()
   const unknown: RawEntry[] = []
   const problems: string[] = []
@@ -56,9 +56,9 @@ export function matchFileEntries(entries: readonly RawEntry[], index: PropertyIn
 const LIST_ITEMS_MAX = 10_000
 
 function collectItem(
-  lists: Map<string, { readonly entry: RawEntry; readonly match: Match; readonly items: string[] }>,
+  lists: Map<string, { readonly entry: RawEntry; readonly match: PropertyMatch; readonly items: string[] }>,
   entry: RawEntry,
-  match: Match
+  match: PropertyMatch
 ): void {
   let list = lists.get(match.id)
   if (list === undefined) {
@@ -71,7 +71,7 @@ function collectItem(
 function addEntry(
   matched: Map<string, MatchedEntry>,
   { value, where }: RawEntry,
-  match: Match,
+  match: PropertyMatch,
   problems: string[]
 ): void {
   const before = matched.get(match.id)

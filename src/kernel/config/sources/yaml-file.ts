@@ -1,7 +1,7 @@
 import { createRequire } from 'node:module'
 import type { Document, LineCounter } from 'yaml'
 import { ConfigurationError } from '../configuration-error.js'
-import { documentOf, type FileDocument } from './document.js'
+import { createDocument, type FileDocument } from './document.js'
 import { flattenTree } from './tree.js'
 
 /** Loads the YAML library lazily: it takes longer than reading all other sources, and most installations have no YAML file. */
@@ -34,7 +34,7 @@ function readDocument(document: Document, lines: LineCounter, label: string): Fi
     throw new ConfigurationError([`${label}: expected a YAML mapping, such as "server.port: 8024".`])
   }
   const entries = flattenTree(tree, path => `${label}:${lineOf(document, lines, path)}`)
-  return documentOf(entries)
+  return createDocument(entries)
 }
 
 function toTree(document: Document, label: string): unknown {

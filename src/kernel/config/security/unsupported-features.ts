@@ -1,9 +1,16 @@
-import { isOff, type Outcome, type Protection, refuse, type Setting, warn } from './rule.js'
+import {
+  type ActiveProtections,
+  isDisabledValue,
+  type RuleOutcome,
+  refuse,
+  type Setting,
+  warn
+} from './rule.js'
 
 export const ENABLE_ACCESS_CONTROL = 'Set axoniq.axonserver.accesscontrol.enabled=true'
 
 /** Evaluates a setting for an unsupported login method. With access control enabled, ignoring it grants no extra access. */
-export function missingLogin({ hasAccessControl }: Protection): Outcome {
+export function unsupportedLogin({ hasAccessControl }: ActiveProtections): RuleOutcome {
   return hasAccessControl
     ? warn(
         'configures a login method that Myelin does not support. Only registered users and applications can log in'
@@ -14,8 +21,8 @@ export function missingLogin({ hasAccessControl }: Protection): Outcome {
 }
 
 /** Evaluates a setting for encryption at rest, which is unsupported. */
-export function missingEncryption({ value }: Setting): Outcome | undefined {
-  if (isOff(value)) return undefined
+export function unsupportedEncryption({ value }: Setting): RuleOutcome | undefined {
+  if (isDisabledValue(value)) return undefined
   return refuse(
     'requests encryption at rest, which Myelin does not support. Use encrypted volumes, and remove this property'
   )

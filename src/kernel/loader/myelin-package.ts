@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Product } from '../product.js'
 
-export const OWN_PACKAGE_NAME = 'myelin'
+export const MYELIN_PACKAGE_NAME = 'myelin'
 
 type Resolve = (
   specifier: string,
@@ -14,38 +14,38 @@ type Resolve = (
 /** `module.registerHooks`, available since Node 22.15. Unlike `module.register`, it also applies to `require`. */
 type RegisterHooks = (hooks: { readonly resolve: Resolve }) => void
 
-let isOffered = false
+let isExposed = false
 
 /**
  * Installs a resolve hook so that plugins can import `myelin/plugin` from locations where Node cannot find this package, such as a
  * directory mounted into a container. A copy that Node can find takes precedence.
  */
-export function offerOwnPackage({ directory }: Product): void {
-  if (isOffered) return
-  isOffered = true
+export function exposeMyelinPackage({ directory }: Product): void {
+  if (isExposed) return
+  isExposed = true
   const registerHooks = (module as unknown as { registerHooks?: RegisterHooks }).registerHooks
   if (registerHooks === undefined) {
-    module.register('./own-package-hooks.js', { parentURL: import.meta.url, data: { directory } })
+    module.register('./myelin-package-hooks.js', { parentURL: import.meta.url, data: { directory } })
     return
   }
   registerHooks({
     resolve(specifier, context, next) {
-      if (!isOwn(specifier)) return next(specifier, context)
+      if (!isMyelinSpecifier(specifier)) return next(specifier, context)
       try {
         return next(specifier, context)
       } catch {
-        return resolveInOwn(specifier, directory)
+        return resolveFromMyelin(specifier, directory)
       }
     }
   })
 }
 
-export function isOwn(specifier: string): boolean {
-  return specifier === OWN_PACKAGE_NAME || specifier.startsWith(`${OWN_PACKAGE_NAME}/`)
+export function isMyelinSpecifier(specifier: string): boolean {
+  return specifier === MYELIN_PACKAGE_NAME || specifier.startsWith(`${MYELIN_PACKAGE_NAME}/`)
 }
 
 /** Resolves a specifier against the running package, relying on a package's ability to import itself by name. */
-export function resolveInOwn(specifier: string, directory: string) {
+export function resolveFromMyelin(specifier: string, directory: string) {
   const file = createRequire(join(directory, 'package.json')).resolve(specifier)
   return { url: pathToFileURL(file).href, shortCircuit: true }
 }

@@ -1,6 +1,6 @@
 import { ADDRESS_FORMS, parseAddress } from '../address.js'
 import type { PropertyIndex } from './property-index.js'
-import type { SetProperty } from './resolved-values.js'
+import type { ResolvedProperty } from './resolved-values.js'
 
 /** Free text, which may legitimately mention a property. */
 const DESCRIPTION = 'info.app.description'
@@ -10,12 +10,15 @@ const KEY_CHARACTERS_MAX = 120
 const ASSIGNMENTS_MAX = 8
 
 /** Yields errors that type checks miss: a value that contains the next property (a missing line break), or an invalid address. */
-export function* mistypedValues(set: Iterable<SetProperty>, index: PropertyIndex): Generator<string> {
+export function* findMalformedValues(
+  set: Iterable<ResolvedProperty>,
+  index: PropertyIndex
+): Generator<string> {
   for (const { match, value, where, secret } of set) {
     const text = [value].flat().join(',')
-    const swallowed = match.name === DESCRIPTION ? undefined : propertyIn(text, index)
-    if (swallowed !== undefined) {
-      yield `The value of ${match.name} (${where}) contains the property ${swallowed}. Put each property on its own line.`
+    const embedded = match.name === DESCRIPTION ? undefined : propertyIn(text, index)
+    if (embedded !== undefined) {
+      yield `The value of ${match.name} (${where}) contains the property ${embedded}. Put each property on its own line.`
     } else if (match.name === FIRST_NODE && text !== '' && parseAddress(text) === undefined) {
       const shown = secret ? 'a hidden value' : JSON.stringify(text)
       yield `${match.name} is ${shown} (${where}); expected ${ADDRESS_FORMS}.`

@@ -8,10 +8,10 @@ export const PLUGIN_PROPERTIES = group('Plugins and uploads', 'axoniq.axonserver
   ),
   path('.plugin-package-directory', 'plugins/bundles', 'Directory for uploaded plugins.'),
   path('.plugin-cache-directory', 'plugins/cache', 'Cache directory for plugins.', {
-    accepted: 'Myelin has no plugin cache.'
+    noEffect: 'Myelin has no plugin cache.'
   }),
   choice('.plugin-clean-policy', ['none', 'onFirstInit'], 'onFirstInit', 'When to clear the plugin cache.', {
-    accepted: 'Myelin has no plugin cache.'
+    noEffect: 'Myelin has no plugin cache.'
   }),
   dataSize('spring.servlet.multipart.max-file-size', '25MB', 'Maximum size of an uploaded file.', {
     min: 0
@@ -21,7 +21,7 @@ export const PLUGIN_PROPERTIES = group('Plugins and uploads', 'axoniq.axonserver
   })
 ])
 
-const PATTERN = { accepted: 'The line layout is fixed; set logging.format=json for structured output.' }
+const PATTERN = { noEffect: 'The line layout is fixed; set logging.format=json for structured output.' }
 
 export const LOGGING_PROPERTIES = group('Logging', 'logging', [
   choice(
@@ -71,7 +71,7 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'dashboard'
 ]
 
-export const OWN_PROPERTIES = group('Myelin', 'myelin', [
+export const MYELIN_PROPERTIES = group('Myelin', 'myelin', [
   list(
     '.plugins',
     DEFAULT_PLUGINS.join(', '),

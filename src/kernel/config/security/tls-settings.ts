@@ -5,7 +5,7 @@ import type { PropertyName } from '../property-table.js'
 export type TlsPort = 'grpc' | 'internal' | 'http' | 'actuator'
 
 /** Returns the name of the property that enables TLS on a port, or undefined if TLS is disabled there. */
-export function tlsDemand(settings: Settings, port: TlsPort): string | undefined {
+export function tlsEnabledBy(settings: Settings, port: TlsPort): string | undefined {
   const isOn = (name: PropertyName) => settings.isSet(name) && settings.boolean(name)
   if (port === 'grpc' || port === 'internal')
     return (['axoniq.axonserver.ssl.enabled'] as const).find(name => settings.boolean(name))
