@@ -59,7 +59,7 @@ async function compare(round: number, sender: Worker) {
     await transformations.apply(id, (await transformations.newest())!.sequence)
     await server.waitFor(/APPLIED/, 600_000)
     await transformations.call('Compact')
-    await server.waitFor(/compacted/, 600_000)
+    await server.waitFor(/compaction finished/, 600_000)
   })
   return { collecting: collecting / quiet, applying: applying / quiet }
 }

@@ -4,12 +4,12 @@ import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire
 import { checkReadable, type EventServiceOptions } from './service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
-/** The encoded field 1, `success: true`. It is a valid `Confirmation` and a valid `ConfirmationWithConsistencyMarker`. */
+/** Field 1 (`success: true`) in encoded form. It is valid as both a `Confirmation` and a `ConfirmationWithConsistencyMarker`. */
 export const CONFIRMED = Buffer.from([0x08, 0x01])
-/** event.proto: `ConfirmationWithConsistencyMarker.consistency_marker` */
+/** Field number of `ConfirmationWithConsistencyMarker.consistency_marker` in event.proto. */
 const MARKER_FIELD = 2
 
-/** EventStore.AppendEvent: each message is one event. */
+/** The transaction of an EventStore.AppendEvent call, in which each message is one event. */
 export class AggregateTransaction implements IncomingTransaction<number | undefined> {
   readonly #events: Buffer[] = []
   #bytes = 0

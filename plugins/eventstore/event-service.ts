@@ -28,11 +28,11 @@ import { checkReadable, type EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
 const SNAPSHOTS_PER_READ = 16
-/** After a larger snapshot, the next one is read alone. */
+/** After a snapshot larger than this, the next read fetches only one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 
-/** io.axoniq.axonserver.grpc.event.EventStore */
+/** Creates the gRPC service `io.axoniq.axonserver.grpc.event.EventStore`. */
 export function eventService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const methods: GrpcMethod[] = [
@@ -101,7 +101,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
   return { methods, drain: () => eventStore.endStreams() }
 }
 
-/** Answered by any node that stores the context. */
+/** Defines a unary method that any node with a replica of the context can serve. */
 function storedMethod(
   name: string,
   operation: Operation,
@@ -117,7 +117,7 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
   return store.stats.aggregateReads.watchPieces(events)
 }
 
-/** Reads in pieces: snapshots are never removed, so an aggregate may have more of them than fit in memory. */
+/** Reads snapshots in batches. They are never removed, so an aggregate may have more than fit in memory. */
 async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncIterable<Buffer[]> {
   const { aggregateId, initialSequence, maxSequence, maxResults } = decodeMessage(
     GetAggregateSnapshotsRequest,

@@ -1,10 +1,13 @@
 import type { StreamCall } from '../../src/wire/grpc/index.js'
 import type { Task, Turns } from './turns.js'
 
-/** Events from this size on wait for a turn. */
+/** Events of at least this size need a slot before they are sent. */
 const LARGE_EVENT_BYTES = 512 * 1024
 
-/** Writes the events of one stream. All streams of a connection get a new event at once, so they take turns with large ones. */
+/**
+ * Writes the events of one stream. All streams on a connection receive a new event at the same time, so they share a limited number of
+ * slots for large events.
+ */
 export class EventWriter implements Task {
   #turn: 'none' | 'awaited' | 'taken' | 'used' = 'none'
 
@@ -18,14 +21,14 @@ export class EventWriter implements Task {
     return this.call.peer
   }
 
-  /** False: an event of this size must wait for `resume`. */
+  /** Returns whether an event of this size can be written now. If not, it must wait for `resume`. */
   hasRoomFor(bytes: number): boolean {
     if (bytes < LARGE_EVENT_BYTES) return true
     if (this.#turn === 'none') this.#turn = this.turns.take(this.caller, this) ? 'taken' : 'awaited'
     return this.#turn === 'taken'
   }
 
-  /** False: further events must wait for `resume`. */
+  /** Writes a message. Returns false to apply backpressure: further events must wait for `resume`. */
   write(message: Buffer): boolean {
     const hasRoom = this.call.write(message)
     if (hasRoom || this.#turn === 'awaited') this.endTurn()
@@ -43,7 +46,7 @@ export class EventWriter implements Task {
     this.resume()
   }
 
-  /** Must be called when the call ends. */
+  /** Releases the slot or stops waiting for one. Must be called when the call closes. */
   endTurn(): void {
     if (this.#turn === 'none') return
     this.#turn = 'none'

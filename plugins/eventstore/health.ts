@@ -1,7 +1,7 @@
 import { type EventStore, snapshotFeature } from '../../src/eventstore/index.js'
 import type { HealthCheck } from '../../src/kernel/index.js'
 
-/** Component `localEventStore` of /actuator/health. */
+/** Creates the `localEventStore` component of /actuator/health. */
 export function eventStoreHealth(eventStore: EventStore): HealthCheck {
   return {
     name: 'localEventStore',

@@ -36,8 +36,8 @@ const PREFIX = 'axoniq.axonserver'
 const RECEIVE_BYTES_MAX = 256 * 1024 * 1024
 
 /**
- * The gRPC services, health and metrics of the event store. The plugin `cluster` opens the event store, because it knows the
- * contexts.
+ * Provides the gRPC services, health check and metrics of the event store. The `cluster` plugin opens the store, because it knows which
+ * contexts exist.
  */
 export default definePlugin({
   name: 'eventstore',
@@ -132,7 +132,7 @@ function limitsOf(settings: Settings): AppendLimits {
   }
 }
 
-/** Paths of state store and journal that could also be the directory of a context, when they share a directory with the events. */
+/** Returns the state store and journal paths that could collide with a context's directory if they share a parent with the events. */
 function otherStorage(settings: Settings, journal: string): string[] {
   const state = join(settings.string(`${PREFIX}.controldb-path`)!, 'state')
   const inJournal = ['identity', 'lock', 'reserve'].map(name => join(journal, name))
@@ -152,7 +152,7 @@ function portsOf(services: Services) {
       services
         .get(Fatal)
         .end(
-          'the state store has failed: the process ends, because it is uncertain what the disk has stored. Check the disk, then start the node again',
+          'the state store has failed; exiting because the contents of the disk are uncertain. Check the disk, then restart the node',
           error
         )
   }

@@ -5,12 +5,12 @@ import { decodeMessage } from '../../src/wire/index.js'
 import { EventWriter } from './event-writer.js'
 import type { ReadLimits } from './read-limits.js'
 
-/** Memory of an excluded payload type beyond its characters. */
+/** Memory overhead of an excluded payload type, beyond its characters. */
 const ENTRY_BYTES = 64
-/** Longer names are not kept, so that a stream holds little memory. */
+/** Longer names are dropped, to bound the memory per stream. */
 const NAME_LENGTH_MAX = 256
 
-/** EventStore.ListEvents: the first request opens the tracker. Every request may add permits and payload types to exclude. */
+/** Serves EventStore.ListEvents. The first request opens the tracker, and any request may add permits or exclude payload types. */
 export class ListEventsCall implements StreamListener {
   #tracker: EventTracker | undefined
   #blacklistBytes = 0
@@ -43,7 +43,7 @@ export class ListEventsCall implements StreamListener {
     const tracker = this.#tracker
     for (const { type, revision } of request.blacklist) {
       const bytes = ENTRY_BYTES + type.length + revision.length
-      // Without memory the type is still sent, and the client ignores it.
+      // If the quota is exhausted, events of this type are still sent, and the client ignores them.
       if (!this.limits.blacklists.tryAcquire(this.call.peer, bytes)) break
       if (tracker.blacklist(type, revision)) this.#blacklistBytes += bytes
       else this.limits.blacklists.release(this.call.peer, bytes)

@@ -9,25 +9,25 @@ export interface PacedStreamOptions {
   readonly clock: Clock
   readonly stallTimeoutMs: number
   readonly readLimits: ReadLimits
-  /** The memory that a request takes until its answer ends. Absent: too little to count. */
+  /** Returns the memory that a request holds until its response completes, in bytes. Omit it if that is negligible. */
   readonly heldBytes?: (request: Buffer) => number
-  /** True: the client may pause for any time. So its large events take no turn, which would keep other calls waiting. */
+  /** Whether the client may pause indefinitely. If so, its large events do not take a slot, since holding one would block other calls. */
   readonly isEndless?: boolean
 }
 
-/** Messages, or a wait for further ones, during which the answer holds no turn. */
+/** Either a batch of messages, or a wait for more, during which the stream holds no slot. */
 type Piece = readonly Buffer[] | { readonly until: Promise<void> }
 type Pieces = AsyncIterator<Piece>
 type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
- * Sends one answer in pieces, as fast as the client reads them. Fails the call when the client reads nothing for `stallTimeoutMs`.
- * An empty piece announces a large one.
+ * Sends a streaming response in batches, only as fast as the client reads it. Fails the call with AXONIQ-6002 if the client reads nothing
+ * for `stallTimeoutMs`. An empty batch signals that a large one follows.
  */
 export class PacedStream implements StreamListener {
   #cancelled = false
   #isBehind = false
-  /** Ends the current wait: for a turn, or for the client. */
+  /** Ends the current wait for a slot or for the client. */
   #resume: (() => void) | undefined
   readonly #task: Task
 
@@ -66,7 +66,7 @@ export class PacedStream implements StreamListener {
     if (heldBytes !== undefined && !requests.tryAcquire(this.call.peer, heldBytes))
       throw new ServerError(
         'AXONIQ-1900',
-        `The criteria of open reads take ${requests.usedBytes} bytes already: close some reads, or try again later`
+        `The criteria of open reads already use ${requests.usedBytes} bytes. Close some reads or try again later`
       )
     try {
       let outcome: Outcome = 'sent'
@@ -98,7 +98,7 @@ export class PacedStream implements StreamListener {
       if (piece.done || this.#cancelled) return 'over'
       if ('until' in piece.value) idle = piece.value.until
       else if (piece.value.length === 0 && !this.options.isEndless) return 'largeFollows'
-      // The whole piece is written, because the transport counts what waits there. Nothing would count it here.
+      // Write the whole batch despite backpressure: the transport accounts for buffered messages, but nothing would account for them here.
       else for (const message of piece.value) this.#isBehind = !this.call.write(message) || this.#isBehind
     } finally {
       reads.give(this.call.context, this.#task)
@@ -108,7 +108,7 @@ export class PacedStream implements StreamListener {
     return 'sent'
   }
 
-  /** Goes on in a later turn of the event loop, so that a long line of reads does not block it. */
+  /** Resumes in a later event loop tick, so that a long queue of reads does not block the loop. */
   #awaitTurn(): Promise<void> {
     return new Promise(resolve => {
       this.#resume = () => setImmediate(resolve)
@@ -125,7 +125,7 @@ export class PacedStream implements StreamListener {
         reject(
           new ServerError(
             'AXONIQ-6002',
-            `The client read no event for ${stallTimeoutMs} ms (axoniq.axonserver.event.aggregate.timeout): read faster, or raise this limit`
+            `The client has not read an event for ${stallTimeoutMs} ms (axoniq.axonserver.event.aggregate.timeout). Read faster or raise the timeout`
           )
         )
       )

@@ -8,32 +8,32 @@ const STREAMED_EVENTS_PER_CONNECTION = 16
 const BLACKLIST_BYTES_MAX = 64 * 1024 * 1024
 const REQUEST_BYTES_MAX = 128 * 1024 * 1024
 
-/** Bounds the memory that readers of events take before the transport counts it as an unsent answer. */
+/** Bounds the memory that event readers use before their responses reach the transport, which has its own limits. */
 export class ReadLimits implements MetricsSource {
-  /** Pieces of aggregates that are being read, by context. */
+  /** Limits concurrent batch reads, per context. */
   readonly reads = new Turns(READS_PER_CONTEXT)
-  /** Large events from their read until the client has taken them, by connection. */
+  /** Limits the large events that have been read but not yet consumed by the client, per connection. */
   readonly largeEvents = new Turns(LARGE_EVENTS_PER_CONNECTION)
-  /** The criteria and keys of open DCB reads. */
+  /** Limits the memory used by the criteria and keys of open DCB reads. */
   readonly requests = new MemoryQuota(REQUEST_BYTES_MAX)
-  /** The same for event streams, which all get a new event at once. A stream that stalls does not hold up reads of aggregates. */
+  /** Like `largeEvents`, but for event streams. It is separate so that a stalled stream does not block aggregate reads. */
   readonly streamedEvents = new Turns(STREAMED_EVENTS_PER_CONNECTION)
-  /** The payload types that event streams exclude. */
+  /** Limits the memory used by the payload types that event streams exclude. */
   readonly blacklists = new MemoryQuota(BLACKLIST_BYTES_MAX);
 
   *measurements(): Iterable<Measurement> {
     const waiting = this.reads.waiting + this.largeEvents.waiting + this.streamedEvents.waiting
-    yield gauge('myelin.event.reads.waiting', 'Reads of events that wait for their turn', waiting)
+    yield gauge('myelin.event.reads.waiting', 'Event reads waiting for a concurrency slot', waiting)
     yield gauge(
       'myelin.dcb.criteria',
-      'Memory of the criteria of open reads',
+      'Memory used by the criteria of open reads',
       this.requests.usedBytes,
       {},
       'bytes'
     )
     yield gauge(
       'myelin.event.blacklists',
-      'Memory of the payload types that streams exclude',
+      'Memory used by the payload types that streams exclude',
       this.blacklists.usedBytes,
       {},
       'bytes'

@@ -23,14 +23,14 @@ interface SchedulerOptions {
   readonly interception?: Interception
 }
 
-/** `event` has its original bytes, so that readers also get fields that this version does not know. */
+/** A decoded schedule or reschedule request. `event` keeps its original bytes, so that fields unknown to this version reach readers. */
 interface ScheduleRequest {
   readonly dueMs: number
   readonly event: Buffer | undefined
   readonly replaces: string
 }
 
-/** The services EventScheduler and DcbEventScheduler. Their messages differ only in the kind of event. */
+/** Creates the EventScheduler and DcbEventScheduler services, whose messages differ only in the event type. */
 export function schedulerService(
   eventStore: EventStore,
   { messageBytesMax, interception }: SchedulerOptions
@@ -38,10 +38,7 @@ export function schedulerService(
   const schedules = (call: ServerCall) => eventStore.get(call.context).feature(scheduleFeature)
   const accepted = (received: Buffer | undefined, kind: 'event' | 'dcbEvent', call: ServerCall): Buffer => {
     if (received === undefined)
-      throw new ServerError(
-        'AXONIQ-0001',
-        'A request to schedule an event has no event in it: set its field "event"'
-      )
+      throw new ServerError('AXONIQ-0001', 'The schedule request contains no event. Set the "event" field')
     const event = interception?.[kind]?.(received, call) ?? received
     checkReadable(event, messageBytesMax)
     return event

@@ -4,7 +4,7 @@ import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 import { type Interception, ServerError } from '../../src/wire/index.js'
 import type { ReadLimits } from './read-limits.js'
 
-/** What the gRPC services of all features share. */
+/** The options shared by the gRPC services of all features. */
 export interface EventServiceOptions {
   readonly clock: Clock
   /** axoniq.axonserver.event.aggregate.timeout */
@@ -17,27 +17,29 @@ export interface EventServiceOptions {
   readonly interception?: Interception
 }
 
-/** Bytes that are added to an event before a reader gets it: token, snapshot flag and time of publication, with their tags and lengths. */
+/**
+ * Maximum number of bytes added to an event before delivery: the token, snapshot flag and publication time, with their protobuf overhead.
+ */
 const ADDED_BYTES_MAX = 32
 
 /**
- * Refuses an event that would not fit in a message together with the added bytes: every stream would fail at this event forever. Assumes
- * that readers have the same limit as this server.
+ * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added, because every stream would then fail at
+ * that event forever. Assumes that readers use the same message size limit as this server.
  */
 export function checkReadable(event: Buffer, messageBytesMax: number): void {
   const bytesMax = messageBytesMax - ADDED_BYTES_MAX
   if (event.length <= bytesMax) return
   throw new ServerError(
     'AXONIQ-2001',
-    `An event may have at most ${bytesMax} bytes, this one has ${event.length}: with its token it would not fit in a message of a reader (axoniq.axonserver.max-message-size)`
+    `An event may have at most ${bytesMax} bytes, but this one has ${event.length}. Together with its token, it would exceed the message size that readers accept (axoniq.axonserver.max-message-size)`
   )
 }
 
-/** What the directory of a feature receives to register its services. */
+/** The arguments with which each feature registers its services. */
 export interface FeatureSetup {
   readonly services: ServiceRegistry
   readonly settings: Settings
   readonly serviceOptions: (bound: Services) => EventServiceOptions
-  /** Adds metrics that each open context has. */
+  /** Registers metrics that are collected for each open context. */
   readonly addContextMetrics: (metrics: (store: ContextStore, tags: Tags) => Iterable<Measurement>) => void
 }

@@ -1,28 +1,31 @@
 import type { MemoryQuota, StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 
-/** Even an empty event takes this much memory. */
+/** The minimum memory charged for an event, even an empty one. */
 export const EVENT_BYTES_MIN = 128
 
 /** A transaction that a client is sending. */
 export interface IncomingTransaction<Result> {
-  /** The memory that it takes. */
+  /** The memory that the transaction holds, in bytes. */
   readonly heldBytes: number
-  /** Takes a message. An error, returned or thrown, refuses the whole transaction. */
+  /** Adds a message. An error, whether returned or thrown, rejects the whole transaction. */
   add(message: Buffer): ServerError | undefined
   commit(): Promise<Result>
   answer(result: Result): Buffer
 }
 
-/** Receives a transaction. It is stored when the client half-closes the call; any other end discards it. */
+/**
+ * Receives a transaction, and commits it when the client half-closes the call. If the call ends in any other way, the transaction is
+ * discarded.
+ */
 export class TransactionCall<Result> implements StreamListener {
   #heldBytes = 0
 
   constructor(
     private readonly call: StreamCall,
-    /** Undefined once it is committed or discarded. */
+    /** The open transaction, or undefined once it has been committed or discarded. */
     private transaction: IncomingTransaction<Result> | undefined,
-    /** Limits the bytes of all transactions that are being received. */
+    /** Limits the total memory of all transactions being received. */
     private readonly budget: MemoryQuota
   ) {}
 
@@ -60,7 +63,7 @@ export class TransactionCall<Result> implements StreamListener {
     if (!this.budget.tryAcquire(this.call.peer, bytes))
       return new ServerError(
         'AXONIQ-1900',
-        `Too many transactions are being received at the same time (${this.budget.usedBytes} bytes); try again later`
+        `Too many transactions are being received at the same time (${this.budget.usedBytes} bytes). Try again later`
       )
     this.#heldBytes += bytes
     return undefined

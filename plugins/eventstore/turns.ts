@@ -1,18 +1,19 @@
+/** A task that acquires slots from a `FairLimiter`. */
 export interface Task {
   readonly caller: string
-  /** The task has waited, and has its turn now. */
+  /** Called when the task is granted a slot after waiting. */
   begin(): void
 }
 
 interface Line {
   running: number
-  /** By caller, in the order in which the callers are served. No set is empty. */
+  /** The waiting tasks by caller, in the order in which the callers will be served. No set is empty. */
   readonly waiting: Map<string, Set<Task>>
 }
 
 /**
- * Lets a limited number of tasks run for each key. Callers are served in rotation, so that one with many tasks does not hold up the
- * others. Each waiting task is an open call, which bounds their number.
+ * Limits the number of concurrent tasks per key. Callers are served round-robin, so that one with many tasks cannot starve the others. Each
+ * waiting task is an open call, which bounds the queue.
  */
 export class Turns {
   waiting = 0
@@ -20,7 +21,10 @@ export class Turns {
 
   constructor(private readonly runningMax: number) {}
 
-  /** True: the task has its turn now. False: it waits for `begin`. In both cases, call `give` afterwards. */
+  /**
+   * Returns true if the task gets a slot immediately. Otherwise, the task is queued until `onGranted`. Either way, call `release`
+   * afterwards.
+   */
   take(key: string, task: Task): boolean {
     const line = this.#lines.get(key)
     if (line === undefined) this.#lines.set(key, { running: 1, waiting: new Map() })
@@ -33,7 +37,7 @@ export class Turns {
     return true
   }
 
-  /** Ends the turn of a task, or its wait for one. */
+  /** Releases a task's slot, or removes the task from the queue. */
   give(key: string, task: Task): void {
     const line = this.#lines.get(key)!
     if (this.#endWait(line, task)) return
@@ -44,7 +48,7 @@ export class Turns {
     } else if (--line.running === 0) this.#lines.delete(key)
   }
 
-  /** Also moves the caller to the end of the line. False: the task does not wait. */
+  /** Dequeues a task and moves its caller to the back of the queue. Returns false if the task was not queued. */
   #endWait({ waiting }: Line, task: Task): boolean {
     const tasks = waiting.get(task.caller)
     if (tasks?.delete(task) !== true) return false

@@ -66,7 +66,7 @@ t.test('a seal ends the active segment on every replica, unless it is empty', as
     [[1, 3, 4], [4]]
   )
   store.state.featureVersion = 3
-  await t.rejects(store.feature(retentionFeature).sealSegment(), /update and start all/)
+  await t.rejects(store.feature(retentionFeature).sealSegment(), /Upgrade and start all/)
 })
 
 for (const kind of ['classic', 'DCB', 'converted before', 'converted between', 'converted afterwards'])

@@ -32,13 +32,13 @@ import { checkMessages, TaggedTransaction } from './tagged-transaction.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
 const SERVICE = `${PACKAGE}.DcbEventStore`
-/** dcb.proto: field numbers of the answers. `StreamEventsResponse` has its event where `SourceEventsResponse` has it. */
+/** Field numbers of the responses in dcb.proto. `StreamEventsResponse` and `SourceEventsResponse` use the same field for the event. */
 const SourceField = { event: 1, marker: 2 } as const
 const SnapshottedField = { snapshot: 1, event: 2, marker: 3 } as const
 const TAG_FIELD = 1
 const EMPTY = Buffer.alloc(0)
 
-/** The services DcbEventStore and SnapshottedDcbEventStore. */
+/** Returns the gRPC methods of the DcbEventStore and SnapshottedDcbEventStore services. */
 export function dcbEventMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
@@ -132,14 +132,14 @@ async function* sourceFromSnapshot(
   const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
   if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
   const from = last === undefined ? 0 : Number(last.sequence) + 1
-  // The read of the snapshot has waited for everything that was confirmed before the call.
+  // Reading the snapshot has already passed a read barrier.
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))
     yield sequenced(events, SnapshottedField.event)
   yield [encodeInt64Fields([head], SnapshottedField.marker)]
 }
 
-/** The stream ends when its client goes away, or when the store aborts it. */
+/** Serves DcbEventStore.Stream until the client disconnects or the store aborts the stream. */
 function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptions): StreamListener {
   const { reads } = store.feature(dcbFeature)
   const life = new AbortController()
@@ -161,7 +161,7 @@ function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptio
   }
 }
 
-/** A `SequencedEvent` has the same fields as an `EventWithToken`. */
+/** Encodes events as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
 function sequenced(events: readonly FoundEvent[], field: number): Buffer[] {
   return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
 }

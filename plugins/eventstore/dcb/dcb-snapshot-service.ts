@@ -13,7 +13,7 @@ import { checkReadable, type EventServiceOptions } from '../service-options.js'
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY = Buffer.alloc(0)
 
-/** The service DcbSnapshotStore. */
+/** Returns the gRPC methods of the DcbSnapshotStore service. */
 export function dcbSnapshotMethods(eventStore: EventStore, options: EventServiceOptions): GrpcMethod[] {
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   return [
@@ -59,7 +59,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
 
 async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffer[]> {
   const { key, second: from, third: to } = readSnapshotRequest(request)
-  // One at a time, because each answer repeats the key.
+  // Yield one snapshot at a time, because each response repeats the key.
   for await (const snapshots of store.feature(keyedSnapshotFeature).list(key, from, to))
     for (const snapshot of snapshots) yield [snapshotAnswer(key, snapshot)]
 }
@@ -73,21 +73,22 @@ async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
   })
 }
 
-/** dcb.proto: protobuf tags. All requests about snapshots have a key and up to two numbers in the same fields. */
+/** Protobuf tags in dcb.proto. All snapshot requests use the same fields for the key and for up to two numbers. */
 const RequestField = { key: 10, second: 16, third: 24, snapshot: 34 } as const
 const AnswerField = { key: 10, sequence: 16, snapshot: 26 } as const
 const NOTHING: Buffer = Buffer.alloc(0)
 
+/** Any DcbSnapshotStore request. The meaning of the two numeric fields depends on the RPC. */
 export interface SnapshotRequest {
   readonly key: Buffer
-  /** `sequence` of Add, `from_sequence` of List. */
+  /** `sequence` in Add, or `from_sequence` in List. */
   readonly second: bigint
-  /** `prune` of Add, `to_sequence` of List and Delete. */
+  /** `prune` in Add, or `to_sequence` in List and Delete. */
   readonly third: bigint
   readonly snapshot: Buffer
 }
 
-/** The generated codecs would round sequences beyond 2^53, and drop the fields of a snapshot that this version does not know. */
+/** Decodes a snapshot request by hand. The generated codecs would round sequences above 2^53 and drop unknown snapshot fields. */
 export function readSnapshotRequest(message: Buffer): SnapshotRequest {
   const request = { key: NOTHING, second: 0n, third: 0n, snapshot: NOTHING }
   const reader = new FieldReader(message)
@@ -101,7 +102,7 @@ export function readSnapshotRequest(message: Buffer): SnapshotRequest {
   return request
 }
 
-/** A `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */
+/** Encodes a `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */
 export function snapshotAnswer(key: Buffer, { sequence, snapshot }: KeyedSnapshot): Buffer {
   const writer = new BinaryWriter()
   writer.uint32(AnswerField.key).bytes(key)

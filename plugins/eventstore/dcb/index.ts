@@ -11,7 +11,7 @@ import type { EventServiceOptions, FeatureSetup } from '../service-options.js'
 import { dcbEventMethods } from './dcb-event-service.js'
 import { dcbSnapshotMethods } from './dcb-snapshot-service.js'
 
-/** Registers the gRPC services and the metrics of DCB contexts. */
+/** Registers the gRPC services and metrics for DCB contexts. */
 export function registerDcb({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
   services.add(GrpcService, bound => dcbService(bound.get(EventStoreToken), serviceOptions(bound)))
   addContextMetrics((store, tags) => (store.options.dcb ? dcbMetrics(store, tags) : []))
@@ -26,7 +26,7 @@ export function readDcbOptions(settings: Settings): DcbOptions {
   }
 }
 
-/** The services of dcb.proto, except its scheduler (`scheduler-service.ts`). */
+/** Creates the services of dcb.proto, except the scheduler (see `scheduler-service.ts`). */
 export function dcbService(eventStore: EventStore, options: EventServiceOptions): GrpcService {
   return {
     methods: [...dcbEventMethods(eventStore, options), ...dcbSnapshotMethods(eventStore, options)],
@@ -34,23 +34,48 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
   }
 }
 
-/** The metrics that only a DCB context has. */
+/** Yields the metrics that are specific to DCB contexts. */
 function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
   const turns = store.searchTurns
   const { conflicts, longChecks, repeats } = appends
   const { tables, tableBytes, memoryBytes, unindexedEvents } = indexStats
-  yield counter('myelin.dcb.conflicts', 'Appends whose condition was not met', conflicts.count, tags)
-  yield gauge('myelin.dcb.conflict.event', 'Event that broke the last condition', conflicts.lastToken, tags)
-  yield counter('myelin.dcb.checks.long', 'Checks that took a second or more', longChecks.count, tags)
-  yield counter('myelin.dcb.repeats', 'Appends repeated after a lost answer', repeats, tags)
-  yield gauge('myelin.dcb.streams', 'Open streams', reads.openStreams, tags)
-  yield gauge('myelin.dcb.searches.running', 'Long checks and reads that take turns', turns.running, tags)
-  yield gauge('myelin.dcb.searches.waiting', 'Long checks and reads that wait', turns.waiting, tags)
-  yield counter('myelin.dcb.searches.slices', 'Turns of long checks and reads', turns.slices, tags)
-  yield counter('myelin.dcb.tag.changes', 'Changes of the tags of stored events', tagChangeCount, tags)
-  yield gauge('myelin.dcb.index.tables', 'Files of the index of tags', tables, tags)
-  yield gauge('myelin.dcb.index.disk', 'Index of tags in files', tableBytes, tags, 'bytes')
-  yield gauge('myelin.dcb.index.memory', 'Index of tags in memory', memoryBytes, tags, 'bytes')
-  yield gauge('myelin.dcb.index.behind', 'Events that are not indexed yet', unindexedEvents, tags)
+  yield counter(
+    'myelin.dcb.conflicts',
+    'Appends rejected because their condition was not met',
+    conflicts.count,
+    tags
+  )
+  yield gauge(
+    'myelin.dcb.conflict.event',
+    'Token of the event that caused the latest conflict',
+    conflicts.lastToken,
+    tags
+  )
+  yield counter(
+    'myelin.dcb.checks.long',
+    'Condition checks that took a second or more',
+    longChecks.count,
+    tags
+  )
+  yield counter('myelin.dcb.repeats', 'Appends retried after a lost response', repeats, tags)
+  yield gauge('myelin.dcb.streams', 'Open DCB streams', reads.openStreams, tags)
+  yield gauge('myelin.dcb.searches.running', 'Long-running checks and reads in progress', turns.running, tags)
+  yield gauge(
+    'myelin.dcb.searches.waiting',
+    'Long-running checks and reads waiting to start',
+    turns.waiting,
+    tags
+  )
+  yield counter(
+    'myelin.dcb.searches.slices',
+    'Time slices used by long-running checks and reads',
+    turns.slices,
+    tags
+  )
+  yield counter('myelin.dcb.tag.changes', 'Tag changes on stored events', tagChangeCount, tags)
+  yield gauge('myelin.dcb.index.tables', 'SSTables in the tag index', tables, tags)
+  yield gauge('myelin.dcb.index.disk', 'Disk space used by the tag index', tableBytes, tags, 'bytes')
+  yield gauge('myelin.dcb.index.memory', 'Memory used by the tag index', memoryBytes, tags, 'bytes')
+  yield gauge('myelin.dcb.index.behind', 'Events not yet in the tag index', unindexedEvents, tags)
 }

@@ -14,12 +14,12 @@ import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
 import { checkReadable, type EventServiceOptions } from '../service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
-/** The condition and the mark of a repeat may each come in a message without events. */
+/** The condition and the retry marker may each arrive in a message that has no events. */
 const OTHER_MESSAGES = 2
-/** What protobuf adds to an event or a condition within a message. */
+/** Maximum protobuf overhead per event or condition within a message. */
 const FIELD_BYTES_MAX = 8
 
-/** Bounds the messages of an append without looking into them. The exact limits are checked where they are read. */
+/** Checks the count and total size of an append's messages without decoding them. The exact limits are enforced during decoding. */
 export function checkMessages(
   messages: number,
   bytes: number,
@@ -32,7 +32,7 @@ export function checkMessages(
   )
 }
 
-/** DcbEventStore.Append */
+/** The transaction of a DcbEventStore.Append call. */
 export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   readonly #request: AppendRequest
   #messages = 0
@@ -54,7 +54,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     })
   }
 
-  /** The events are copies, and the messages are kept too, for the next leader. */
+  /** Counts both the copied events and the original messages, which are retained in case the call must be retried on a new leader. */
   get heldBytes(): number {
     const { condition } = this.#request
     const messageBytes = Math.max(this.#messageBytes, this.#messages * EVENT_BYTES_MIN)

@@ -12,7 +12,7 @@ import { streamService } from './stream-service.js'
 import { streamMetrics, streamStatistics } from './stream-statistics.js'
 
 const PREFIX = 'axoniq.axonserver'
-/** Without this pause, a busy persistent stream would sync the journal for nearly every acknowledgement. */
+/** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */
 const PROGRESS_PAUSE_MS = 10
 
 /** Registers the gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */

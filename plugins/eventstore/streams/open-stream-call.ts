@@ -5,7 +5,10 @@ import { decodeMessage, ServerError } from '../../../src/wire/index.js'
 import { EventWriter } from '../event-writer.js'
 import type { ReadLimits } from '../read-limits.js'
 
-/** PersistentStreamService.OpenStream: the first request joins a stream, and the others speak about segments that the client was given. */
+/**
+ * Serves PersistentStreamService.OpenStream. The first request joins a stream, and later requests refer to the segments leased to the
+ * client.
+ */
 export class OpenStreamCall implements StreamListener {
   readonly #writer: EventWriter
   #joining: Promise<void> | undefined
@@ -46,7 +49,7 @@ export class OpenStreamCall implements StreamListener {
     if ((request?.$case === 'open') !== (this.#joining === undefined))
       throw new ServerError(
         'AXONIQ-2311',
-        'The first request on a persistent stream must be "open", and only the first'
+        'The first request on a persistent stream must be "open", and it may be sent only once'
       )
     const consumer = this.#consumer
     if (request?.$case === 'open') this.#joining = this.#join(request.value).catch(error => this.#end(error))

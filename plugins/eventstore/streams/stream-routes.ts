@@ -33,16 +33,16 @@ const CHANGE = {
   ...COMMON,
   operation: 'CHANGE_PERSISTENT_STREAM',
   params: Type.Object({ id: Type.String({ description: 'Stream ID', examples: [EXAMPLE.streamId] }) }),
-  responses: { 200: { description: 'The change is stored' } }
+  responses: { 200: { description: 'The change was stored' } }
 } as const
 
-/** Returns the routes with which operators manage persistent streams. Only applications create streams. */
+/** Returns the HTTP routes for managing persistent streams. There is no route to create one, because only applications do that. */
 export function streamRoutes(calls: LocalCalls): HttpRoute[] {
   const call = async (method: string, message: Buffer, caller: LocalCaller) => {
     const responses: Buffer[] = []
     for await (const response of calls.call(`${SERVICE}/${method}`, [message], caller))
       responses.push(response)
-    // The responses of a cancelled call end without an error, like those of a complete one.
+    // A cancelled call ends without an error, just like a complete one, so check for cancellation explicitly.
     caller.signal.throwIfAborted()
     return responses
   }

@@ -29,10 +29,10 @@ import { OpenStreamCall } from './open-stream-call.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as const
-/** How long a node that stops waits for clients to finish their batches. */
+/** How long a node that is shutting down waits for clients to finish their batches. */
 const WITHDRAW_MS = 2000
 
-/** io.axoniq.axonserver.grpc.streams.PersistentStreamService */
+/** Creates the gRPC service `io.axoniq.axonserver.grpc.streams.PersistentStreamService`. */
 export function streamService(
   eventStore: EventStore,
   { clock, readLimits }: Pick<EventServiceOptions, 'clock' | 'readLimits'>
@@ -87,7 +87,7 @@ async function create(streams: StreamCalls, request: Buffer): Promise<Buffer> {
   if (initializationProperties === undefined)
     throw new ServerError(
       'AXONIQ-2311',
-      'A new persistent stream needs initialization properties, at least the number of segments'
+      'A new persistent stream requires initialization properties, including at least the number of segments'
     )
   const isCreated = await streams.create(streamId, initializationProperties)
   return encodeMessage(CreateStreamResponse, {
@@ -106,12 +106,12 @@ function* encodeStatuses(statuses: readonly Status[]): Iterable<Buffer> {
     })
 }
 
-/** Longer signals hold an event, and need not be decoded. */
+/** Maximum size of an `open` or `closed` signal. Longer signals carry an event and do not need to be decoded. */
 const CONTROL_BYTES_MAX = 8
 
 /**
- * Closes the segments of a client whose leader cannot do so any more. After an error alone, Axon Framework would go on with the events in
- * its buffer, beside the next owner of the segment.
+ * Tracks a client's open segments, so that they can be closed if the leader is lost. After a bare error, Axon Framework would keep
+ * processing its buffered events concurrently with the segment's next owner.
  */
 export class OpenSegments implements FinalResponses {
   readonly #segments = new Set<number>()

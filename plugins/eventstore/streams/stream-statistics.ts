@@ -1,7 +1,7 @@
 import { type ContextStore, type PersistentStream, streamFeature } from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
-/** The metrics of a context with persistent streams. Only its leader has them, so that each series exists once in a cluster. */
+/** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
 export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const streams = store.feature(streamFeature)
   const { isLeader, stats: counts } = streams
@@ -9,10 +9,10 @@ export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measur
   if (statuses.length === 0) return
   yield gauge('myelin.streams.defined', 'Persistent streams', statuses.length, tags)
   yield counter('myelin.streams.events', 'Events sent on persistent streams', counts.events, tags)
-  yield counter('myelin.streams.segments.opened', 'Segments given to a client', counts.opened, tags)
+  yield counter('myelin.streams.segments.opened', 'Segment leases granted to clients', counts.opened, tags)
   yield counter(
     'myelin.streams.segments.overdue',
-    'Segments that a client did not let go in time',
+    'Segment leases that a client did not release in time',
     counts.overdue,
     tags
   )
@@ -25,7 +25,7 @@ export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measur
   for (const { id, clients, segments } of statuses) {
     const ofStream = { ...tags, stream: id }
     const failing = segments.filter(({ error }) => error !== '').length
-    yield gauge('myelin.streams.clients', 'Clients of a persistent stream', clients, ofStream)
+    yield gauge('myelin.streams.clients', 'Clients connected to a persistent stream', clients, ofStream)
     yield gauge(
       'myelin.streams.segments.failing',
       'Segments whose client reports an error',
@@ -33,7 +33,7 @@ export function* streamMetrics(store: ContextStore, tags: Tags): Iterable<Measur
       ofStream
     )
     for (const { segment, lag } of segments)
-      yield gauge('myelin.streams.lag', 'Events that a segment has not passed yet', lag, {
+      yield gauge('myelin.streams.lag', 'Number of events by which a segment is behind the head', lag, {
         ...ofStream,
         segment: String(segment)
       })
@@ -45,7 +45,10 @@ const STREAMS_MAX = 500
 const SEGMENTS_MAX = 2000
 const TEXT_LENGTH_MAX = 300
 
-/** The persistent streams of the contexts that this node leads. Beyond a bound they come without their segments, and then not at all. */
+/**
+ * Summarizes the persistent streams of the contexts that this node leads. Segment details are omitted after 2,000 segments, and streams
+ * after 500.
+ */
 export function streamStatistics(stores: readonly ContextStore[]): PersistentStream[] {
   const streams: PersistentStream[] = []
   let room = SEGMENTS_MAX

@@ -7,26 +7,26 @@ import { TransformRequestAck } from '../../../src/wire/generated/event.js'
 import type { StreamCall, StreamListener } from '../../../src/wire/grpc/index.js'
 import { encodeMessage } from '../../../src/wire/index.js'
 
-/** With so much waiting, flow control holds the client back. */
+/** Queue limits at which the call is paused, so that flow control applies backpressure to the client. */
 const WAITING_MAX = 32
 const WAITING_BYTES_MAX = 1024 * 1024
 
 interface ChangeStreamOptions {
   readonly store: ContextStore
-  /** The stream is in this set while it is open. */
+  /** The set of open streams. Each stream adds and removes itself. */
   readonly streams: Set<ChangeStream>
-  /** Throws for a message that is no valid request. */
+  /** Decodes a message. Throws if it is not a valid request. */
   readonly read: (message: Buffer) => ChangeRequest
 }
 
-/** One call of TransformEvents. Requests are stored and acknowledged in order; the first one that is refused ends the call. */
+/** Serves one TransformEvents call. Requests are stored and acknowledged in order, and the first rejected request fails the call. */
 export class ChangeStream implements StreamListener {
   readonly #waiting: (ChangeRequest & { readonly bytes: number })[] = []
   #waitingBytes = 0
   #isStoring = false
-  /** The client does not take its acknowledgements. */
+  /** Whether the client has stopped reading its acknowledgements. */
   #isBlocked = false
-  /** Ends the call, after the requests that wait. */
+  /** Closes the call. Runs once the queued requests have been stored. */
   #end: (() => void) | undefined
 
   constructor(

@@ -41,19 +41,29 @@ async function summarize(stores: readonly ContextStore[]): Promise<Transformatio
   return summaries
 }
 
-/** Only a context that has used transformations has these metrics. */
+/** Yields the transformation metrics of a context, unless it has never had a transformation. */
 function* transformationMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { newest, appliedCount, eventsLeft, oldContent, obstacle } =
     store.feature(transformationFeature).progress
   if (newest === undefined) return
-  yield gauge(`${PREFIX}.requests`, 'Changes of the newest transformation', newest.sequence + 1, tags)
+  yield gauge(`${PREFIX}.requests`, 'Changes in the newest transformation', newest.sequence + 1, tags)
   yield gauge(`${PREFIX}.applied`, 'Applied transformations', appliedCount, tags)
-  yield gauge(`${PREFIX}.events.left`, 'Events that this node has yet to go through', eventsLeft, tags)
+  yield gauge(
+    `${PREFIX}.events.left`,
+    'Events that this node still has to process for transformations',
+    eventsLeft,
+    tags
+  )
   yield gauge(
     `${PREFIX}.old.content`,
-    '1 while old content may be on the disks of this node',
+    "1 while old event content may remain on this node's disks",
     Number(oldContent !== 'erased'),
     tags
   )
-  yield gauge(`${PREFIX}.blocked`, '1 while the work waits or fails', Number(obstacle !== undefined), tags)
+  yield gauge(
+    `${PREFIX}.blocked`,
+    '1 while a transformation is blocked or failing on this node',
+    Number(obstacle !== undefined),
+    tags
+  )
 }

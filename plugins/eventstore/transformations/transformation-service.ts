@@ -27,7 +27,7 @@ import { checkReadable } from '../service-options.js'
 import { ChangeStream } from './change-stream.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
-/** event.proto: numbers of `TransformRequest.replace_event` and `TransformedEvent.event`. */
+/** Field numbers of `TransformRequest.replace_event` and `TransformedEvent.event` in event.proto. */
 const Field = { replaceEvent: 3, event: 2 } as const
 
 interface TransformationOptions {
@@ -36,26 +36,26 @@ interface TransformationOptions {
   readonly interception?: Interception
 }
 
-/** The service EventTransformationService. */
+/** Creates the gRPC service EventTransformationService. */
 export function transformationService(eventStore: EventStore, options: TransformationOptions): GrpcService {
   const storeOf = (call: ServerCall) => {
     if (options.isEnabled) return eventStore.get(call.context)
     throw new ServerError(
       'AXONIQ-0001',
-      'Transformations are switched off: set axoniq.axonserver.event-transformation.enabled=true on all nodes'
+      'Transformations are disabled. Set axoniq.axonserver.event-transformation.enabled=true on all nodes'
     )
   }
   const calls = (call: ServerCall) => storeOf(call).feature(transformationFeature)
   const preparing = { place: 'leader', operation: 'PREPARE_TRANSFORMATION' } as const
   const streams = new Set<ChangeStream>()
   return {
-    // The Java connector leaves its streams open when it has finished.
+    // The Java connector leaves its streams open after it has finished with them.
     drain() {
       for (const stream of streams)
         stream.fail(
           new ServerError(
             'AXONIQ-0001',
-            'This node is stopping: look up the sequence of the transformation, and go on from there',
+            "This node is shutting down. Look up the transformation's last sequence and continue from there",
             { status: GrpcStatus.UNAVAILABLE }
           )
         )
@@ -87,7 +87,7 @@ export function transformationService(eventStore: EventStore, options: Transform
         ...preparing,
         kind: 'bidiStream',
         path: `${SERVICE}/TransformEvents`,
-        // An end with OK would tell the client that all its requests are stored.
+        // Completing with OK would tell the client that all of its requests were stored.
         isEndless: true,
         open: call =>
           new ChangeStream(call, {
@@ -108,7 +108,7 @@ export function transformationService(eventStore: EventStore, options: Transform
   }
 }
 
-/** The protocol answers these calls with a stream that has no messages. */
+/** Defines a method whose response is an empty stream, as the protocol specifies for these calls. */
 function emptyAnswer(
   name: string,
   operation: Operation,
@@ -120,7 +120,7 @@ function emptyAnswer(
   })
 }
 
-/** A replacement keeps its original bytes, and passes the interceptors like an event that is appended. */
+/** Decodes a `TransformRequest`. A replacement keeps its original bytes and goes through the same interceptors as an appended event. */
 function readRequest(message: Buffer, call: ServerCall, options: TransformationOptions): ChangeRequest {
   const { transformationId, sequence, request } = decodeMessage(TransformRequest, message)
   const id = transformationId?.id ?? ''
@@ -131,7 +131,7 @@ function readRequest(message: Buffer, call: ServerCall, options: TransformationO
   if (request === undefined || received === undefined)
     throw new ServerError(
       'AXONIQ-0001',
-      `Request ${sequence} of the transformation changes nothing: set "delete_event", or "replace_event" with an event`
+      `Request ${sequence} of the transformation contains no change. Set either "delete_event" or "replace_event" with an event`
     )
   const replacement = options.interception?.event?.(received, call) ?? received
   checkReadable(replacement, options.messageBytesMax)

@@ -12,7 +12,7 @@ const CHANGES = new Map([3, 13].map(token => [token, event('long', token, 1000 +
 /** Node `a` has rewritten the first of two segments, and cannot go on. The other nodes have rewritten none. */
 async function halfTransformed(t: Test, roles: Record<string, string>): Promise<TieredNodes> {
   const tiered = await TieredNodes.form(t, roles)
-  const isRewritten = () => tiered.logged('an event segment was rewritten').length > 0
+  const isRewritten = () => tiered.logged('rewrote an event segment').length > 0
   await tiered.fill(25)
   for (const name of Object.keys(roles))
     tiered.nodes.node(name).disk.fs.injectFault((operation, path) => {
@@ -72,10 +72,7 @@ t.test(
         : undefined
     )
     await beginApplying(tiered.store('a'), CHANGES)
-    await until(
-      's has rewritten its files',
-      () => tiered.logged('an event segment was rewritten').length === 2
-    )
+    await until('s has rewritten its files', () => tiered.logged('rewrote an event segment').length === 2)
     await preserveAndCreate(tiered, 'a')
     await admin.setMember(CONTEXT, { node: 's', role: 'SECONDARY' })
     fs.injectFault(undefined)

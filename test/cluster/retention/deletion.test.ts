@@ -87,7 +87,7 @@ t.test(
       source(tiered.store(name), { from: 0, criteria: [{ tags: [tag] }, { tags: ['n=30'] }] })
     for (const name of ['a', 'p']) {
       t.same(await eventually(() => read(name, 'n=99')), ['30', 'new'])
-      await t.rejects(read(name, 'n=29'), /deleted events of context orders.*read from position 30/)
+      await t.rejects(read(name, 'n=29'), /deleted events of context orders.*Read from position 30/)
     }
     await tiered.admin.updateContext(CONTEXT, { [DELETED_EVENTS]: 'ignore' })
     for (const name of ['a', 'p']) t.same(await eventually(() => read(name, 'n=29')), ['30'])

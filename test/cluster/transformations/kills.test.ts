@@ -100,7 +100,7 @@ t.test(
         // A node that is far behind gets the finished files, and rewrites none.
         await insist(
           `${name} is at work`,
-          async () => nodes.server(name).output.includes('was rewritten') || isApplied(clients[i]!)
+          async () => nodes.server(name).output.includes('rewrote an event segment') || isApplied(clients[i]!)
         )
         await crash(name)
       })

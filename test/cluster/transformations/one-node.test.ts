@@ -35,7 +35,7 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
       ),
       2
     )
-    await t.rejects(client.call('TransformEvents'), /Request 0 of the transformation changes nothing/)
+    await t.rejects(client.call('TransformEvents'), /Request 0 of the transformation contains no change/)
     await client.apply(id, 1)
     await until('it is applied', async () => (await client.newest())!.state === TransformationState.APPLIED)
   }
@@ -86,5 +86,5 @@ t.test('erasing the data of a person', { timeout: 300_000 }, async t => {
     await restored.client.call('ListAggregateEvents', [wrapMessage(1, Buffer.from('jane'))], 'EventStore'),
     jane('anonymous')
   )
-  await t.rejects(restored.client.start(''), /switched off/)
+  await t.rejects(restored.client.start(''), /Transformations are disabled/)
 })

@@ -189,7 +189,10 @@ t.test('a large context stays classic until its events are indexed', async t => 
   const { store } = member
   await store.feature(aggregateFeature).append(Array.from({ length: 15_000 }, (_, i) => event('a', i)))
   await convert(member)
-  t.throws(() => store.feature(dcbFeature).reads.tail(), /is becoming a DCB context.* \d+ events left/)
+  t.throws(
+    () => store.feature(dcbFeature).reads.tail(),
+    /is being converted to a DCB context.* \d+ events left/
+  )
   await settled(store)
   t.same(await source(store, order('a', 14_999)), ['a/14999'])
 })

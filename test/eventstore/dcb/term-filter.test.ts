@@ -36,7 +36,7 @@ t.test('damage in any byte is found', async t => {
   for (let at = 0; at < whole.length; at++) {
     const bytes = Buffer.from(whole)
     bytes[at]! ^= 8
-    await t.rejects(read(bytes), /does not match its checksum/)
+    await t.rejects(read(bytes), /checksum mismatch/)
   }
 })
 

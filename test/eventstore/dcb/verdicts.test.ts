@@ -172,7 +172,8 @@ t.test('a repeated append is stored once, and answered as the first time', async
     'stored below its marker': appendRequest([SEAT], { ...SEAT_IS_FREE, from: 3 }),
     'not matching its own criteria': appendRequest([{ ...SEAT, tags: [] }], { ...SEAT_IS_FREE, from: 3 })
   }
-  for (const [what, message] of Object.entries(unsafe)) await t.rejects(repeat(message), /not repeated/, what)
+  for (const [what, message] of Object.entries(unsafe))
+    await t.rejects(repeat(message), /cannot be retried/, what)
   t.same(await source(store, SEAT_IS_FREE), ['mine', 'second', 'lost'])
 })
 

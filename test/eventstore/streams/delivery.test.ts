@@ -315,11 +315,11 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
     [{ segments: 257 }, /1 to 256 segments/],
     [{ streamName: 'x'.repeat(501) }, /1 to 500 characters/],
     [{ filter: 'x'.repeat(40_000) }, /at most 32768 characters/],
-    [{ filter: 'token = 1' }, /need the plugin "search"/],
-    [policy('Other'), /no sequencing policy "Other". Use one of/],
-    [policy('MetaDataSequencingPolicy'), /at least one key/],
+    [{ filter: 'token = 1' }, /require the "search" plugin/],
+    [policy('Other'), /Unknown sequencing policy "Other". Use one of/],
+    [policy('MetaDataSequencingPolicy'), /at least one metadata key/],
     [policy('PropertySequencingPolicy', 'YAML', 'T', 'a', 'SequentialPolicy'), /groups of four/],
-    [policy('PropertySequencingPolicy', 'JSON', 'T', 'a', 'Other'), /no sequencing policy/],
+    [policy('PropertySequencingPolicy', 'JSON', 'T', 'a', 'Other'), /Unknown sequencing policy/],
     [{}, /at most 1 persistent streams/]
   ] as const)
     await t.rejects(streams.create('new', streamProperties(properties)), {
@@ -330,7 +330,7 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   await t.rejects(streams.update('s', { name: 'n', segments: -1 }), /segments/)
   await t.rejects(streams.update('other', { name: 'n', segments: 0 }), /no persistent stream "other"/)
   await t.rejects(streams.reset('other', TAIL), /no persistent stream/)
-  await t.rejects(streams.reset('s', undefined), /needs a target/)
+  await t.rejects(streams.reset('s', undefined), /requires a target/)
   await streams.delete('other')
   t.equal(await streams.create('s', streamProperties({ segments: 5 })), false)
   t.same(streams.statuses(), before)
@@ -338,6 +338,6 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   t.match((await fixture.connect({ id: 'other' })).call.error?.message, /no persistent stream/)
   const only = await fixture.connect()
   t.match((await fixture.connect()).call.error?.message, /at most 1 clients/)
-  t.match(only.open('s').call.error?.message, /only the first/)
+  t.match(only.open('s').call.error?.message, /may be sent only once/)
   t.equal(streams.statuses()[0]!.clients, 0)
 })

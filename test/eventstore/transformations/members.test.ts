@@ -102,11 +102,13 @@ t.test('a member without space serves the new content, hands it on, and later ge
     .cancel(await collect(leader.store, new Map([[149, undefined]])))
   await transform(leader.store, second)
   await follow(slow)
-  await soon(() => /too little space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? ''))
+  await soon(() =>
+    /Not enough disk space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? '')
+  )
   const failing = () => failingTransformations({ stores: () => [slow.store] })
   t.strictSame(failing(), [], 'a single failure is not reported')
   await inTime(slow, () => failing().length > 0)
-  t.match(failing(), [{ work: 'transformation', reason: /too little space/ }])
+  t.match(failing(), [{ work: 'transformation', reason: /Not enough disk space/ }])
   t.not(filesWithSecret(diskOf(slow)).length, 0)
   t.same(await wrongTokens(slow.store, changed(changed(events, ERASING), second)), [])
 
@@ -191,7 +193,7 @@ t.test('bad requests are refused, and change nothing', async t => {
   const otherType = Buffer.from(events[3]!.toString('latin1').replace('Order', 'Offer'), 'latin1')
   const refused = [
     [{ id: 'other' }, /other is unknown/],
-    [{ sequence: 0 }, /Wrong sequence.*Go on with sequence 1/],
+    [{ sequence: 0 }, /Wrong sequence.*Continue with sequence 1/],
     [{ sequence: 2 }, /Wrong sequence/],
     [{ token: -1 }, /no event with token -1/],
     [{ token: COUNT }, /no event with token 150/],
@@ -201,7 +203,7 @@ t.test('bad requests are refused, and change nothing', async t => {
     [{ replacement: Buffer.of(0, 1) }, /./]
   ] as const
   for (const [fault, words] of refused) await t.rejects(calls.change([{ ...good, ...fault }]), words)
-  await t.rejects(calls.start('second'), /is ACTIVE, and a context has only one at a time/)
+  await t.rejects(calls.start('second'), /is ACTIVE, and a context can run only one at a time/)
   await t.rejects(calls.apply(id, 1, ''), /Wrong sequence/)
   diskOf(leader).freeBytes = async () => 1000
   await t.rejects(calls.apply(id, 0, ''), { code: 'AXONIQ-9100', message: /Free \d+ more bytes/ })
@@ -218,7 +220,7 @@ t.test('bad requests are refused, and change nothing', async t => {
     'a sequence is stored once'
   )
   await calls.apply(id, 1, '')
-  await t.rejects(calls.cancel(id), /only an ACTIVE one/)
+  await t.rejects(calls.cancel(id), /Only an ACTIVE transformation/)
   await finished(leader.store)
   t.same(await wrongTokens(leader.store, changed(events, new Map([[3, undefined]]))), [])
 })

@@ -46,7 +46,7 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   const wide = { from: 0, criteria: [{ tags: ONE.tags }, { names: ['A', 'B'] }] }
   const bare = { ...ONE, tags: [] }
   const refusals: [string, RegExp, ...Buffer[]][] = [
-    ['/Append', /second condition/, appendRequest([ONE], ALL), appendRequest([], ALL)],
+    ['/Append', /only one condition/, appendRequest([ONE], ALL), appendRequest([], ALL)],
     ['/Append', /at most 2 tags/, appendRequest([ONE, { ...ONE, tags: [...ONE.tags, 'c=1'] }])],
     ['/Append', /at most 5 tags/, appendRequest([ONE, ONE, ONE])],
     ['/Append', /at most 10 bytes/, appendRequest([{ ...ONE, tags: ['12345=678901'] }])],
@@ -54,9 +54,9 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
     ['/Append', /at most 4 events/, appendRequest(Array(5).fill(bare))],
     ['/Append', /at most 4 events/, ...Array<Buffer>(7).fill(Buffer.alloc(0))],
     ['/Append', /at most 2000 bytes/, appendRequest(Array(3).fill({ ...bare, payloadBytes: 700 }))],
-    ['/Append', /would not fit/, appendRequest([{ ...ONE, payloadBytes: 980 }])],
+    ['/Append', /would exceed the message size/, appendRequest([{ ...ONE, payloadBytes: 980 }])],
     ['/Append', /UTF-8/, wrapMessage(2, wrapMessage(1, wrapMessage(3, Buffer.of(0xff))))],
-    ['/Append', /two events/, wrapMessage(2, Buffer.of(10, 0, 10, 0))],
+    ['/Append', /more than one event/, wrapMessage(2, Buffer.of(10, 0, 10, 0))],
     ['/Append', /exceeds the remaining bytes/, wrapMessage(2, wrapMessage(2, Buffer.of(10, 5)))],
     ['/Source', /at most 3 tags and names/, sourceRequest(wide)],
     ['/Stream', /at most 3 tags and names/, sourceRequest(wide)],

@@ -102,7 +102,7 @@ t.test('AppendEvent: all unfinished transactions share a byte limit, and release
   first.write(event('a', 0, 1000, 'x'.repeat(1500)))
   await eventually(() => budget.usedBytes > 0, 'the first is received')
   const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(1500))]))
-  t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /try again/ })
+  t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Try again/ })
   first.cancel()
   await eventually(() => budget.usedBytes === 0, 'the cancel releases the bytes')
   t.same(await client.append([event('b', 0, 1000, 'x'.repeat(1500))]), CONFIRMED)

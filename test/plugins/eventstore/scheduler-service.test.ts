@@ -80,7 +80,7 @@ t.test('an event that could never be published is refused, and nothing is schedu
   const { client, node } = service
   const refused = async (method: string, request: Buffer, wanted: unknown) =>
     t.match(await failureOf(client.unary(`${SCHEDULER}/${method}`, request)), wanted)
-  const missing = { status: status.CANCELLED, errorCode: 'AXONIQ-0001', text: /has no event in it/ }
+  const missing = { status: status.CANCELLED, errorCode: 'AXONIQ-0001', text: /contains no event/ }
   await refused(
     'ScheduleEvent',
     encodeMessage(ScheduleEventRequest, { instant: 1, event: undefined }),

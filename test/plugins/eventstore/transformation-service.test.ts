@@ -46,13 +46,13 @@ t.test('the requests before a refused one are stored, and none after it', async 
   for (const sequence of [0, 1, 2, 4, 3]) send(sequence)
   await soon(() => caller.isOver)
   t.same(acknowledged(), [0, 1, 2])
-  t.match(caller.error, { message: /Go on with sequence 3/ })
+  t.match(caller.error, { message: /Continue with sequence 3/ })
 })
 
 t.test('a stream that a client leaves open does not delay a stop', async t => {
   const { service, caller } = await serve()
   service.drain!()
-  t.match(caller.error, { message: /This node is stopping/ })
+  t.match(caller.error, { message: /This node is shutting down/ })
 })
 
 t.test('applying and compacting need the stronger role', async t => {

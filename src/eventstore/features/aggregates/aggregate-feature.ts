@@ -18,6 +18,7 @@ import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
 const PATIENT: Caller = { cancelled: false }
 
+/** What the aggregate API uses from the snapshot and DCB features. */
 export interface AggregateNeeds {
   readonly snapshots: {
     newest(
@@ -28,7 +29,7 @@ export interface AggregateNeeds {
   readonly dcb: { readonly isActive: boolean; readonly appends: ConditionalAppender }
 }
 
-/** The operations of the service EventStore on the events of aggregates. */
+/** Implements the RPCs of the EventStore service that append and read aggregate events. */
 export class AggregateCalls {
   readonly #sequences: SequenceCheck
 
@@ -47,8 +48,8 @@ export class AggregateCalls {
   }
 
   /**
-   * EventStore.AppendEvent: stores the whole transaction or nothing. When it resolves, the events are durable and visible. A DCB context
-   * answers with the consistency marker, which is the token behind the last event.
+   * Appends the events atomically (EventStore.AppendEvent), and resolves once they are durable and visible. In a DCB context, the result is
+   * the consistency marker: the token after the last event. Rejects with AXONIQ-2000 on a sequence number conflict.
    */
   async append(events: readonly Buffer[], caller = PATIENT): Promise<number | undefined> {
     if (events.length === 0) return undefined
@@ -69,7 +70,10 @@ export class AggregateCalls {
     ).run()
   }
 
-  /** EventStore.ListAggregateEvents, in pieces. A read from 0 that allows snapshots begins with the newest snapshot. */
+  /**
+   * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
+   * snapshot comes first and replaces the events that it covers.
+   */
   async *events(request: AggregateEventsRequest, caller = PATIENT): AsyncGenerator<Buffer[]> {
     if (!mayExist(request.aggregateId)) return
     const { store } = this
@@ -84,7 +88,8 @@ export class AggregateCalls {
         from = snapshot.sequenceNumber + 1
       }
     }
-    // Taken before the classic events are read: if they ended only during that read, the last ones would be missing in between.
+    // Capture the boundary before reading the classic events. If the context were converted during that read, a boundary captured
+    // afterwards would leave a gap.
     const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
@@ -104,7 +109,10 @@ export class AggregateCalls {
     }
   }
 
-  /** The events of an aggregate of a DCB context from a token on, for people who look at them with their tags. */
+  /**
+   * Yields the events of an aggregate in a DCB context with their tokens, starting at `fromToken`, so that they can be shown with their
+   * tags.
+   */
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {
     await this.store.caughtUp()
     let next = fromToken
@@ -117,14 +125,16 @@ export class AggregateCalls {
     }
   }
 
-  /** The sequence number that follows the deleted events of an aggregate of a classic context; 0 when none is deleted. */
+  /**
+   * Returns the first sequence number that retention has not deleted from an aggregate in a classic context, or 0 if nothing was deleted.
+   */
   async firstRemainingSequence(aggregateId: string): Promise<number> {
     return mayExist(aggregateId)
       ? this.state.read(state => firstRemainingSequence(state.context, aggregateId))
       : 0
   }
 
-  /** EventStore.ReadHighestSequenceNr: −1 for an unknown aggregate. */
+  /** Returns an aggregate's highest sequence number, or −1 if the aggregate is unknown (EventStore.ReadHighestSequenceNr). */
   async highestSequence(aggregateId: string, caller = PATIENT): Promise<number> {
     await this.store.caughtUp()
     if (this.needs.dcb.isActive)
@@ -135,7 +145,7 @@ export class AggregateCalls {
     )
   }
 
-  /** Reads from an aggregate of a DCB context, as far as this node has it. */
+  /** Runs `read` on an aggregate in a DCB context, using this node's current state without a read barrier. */
   readTagged<T>(
     aggregateId: string,
     read: (aggregate: TaggedAggregate) => Promise<T>,
@@ -144,7 +154,7 @@ export class AggregateCalls {
     return this.state.read(state => read(new TaggedAggregate(state, aggregateId, this.store.pace(caller))))
   }
 
-  /** False: the context has become a DCB context meanwhile, and nothing was stored. */
+  /** Appends a classic transaction. Returns false, without storing anything, if the context was converted to DCB in the meantime. */
   async #appendClassic(entry: Buffer, scan: TransactionScan): Promise<boolean> {
     let reserved: Reserved
     try {
@@ -166,7 +176,7 @@ export class AggregateCalls {
   }
 }
 
-/** Events that are appended and read by aggregate and sequence number. A checkpoint saves where the classic events end. */
+/** Appends and reads events by aggregate and sequence number. Its checkpoint value is the token at which the classic events end. */
 export const aggregateFeature = defineFeature({
   name: 'aggregates',
   entryKinds: AggregateEntry,

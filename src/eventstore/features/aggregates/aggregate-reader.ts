@@ -2,33 +2,33 @@ import { ServerError } from '../../../wire/index.js'
 import type { StateCore } from '../../core/feature.js'
 import type { AggregateRun, RunRead } from '../../core/index/segment-index.js'
 
-/** EventStore.ListAggregateEvents */
+/** The request of EventStore.ListAggregateEvents. */
 export interface AggregateEventsRequest {
   readonly aggregateId: string
   readonly initialSequence: number
-  /** Inclusive; 0: no upper bound. */
+  /** Highest sequence number to return (inclusive), or 0 for no upper bound. */
   readonly maxSequence: number
   readonly allowSnapshots: boolean
 }
 
+/** A range of one aggregate's sequence numbers. Both bounds are inclusive. */
 export interface AggregateRequest {
   readonly aggregateId: string
-  /** Inclusive. */
   readonly from: number
-  /** Inclusive. */
   readonly to: number
 }
 
+/** The subset of a context's state that is needed to read aggregates. */
 export type AggregateSource = Pick<StateCore, 'index' | 'segments' | 'options'>
 
 const EVENTS_PER_READ = 128
-/** For so long after a read, its events are taken to be in the page cache of the operating system. */
+/** How long after a read its events are assumed to remain in the operating system's page cache. */
 const PAGE_CACHE_MS = 60_000
 const BYTES_PER_READ = 512 * 1024
 
 /**
- * An aggregate's events in sequence order, in pieces that a slow caller may take one at a time (EventStore.ListAggregateEvents).
- * A piece has at most 512 KiB, or is one larger event. An empty piece announces such an event, so that the caller can wait for memory.
+ * Yields an aggregate's classic events in sequence order, in batches of at most 512 KiB. A larger event gets a batch of its own, preceded
+ * by an empty batch that lets the caller wait for memory. Throws AXONIQ-9000 if retention has deleted a requested event.
  */
 export async function* readAggregateEvents(
   state: AggregateSource,
@@ -36,7 +36,7 @@ export async function* readAggregateEvents(
 ): AsyncGenerator<Buffer[]> {
   const { aggregateId, from, to } = request
   const highest = state.index.highestSequence(aggregateId)
-  // Events committed after the call began are not part of the answer, however slowly it is read.
+  // Exclude events that are committed after the call starts, however slowly the caller reads.
   const last = Math.min(to, highest ?? Number.POSITIVE_INFINITY)
   if (last < from) return
   let expected = from
@@ -62,7 +62,7 @@ export async function* readAggregateEvents(
         yield events
         events = await state.segments.eventsAt(run.part, run.positions, i, i + 1)
       }
-      // After large events, looking at many more would be wasted.
+      // Adapt the batch size: when events are large, most of a long position list would go unused.
       if (i + events.length < end) count = Math.min(events.length * 2, EVENTS_PER_READ)
       expected += events.length
       i += events.length
@@ -72,7 +72,7 @@ export async function* readAggregateEvents(
   }
 }
 
-/** The sequence number that follows the deleted classic events of an aggregate; 0 when none is deleted. */
+/** Returns the first sequence number after an aggregate's deleted classic events, or 0 if none were deleted. */
 export async function firstRemainingSequence(
   { index, segments }: AggregateSource,
   aggregateId: string
@@ -81,7 +81,8 @@ export async function firstRemainingSequence(
   const runs = await index.runs(aggregateId, 0)
   const { firstToken } = segments
   const segment = segments.segmentOf(firstToken).firstToken
-  // A deletion may end within a segment: between two of its steps, and where the leader has another segment size.
+  // The deleted range can end in the middle of a segment, either between two deletion steps or because the leader uses a different segment
+  // size.
   const found: number[] = []
   if (runs.some(({ part }) => segment <= part && part < firstToken))
     await segments.cursor(firstToken).next(1, 0, found)
@@ -95,11 +96,11 @@ export async function firstRemainingSequence(
   return remaining
 }
 
-/** The remaining events alone would give the application a wrong state, without any sign of it. */
+/** The read must fail, because an application that received only the remaining events would silently rebuild the wrong state. */
 function beginningDeleted(aggregateId: string, remaining: number): ServerError {
   return new ServerError(
     'AXONIQ-9000',
-    `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${remaining}: read it from there, or from a snapshot`
+    `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${remaining}. Read from that sequence number or from a snapshot`
   )
 }
 
@@ -113,7 +114,7 @@ function assertContiguous(aggregateId: string, expected: number, run: AggregateR
   if (actual !== expected) {
     throw new ServerError(
       'AXONIQ-9001',
-      `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}. If retention has deleted the events in between, read it from there or from a snapshot. Otherwise restore this context's state from a backup`
+      `The index of aggregate ${aggregateId} jumps from ${expected - 1} to ${actual}. If retention has deleted the events in between, start reading after the gap or from a snapshot. Otherwise, restore this context's state from a backup`
     )
   }
   return expected

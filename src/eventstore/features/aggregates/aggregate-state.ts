@@ -10,7 +10,7 @@ import type { AggregateSource } from './aggregate-reader.js'
 import { appendedCount, appendedFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
 
-/** What aggregates need from other features in a DCB context, where their events are found by tag. */
+/** What the aggregate state uses from other features in a DCB context, where aggregate events are looked up by tag. */
 export interface AggregateStateNeeds {
   readonly dcb: {
     readonly now: Checked
@@ -20,7 +20,7 @@ export interface AggregateStateNeeds {
   readonly retention: { readonly tombstones: DeletedAggregates }
 }
 
-/** Finds the matching events with `from` ≤ token < `to`. */
+/** A search for the events that match some criteria. All ranges are `from` ≤ token < `to`. */
 export interface EventSearch {
   first(from: number, to: number): Promise<number | undefined>
   last(from: number, to: number): Promise<number | undefined>
@@ -28,22 +28,22 @@ export interface EventSearch {
   events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<FoundEvent[]>
 }
 
-/** What is still known about the deleted events of aggregates. */
+/** Looks up what the tombstones record about deleted aggregate events. */
 export interface DeletedAggregates extends DeletedEvents {
   aggregateType(id: Buffer): Promise<Buffer | undefined>
   keysWithValue(value: Buffer, from: number): Promise<Buffer[]>
 }
 
-/** The answer to a classic append that the conversion of its context has overtaken. Nothing was stored. */
+/** The result of a classic append that was applied after its context had been converted to DCB. Nothing was stored. */
 export const CONVERTED = 'converted'
 
-/** Stores a classic transaction when its events directly follow the stored events of their aggregates. */
+/** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */
 export class AggregateState implements FeatureState<number | undefined> {
   readonly #scans = new WeakMap<Buffer, TransactionScan>()
 
   constructor(
     readonly context: AggregateSource & Pick<StateCore, 'storeEvents'>,
-    /** Token of the first event that was stored as in a DCB context; undefined: none yet. No aggregate has a classic event after it. */
+    /** Token of the first event stored in DCB form, or undefined if there is none yet. No classic aggregate event comes after it. */
     public classicEnd: number | undefined,
     readonly needs: AggregateStateNeeds
   ) {}
@@ -66,7 +66,7 @@ export class AggregateState implements FeatureState<number | undefined> {
     return this.classicEnd
   }
 
-  /** The sequence number of an aggregate's last classic event; −1 when it has none. */
+  /** Returns the sequence number of an aggregate's last classic event, or −1 if it has none. */
   async highestClassic(aggregateId: string): Promise<number> {
     const { index } = this.context
     for (;;) {
@@ -77,7 +77,7 @@ export class AggregateState implements FeatureState<number | undefined> {
     }
   }
 
-  /** Loads the highest sequence numbers of these aggregates for the next entry. */
+  /** Loads the highest sequence numbers of these aggregates, so that the next entry can be applied without waiting. */
   prepareSequences(aggregateIds: readonly string[]): Promise<void> | undefined {
     const { index } = this.context
     for (const id of aggregateIds) {
@@ -86,14 +86,14 @@ export class AggregateState implements FeatureState<number | undefined> {
     return undefined
   }
 
-  /** The aggregates of the transaction must be prepared. */
+  /** Stores the transaction, or returns AXONIQ-2000 on a sequence number conflict. Call `prepareSequences` for its aggregates first. */
   append(entry: CommittedEntry, transaction: Transaction): AppendResult | ServerError {
     return (
       checkSequences(transaction.scan, this.context.index) ?? this.context.storeEvents(entry, transaction)
     )
   }
 
-  /** Scans the events of an entry once, for the proposer, `prepare` and `apply`. */
+  /** Scans the events of an entry. The result is cached, so that the proposer, `prepare` and `apply` share one scan. */
   scan(entry: Buffer): TransactionScan {
     const known = this.#scans.get(entry)
     if (known !== undefined) return known
@@ -103,7 +103,7 @@ export class AggregateState implements FeatureState<number | undefined> {
   }
 }
 
-/** The first token of a transaction that is not classic. */
+/** Returns the transaction's first token if its events are stored in DCB form, or undefined if they are classic. */
 export function classicEndAt({ events, firstToken }: TransactionRecord): number | undefined {
   return areClassic(events) ? undefined : firstToken
 }

@@ -2,14 +2,17 @@ import { encodeEventFrames, type TransactionRecord } from '../../../storage/inde
 import { ENTRY_HEADER_BYTES, type EntryHeader, writeEntryHeader } from '../../core/entry.js'
 import type { RestoredEntry } from '../../core/feature.js'
 
+/** The log entry kinds of the aggregate feature. */
 export const AggregateEntry = {
-  /** Body: `u32 count`, then the event frames as a segment stores them. */
+  /** Body: `u32 count`, followed by the event frames in segment file format. */
   append: 1
 } as const
 
 const COUNT_BYTES = 4
 
-/** The entry of a transaction. Its events are copied once; journal and segment file are both written from this copy. */
+/**
+ * Encodes a transaction as a log entry. The events are copied only once: both the journal and the segment file are written from the result.
+ */
 export function encodeAppendEntry(header: EntryHeader, events: readonly Buffer[]): Buffer {
   const entry = encodeEventFrames(events, ENTRY_HEADER_BYTES + COUNT_BYTES)
   writeEntryHeader(header, entry)
@@ -17,7 +20,7 @@ export function encodeAppendEntry(header: EntryHeader, events: readonly Buffer[]
   return entry
 }
 
-/** Kind and body of an entry that stores a transaction from a segment file again. */
+/** Rebuilds the kind and body of an append entry from a transaction in a segment file. */
 export function appendOf({ count, events }: TransactionRecord): RestoredEntry {
   const head = Buffer.allocUnsafe(COUNT_BYTES)
   head.writeUInt32BE(count, 0)

@@ -12,9 +12,9 @@ import type { AggregateState } from './aggregate-state.js'
 import { invalidSequence } from './sequence-check.js'
 import { distinct, TaggedAggregate } from './tagged-aggregate.js'
 
-/** The conditional append of the DCB feature. */
+/** The conditional append that the DCB feature provides. */
 export interface ConditionalAppender {
-  /** Stores events unless the condition, which the caller has checked up to `since`, is broken by the event `conflict`. */
+  /** Stores the events, or returns the token of an event that violates the condition. The caller has already checked up to `since`. */
   append(
     request: { condition: Condition | undefined; events: Buffer[] },
     pace: Pace,
@@ -40,11 +40,12 @@ interface Refused {
 }
 
 /**
- * One EventStore.AppendEvent on a DCB context. It is stored unless one of its aggregates has an event at or after the first sequence number
- * that it names. Each aggregate is checked up to the head here. Any later event of theirs is a conflict, so one condition covers the rest.
+ * Executes one EventStore.AppendEvent call in a DCB context, using optimistic concurrency control. The append fails if one of its
+ * aggregates already has an event at or after the first sequence number being appended. This class checks each aggregate up to the current
+ * head. Any later event in one of the aggregates is a conflict, so a single append condition covers the rest.
  */
 export class PositionedAppend {
-  /** The types that the transaction states for each aggregate. */
+  /** The aggregate types that the transaction declares, by aggregate id. */
   readonly #types = new Map<string, Buffer[]>()
 
   constructor(
@@ -59,7 +60,7 @@ export class PositionedAppend {
     })
   }
 
-  /** Resolves with the consistency marker: the token behind the last event. A conflict fails with AXONIQ-2000. */
+  /** Appends the events and returns the consistency marker (the token after the last event). Rejects with AXONIQ-2000 on a conflict. */
   async run(): Promise<number> {
     const { store, appends } = this.needs
     const { events } = this.transaction
@@ -69,11 +70,11 @@ export class PositionedAppend {
     const request = { condition, events: events.map(storePositioned) }
     const outcome = await appends.append(request, this.pace, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
-    // The event is applied now, so the check names its aggregate.
+    // The conflicting event has been applied by now, so checking again throws an error that names its aggregate.
     await this.#check()
     throw new ServerError(
       'AXONIQ-2000',
-      `Invalid sequence number: event ${outcome.conflict} has joined the aggregate during the append. Load the aggregate again`
+      `Invalid sequence number: event ${outcome.conflict} was added to the aggregate during the append. Reload the aggregate`
     )
   }
 
@@ -81,7 +82,7 @@ export class PositionedAppend {
     const { store, appends } = this.needs
     let outcome = await this.needs.state.read(state => this.#checkAll(state))
     if ('refusal' in outcome) {
-      // A new leader may not have applied yet what the client has read from another node.
+      // A new leader may not yet have applied the events that the client read from another node.
       await store.caughtUp()
       outcome = await this.needs.state.read(state => this.#checkAll(state))
     }
@@ -119,7 +120,8 @@ async function checkSequence(
   const { start, head, id } = aggregate
   const refusal = (highest: number) =>
     invalidSequence({ aggregateId: id.toString(), expected: highest + 1, actual: first })
-  // A number beyond the head would pass twice. But Axon Framework 5.0.0 begins with 1, also in an empty context (AxonFramework#4437).
+  // A sequence number beyond the head could pass the check twice. Always allow 1, because Axon Framework 5.0.0 starts at 1 even in an empty
+  // context (AxonFramework#4437).
   if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
   const token = await aggregate.lastToken(types, first)
   if (token !== undefined) return { refusal: refusal(token), broken: { token, marker: first } }
@@ -127,7 +129,10 @@ async function checkSequence(
   return first > highest ? undefined : { refusal: refusal(highest) }
 }
 
-/** The first append states the type. If the client has read events under other keys only, they would vanish from the aggregate with it. */
+/**
+ * Checks the type declared by an aggregate's first append. If the events that the client has read are tagged only with other keys,
+ * declaring this type would silently drop them from the aggregate.
+ */
 async function checkType(
   aggregate: TaggedAggregate,
   types: readonly Buffer[],
@@ -136,8 +141,8 @@ async function checkType(
   const { start, head, id } = aggregate
   if ((await aggregate.hasTagged(types, start, head)) || !(await aggregate.has(first - 1))) return undefined
   const [key] = await aggregate.types()
-  // Retention has deleted the events that the client has read.
+  // Retention has deleted the events that the client read.
   if (key === undefined) return undefined
-  const message = `The events of aggregate ${id} have the tag ${key}=${id}, but this append names the type ${types[0]}. Make the type of the aggregate and the key of the tag the same`
+  const message = `The events of aggregate ${id} have the tag ${key}=${id}, but this append declares the type ${types[0]}. The aggregate type must match the tag key`
   return { refusal: new ServerError('AXONIQ-2000', message) }
 }

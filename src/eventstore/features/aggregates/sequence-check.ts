@@ -2,24 +2,27 @@ import { ServerError } from '../../../wire/index.js'
 import type { SequenceConflict, TransactionScan } from '../../core/append/transaction-scan.js'
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 
+/** The sequence number reservations held by one transaction. */
 export type Reserved = readonly (readonly [aggregateId: string, reservation: Reservation])[]
 
 export interface SequenceCheckPorts {
   readonly index: () => AggregateIndex
-  /** Resolves when this node has applied everything that was committed before the call; undefined when it is never behind. */
+  /** The read barrier: resolves once this node has applied everything committed before the call. Returns undefined if no wait is needed. */
   readonly caughtUp: () => Promise<void> | undefined
 }
 
 /**
- * Checks sequence numbers before a transaction is proposed, so that most conflicts are refused before anything is written. The check in
- * `apply` is the decisive one.
+ * Checks sequence numbers before a transaction is proposed, so that most conflicts are rejected without a write. The check in `apply`
+ * remains authoritative.
  */
 export class SequenceCheck {
   readonly #reservations = new SequenceReservations()
 
   constructor(private readonly ports: SequenceCheckPorts) {}
 
-  /** Throws when the sequence numbers are not the next ones of their aggregates. */
+  /**
+   * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 if they do not directly follow those already stored or reserved.
+   */
   reserve(scan: TransactionScan): Reserved | Promise<Reserved> {
     const isKnown = !this.#isCold(scan)
     if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
@@ -33,7 +36,7 @@ export class SequenceCheck {
   async #reserveLater(scan: TransactionScan): Promise<Reserved> {
     await this.#load(scan)
     if (this.#conflict(scan) !== undefined) {
-      // A new leader, or a follower, may not have applied yet what another node has already confirmed to the client.
+      // A follower or a new leader may not yet have applied an append that another node has already acknowledged to the client.
       await this.ports.caughtUp()
       await this.#load(scan)
     }
@@ -68,14 +71,15 @@ export class SequenceCheck {
     return [...scan.ranges].map(([id, { last }]) => [id, this.#reservations.reserve(id, last)] as const)
   }
 }
+/** The highest sequence number reserved for an aggregate, and the number of in-flight transactions that share the reservation. */
 export interface Reservation {
   last: number
   transactions: number
 }
 
 /**
- * Sequence numbers of transactions that are proposed and not yet applied. They let conflicting transactions fail early; the check in
- * `apply` is the decisive one. They exist only in the memory of the proposing node.
+ * Tracks the sequence numbers of transactions that are proposed but not yet applied, so that conflicting transactions fail early.
+ * Reservations exist only in the memory of the proposing node.
  */
 export class SequenceReservations {
   readonly #reserved = new Map<string, Reservation>()
@@ -100,8 +104,8 @@ export class SequenceReservations {
   }
 
   /**
-   * Called when the outcome of a transaction is known. After a failure, the transactions that follow on it fail in `apply` too. So later
-   * transactions are checked against the applied state again.
+   * Releases a reservation once the transaction's outcome is known. If it failed, the transactions that build on it will fail in `apply`
+   * too, so the whole reservation is dropped and later transactions are checked against the applied state.
    */
   release(aggregateId: string, reservation: Reservation, failed: boolean): void {
     reservation.transactions--
@@ -111,8 +115,8 @@ export class SequenceReservations {
 }
 
 /**
- * Checks that each aggregate's events directly follow its last stored event. Returns undefined when the transaction may be stored. All
- * members of a group decide the same, because only applied state is used.
+ * Checks that each aggregate's new events directly follow its last stored event. Returns AXONIQ-2000 on a conflict, and undefined
+ * otherwise. The check uses only applied state, so every replica reaches the same result.
  */
 export function checkSequences(scan: TransactionScan, index: AggregateIndex): ServerError | undefined {
   if (scan.conflict !== undefined) return invalidSequence(scan.conflict)
@@ -127,6 +131,10 @@ export function checkSequences(scan: TransactionScan, index: AggregateIndex): Se
   return undefined
 }
 
+/**
+ * Creates the error for a sequence number conflict. Do not change its text: clients match it, and failed schedules store it in replicated
+ * state.
+ */
 export function invalidSequence(conflict: SequenceConflict): ServerError {
   return new ServerError(
     'AXONIQ-2000',

@@ -7,22 +7,23 @@ import { AGGREGATE_KEY, termOf } from '../../core/tags/terms.js'
 import { firstRemainingSequence, readAggregateEvents } from './aggregate-reader.js'
 import type { AggregateState, DeletedAggregates, EventSearch } from './aggregate-state.js'
 
+/** An event of an aggregate in a DCB context. */
 export interface AggregateEvent {
   readonly token: number
   readonly stored: Buffer
-  /** As an `Event` of event.proto that names this aggregate. */
+  /** The event as an event.proto `Event` that belongs to this aggregate. */
   readonly event: Buffer
 }
 
 /**
- * One aggregate of a DCB context, as it is when this object is created. Its classic events, from before a conversion, keep their sequence
- * numbers and are in the index of aggregates. Later ones are found by tag, and their tokens are their sequence numbers. No classic number is
- * above the token of its event, so the numbers rise throughout.
+ * A point-in-time view of one aggregate in a DCB context. Classic events, stored before the context was converted, keep their sequence
+ * numbers and are found through the aggregate index. Later events are found by tag and use their token as their sequence number. A classic
+ * sequence number never exceeds its event's token, so the numbers increase across the boundary.
  */
 export class TaggedAggregate {
   readonly id: Buffer
   readonly head: number
-  /** Token from which events are found by tag. */
+  /** The token from which events are looked up by tag. */
   readonly start: number
 
   constructor(
@@ -36,8 +37,8 @@ export class TaggedAggregate {
   }
 
   /**
-   * The events with `from` ≤ token < `to` that are found by tag. Pieces are those of `TagSearch`. Fails with AXONIQ-9000 if retention has
-   * deleted one of them, unless they are to be skipped.
+   * Yields the tagged events with `from` ≤ token < `to`, batched as in `TagSearch.events`. If retention has deleted one of them, throws
+   * AXONIQ-9000 unless `deleted` is `skip`.
    */
   async *events(
     from: number,
@@ -59,43 +60,46 @@ export class TaggedAggregate {
       yield found.map(({ token, event }) => ({ token, stored: event, event: asEventOf(name, event, token) }))
   }
 
-  /** Its remaining events from this token on. It finds the classic ones by tag too, because the index of aggregates knows no tokens. */
+  /** Yields the undeleted events from this token on. Classic events are looked up by tag too, because the aggregate index has no tokens. */
   async *withTokens(from: number): AsyncGenerator<AggregateEvent[]> {
     for await (const found of this.#search([]).events(from, this.start))
       yield found.map(({ token, event }) => ({ token, stored: event, event }))
     yield* this.events(from, this.head, 'skip')
   }
 
-  /** −1 for an unknown aggregate. Deleted events count. */
+  /** Returns the highest sequence number, including deleted events, or −1 if the aggregate is unknown. */
   async highestSequence(): Promise<number> {
     return (await this.lastToken(await this.types(), this.start)) ?? this.highestClassic()
   }
 
-  /** Token of its last event at or after `from` that is found by tag, even if that is deleted. */
+  /** Returns the token of the last tagged event at or after `from`, even if that event has been deleted. */
   async lastToken(types: readonly Buffer[], from: number): Promise<number | undefined> {
     const at = Math.max(from, this.start)
     return (await this.#search(types).last(at, this.head)) ?? this.#lastDeleted(types, at)
   }
 
-  /** Whether it has or had an event with `from` ≤ token < `to` that is found by tag. Among deleted events, `to` is not exact. */
+  /** Returns whether the aggregate has or had a tagged event with `from` ≤ token < `to`. For deleted events, `to` is not enforced. */
   async hasTagged(types: readonly Buffer[], from: number, to: number): Promise<boolean> {
     return (
       ((await this.#search(types).first(from, to)) ?? (await this.#lastDeleted(types, from))) !== undefined
     )
   }
 
-  /** Whether one of its events has this sequence number. */
+  /** Returns whether the aggregate has an event with this sequence number. */
   async has(sequence: number): Promise<boolean> {
     if (sequence < this.start) return sequence <= (await this.highestClassic())
     return this.hasTagged(await this.types(), sequence, Math.min(sequence + 1, this.head))
   }
 
-  /** The sequence number of its last classic event; −1 when it has none. */
+  /** Returns the sequence number of the last classic event, or −1 if there is none. */
   async highestClassic(): Promise<number> {
     return this.start === 0 ? -1 : this.state.highestClassic(this.aggregateId)
   }
 
-  /** The keys of its tags. A read names no type, so every key counts until an aggregate call has stated one. */
+  /**
+   * Returns the tag keys that identify this aggregate's events. Read requests carry no aggregate type, so every key matches until an append
+   * through the aggregate API has declared a type.
+   */
   async types(): Promise<Buffer[]> {
     const stated = await this.statedTypes()
     if (stated.length > 0) return stated
@@ -107,7 +111,10 @@ export class TaggedAggregate {
       .sort(Buffer.compare)
   }
 
-  /** The types of its last classic event, of the first one that an aggregate call has appended since, and of the last deleted one. */
+  /**
+   * Returns the types declared by the last classic event, by the first event appended through the aggregate API after it, and by the last
+   * deleted event.
+   */
   async statedTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
     const types = events.map(event => event && readAggregateKey(withoutMark(event))?.type)
@@ -119,7 +126,7 @@ export class TaggedAggregate {
     return this.state.needs.retention.tombstones
   }
 
-  /** Matches what aggregate calls have appended to it, and the events that have its identifier under one of these keys. */
+  /** Matches events appended through the aggregate API, and events tagged with the aggregate's id under one of these keys. */
   #criteria(types: readonly Buffer[]): Criteria {
     return [AGGREGATE_KEY, ...types].map(key => ({ tags: [termOf(this.id, key)], names: [] }))
   }
@@ -128,13 +135,13 @@ export class TaggedAggregate {
     return this.state.needs.dcb.search(this.#criteria(types), this.pace)
   }
 
-  /** Must follow the search of the remaining events, so that it covers those that were deleted meanwhile. */
+  /** Call this after searching the remaining events, so that it also covers events deleted during that search. */
   #lastDeleted(types: readonly Buffer[], from: number): Promise<number | undefined> | undefined {
     if (from >= this.state.context.segments.firstToken) return undefined
     return this.#tombstones.lastMatch(this.#criteria(types), from, this.pace)
   }
 
-  /** Undefined when there is none, or retention has deleted it. */
+  /** Returns the last classic event, or undefined if there is none or retention has deleted it. */
   async #lastClassic(): Promise<Buffer | undefined> {
     const last = await this.highestClassic()
     if (last < 0 || last < (await firstRemainingSequence(this.state.context, this.aggregateId)))
@@ -146,7 +153,7 @@ export class TaggedAggregate {
   }
 }
 
-/** Each type once. */
+/** Removes duplicates from a list of aggregate types. */
 export function distinct(types: readonly Buffer[]): Buffer[] {
   return [...new Map(types.map(type => [type.toString('latin1'), type])).values()]
 }

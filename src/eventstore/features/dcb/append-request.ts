@@ -5,15 +5,15 @@ import { throwIfRefused } from '../../core/storage-error.js'
 import { type Condition, readSelection } from '../../core/tags/criteria.js'
 import { checkTagged, type DcbOptions } from './tag-limits.js'
 
-/** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto: only nodes send it. */
+/** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
 const RequestField = { condition: 10, event: 18, repeatedFrom: 80_000 } as const
 
-/** Collects the messages of one DcbEventStore.Append. */
+/** Accumulates the messages of one DcbEventStore.Append call. */
 export class AppendRequest {
-  /** In their stored form. */
+  /** The events, in stored form. */
   readonly events: Buffer[] = []
   condition: Condition | undefined
-  /** Set when a node repeats the call, because the answer was lost. If the events were stored, then at this token or after it. */
+  /** Set when a node retries the call after losing the response. If the first attempt was stored, it starts at or after this token. */
   repeatedFrom: number | undefined
   #bytes = 0
   #tags = 0
@@ -21,11 +21,11 @@ export class AppendRequest {
   constructor(
     private readonly limits: AppendLimits,
     private readonly options: DcbOptions,
-    /** Gets each event in its stored form, and returns what to store. */
+    /** Receives each event in stored form and returns the event to store. */
     private readonly accept: (stored: Buffer) => Buffer = stored => stored
   ) {}
 
-  /** Takes an encoded `AppendEventsRequest`. Throws when it is malformed, or takes the transaction beyond a limit. */
+  /** Adds an encoded `AppendEventsRequest`. Throws if it is malformed or would make the transaction exceed a limit. */
   add(message: Buffer): void {
     const reader = new FieldReader(message)
     for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -42,7 +42,7 @@ export class AppendRequest {
     if (this.#tags > transactionTagsMax)
       throw new ServerError(
         'AXONIQ-2001',
-        `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction); split it`
+        `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction). Split it into smaller transactions`
       )
     const stored = this.accept(storeTagged(event))
     this.#bytes += stored.length
@@ -54,7 +54,7 @@ export class AppendRequest {
     if (this.condition !== undefined)
       throw new ServerError(
         'AXONIQ-0001',
-        'An append has a second condition: put all criteria into one condition',
+        'An append may have only one condition. Combine all criteria into a single condition',
         {
           status: GrpcStatus.INVALID_ARGUMENT
         }
@@ -66,7 +66,7 @@ export class AppendRequest {
   }
 }
 
-/** The message that marks an append as repeated. `head` is a token that the context had reached before the first attempt. */
+/** Encodes the message that marks an append as a retry. `head` is a token that the context had reached before the first attempt. */
 export function repeatMark(head: number): Buffer {
   return encodeInt64Fields([head], RequestField.repeatedFrom >>> 3)
 }

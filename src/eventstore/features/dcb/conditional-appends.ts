@@ -12,18 +12,19 @@ import { findTransaction, identifierOf } from './find-transaction.js'
 import { LongChecks } from './long-checks.js'
 import type { DcbOptions } from './tag-limits.js'
 
-/** A long check looks again at what happened meanwhile, until at most this many events and tag changes are left for `apply`. */
+/** A slow check runs further rounds to catch up, until at most this many new events and tag changes remain for `apply` to check. */
 const LEFT_TO_APPLY_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
 /**
- * DcbEventStore.Append, in two steps, so that a long check never holds up the log. The leader checks the condition up to its head, beside
- * the log. The entry says how far that was, and `apply` checks only what has happened since.
+ * Implements DcbEventStore.Append with optimistic concurrency control. The condition is checked in two phases, so that a slow check never
+ * blocks the log: the leader checks up to its current head before proposing and records that position in the entry, and `apply` checks only
+ * what has happened since.
  */
 export class ConditionalAppends {
   readonly conflicts: Conflicts
   readonly longChecks: LongChecks
-  /** Appends that came again, because their first answer was lost. */
+  /** Number of appends that were retried because the first response was lost. */
   repeats = 0
 
   constructor(
@@ -38,13 +39,13 @@ export class ConditionalAppends {
     this.longChecks = new LongChecks(store.options)
   }
 
-  /** An empty transaction, to which the caller adds the messages of the client. */
+  /** Starts an empty transaction, to which the caller adds the client's messages. */
   begin(accept?: (stored: Buffer) => Buffer): AppendRequest {
     this.#state.requireActive()
     return new AppendRequest(this.store.limits, this.options, accept)
   }
 
-  /** Stores all events or none. When it resolves, they are durable and visible. `isConflict` recognises a failed condition. */
+  /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
   async commit(request: AppendRequest, caller: Caller): Promise<AppendResult> {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
@@ -55,7 +56,7 @@ export class ConditionalAppends {
     return outcome
   }
 
-  /** Stores events in their stored form, unless the condition is broken. With `since`, the caller has checked it so far. */
+  /** Appends events that are in stored form, or returns the conflict. If `since` is given, the caller has already checked up to there. */
   async append(
     request: Pick<AppendRequest, 'condition' | 'events'>,
     pace: Pace,
@@ -102,7 +103,7 @@ export class ConditionalAppends {
     const { tagChanges } = this.#state.now
     const outcome = await this.#search(condition, pace, since)
     if (!('conflict' in outcome)) return outcome
-    // Another leader may have confirmed the removal of a tag that this node has not applied yet.
+    // A previous leader may have acknowledged a tag removal that this node has not applied yet.
     await this.store.caughtUp()
     return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace, since)
   }
@@ -112,7 +113,7 @@ export class ConditionalAppends {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
         const { now } = dcb
-        // The tombstones come second, so that they cover the events that were deleted during the search.
+        // Check the tombstones last, so that they cover events deleted during the search.
         const conflict =
           (await dcb.findConflict(condition, checked, pace)) ??
           (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), pace))
@@ -125,13 +126,13 @@ export class ConditionalAppends {
   }
 
   /**
-   * The first attempt may be stored, lost, or still on its way. If it is stored, the client gets its answer. Otherwise the append is tried
-   * again only if its events break its own condition: then at most one of the attempts is stored.
+   * Handles a retry. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is returned.
+   * Otherwise the append runs again, but only if its events violate its own condition, which guarantees that at most one attempt is stored.
    */
   async #repeat(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
     const { condition, events, repeatedFrom = 0 } = request
     this.repeats++
-    // Without identifiers, another client's events could be taken for these.
+    // Without identifiers, another client's events could be mistaken for these.
     if (condition === undefined || events.every(event => identifierOf(event) === '')) throw cannotRepeat()
     const head = (await this.store.currentLastToken()) + 1
     if (condition.from > head) throw cannotRepeat()
@@ -140,7 +141,7 @@ export class ConditionalAppends {
     const stored = await find(Math.max(condition.from, repeatedFrom))
     if (stored !== undefined) return stored
     if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
-    // With a marker beyond the head of that time, the first attempt was stored below the marker, where the condition does not see it.
+    // If the marker was beyond the head at the time, the first attempt was stored below the marker, where the condition cannot detect it.
     const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
     const outcome = await this.append(request, this.store.pace(caller))
@@ -149,5 +150,8 @@ export class ConditionalAppends {
 }
 
 function cannotRepeat(): ServerError {
-  return new ServerError('AXONIQ-0001', 'The append is not repeated, because it could be stored twice')
+  return new ServerError(
+    'AXONIQ-0001',
+    'The append cannot be retried, because its events could be stored twice'
+  )
 }

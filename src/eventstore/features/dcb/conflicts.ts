@@ -1,34 +1,38 @@
 import { ServerError } from '../../../wire/index.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
 
-/** Tests of released clients compare this text, so it cannot name the event. */
+/** The tests of released clients compare this exact text, so it cannot include the conflicting event. */
 const NOT_MET =
   'io.axoniq.axonserver.eventstore.api.ConsistencyConditionException: Consistency condition is not met.'
 const LOG_EVERY_MS = 1000
 
-/** Whether an append was refused because of its condition, on this node or another. */
+/** Returns whether an error, from this node or another, means that an append's consistency condition was not met. */
 export function isConflict(error: unknown): boolean {
   return error instanceof ServerError && error.description === NOT_MET
 }
 
-/** Tells operators which events broke conditions. */
+/** Counts and logs failed append conditions, so that operators can see which events caused them. */
 export class Conflicts {
   count = 0
-  /** The event that broke the last condition; −1: none yet. */
+  /** Token of the event that caused the latest conflict, or −1 if there has been none. */
   lastToken = -1
   #loggedMs = Number.NEGATIVE_INFINITY
 
   constructor(private readonly options: ContextOptions) {}
 
-  /** Notes a conflict, and returns the error for the client. */
+  /** Records a conflict and returns the error for the client. */
   refuse(token: number, marker: number): ServerError {
     this.note(token, marker)
-    return new ServerError('AXONIQ-0001', `Event ${token} breaks the condition with marker ${marker}`, {
-      description: NOT_MET
-    })
+    return new ServerError(
+      'AXONIQ-0001',
+      `Event ${token} violates the append condition with marker ${marker}`,
+      {
+        description: NOT_MET
+      }
+    )
   }
 
-  /** Conflicts are normal, so only one a second is logged at info. */
+  /** Records a conflict. Conflicts are routine, so at most one per second is logged at info level. */
   note(token: number, marker: number): void {
     const { clock, log, name } = this.options
     this.count++
@@ -37,7 +41,7 @@ export class Conflicts {
     if (isDue) this.#loggedMs = clock.monotonicMs()
     log[isDue ? 'info' : 'debug'](
       { context: name, event: token, marker, conflicts: this.count },
-      'an append was refused, because an event at or after its marker matches its criteria'
+      'rejected an append because an event at or after its marker matches its criteria'
     )
   }
 }

@@ -8,15 +8,17 @@ import {
 } from '../../core/entry.js'
 import type { Checked } from '../../core/tags/criteria.js'
 
+/** The log entry kinds of the DCB feature. */
 export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
 
+/** The condition of an `appendIf` entry, and how far the leader has checked it. */
 export interface AppendIf {
   readonly checked: Checked
-  /** An encoded `ConsistencyCondition`; undefined: none. */
+  /** An encoded `ConsistencyCondition`, or undefined for an unconditional append. */
   readonly condition: Buffer | undefined
 }
 
-/** Offsets in an entry `appendIf`: `u32 count, u48 head, u48 tagChanges, i32 length` (−1: none), the condition, the event frames. */
+/** Offsets in an `appendIf` entry: `u32 count, u48 head, u48 tagChanges, i32 length` (−1 without a condition), condition, event frames. */
 const COUNT_AT = ENTRY_HEADER_BYTES
 const HEAD_AT = COUNT_AT + 4
 const CHANGES_AT = HEAD_AT + 6
@@ -49,26 +51,27 @@ export function decodeAppendIf(entry: Buffer): AppendIf {
 export function eventsOfAppendIf(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
   const frames = entry.subarray(CONDITION_AT + conditionBytes)
-  // The newest frames stay in memory. A view would keep a large condition there too, and no limit would count it.
+  // The newest frames stay in memory. A view would also pin a large condition, which no memory limit accounts for.
   return {
     count: entry.readUInt32BE(COUNT_AT),
     frames: conditionBytes > frames.length ? Buffer.from(frames) : frames
   }
 }
 
+/** The body of an `addTags` or `removeTags` entry. */
 export interface TagChange {
   readonly token: number
-  /** The limit of the proposer, so that members with other settings decide the same. */
+  /** The proposer's limit on tags per event, so that replicas with different settings reach the same result. */
   readonly tagsMax: number
-  /** Name and tags with which the event was stored (`event-tags.ts`), so that `apply` reads no old event file. */
+  /** The name and tags that the event was stored with (`event-tags.ts`), so that `apply` never has to read an old event file. */
   readonly original: Buffer
-  /** The `AddTagsRequest` or `RemoveTagsRequest`. */
+  /** The encoded `AddTagsRequest` or `RemoveTagsRequest`. */
   readonly request: Buffer
 }
 
 const CHANGE_HEAD_BYTES = 14
 
-/** Body of `addTags` and `removeTags`: `u48 token, u32 tagsMax, u32 length`, the original, the request. */
+/** Encodes an `addTags` or `removeTags` entry. Body: `u48 token, u32 tagsMax, u32 length`, `original`, `request`. */
 export function encodeTagChange(header: EntryHeader, change: TagChange): Buffer {
   const head = Buffer.allocUnsafe(CHANGE_HEAD_BYTES)
   head.writeUIntBE(change.token, 0, 6)

@@ -10,7 +10,7 @@ import { TagCalls } from './tag-calls.js'
 import { type SavedTagChanges, TagKey } from './tag-changes.js'
 import type { DcbOptions } from './tag-limits.js'
 
-/** The operations of the service DcbEventStore. */
+/** Implements the RPCs of the DcbEventStore service. */
 export class DcbCalls {
   readonly appends: ConditionalAppends
   readonly reads: DcbReads
@@ -27,15 +27,15 @@ export class DcbCalls {
   }
 
   /**
-   * Whether this node treats the context as a DCB context: false for a classic one, and while the index for its conversion is being built.
-   * Nodes may disagree during a conversion. That is safe, because `apply` does not depend on it: for all members, the classic events end
-   * where the first other one is stored.
+   * Whether this node treats the context as a DCB context. It is false for a classic context, and during a conversion while the tag index
+   * is being built. Nodes may disagree during a conversion, which is safe because `apply` does not use this flag: on every replica, the
+   * classic events end at the first event stored in DCB form.
    */
   get isActive(): boolean {
     return this.state.current.isActive
   }
 
-  /** Throws AXONIQ-2311 unless `isActive`. */
+  /** Throws AXONIQ-2311 unless this is a DCB context (see `isActive`). */
   requireActive(): void {
     this.state.current.requireActive()
   }
@@ -44,15 +44,15 @@ export class DcbCalls {
     return this.state.current.index.stats
   }
 
-  /** How often the tags of stored events have been changed. */
+  /** Number of times that the tags of a stored event have been changed. */
   get tagChangeCount(): number {
     return this.state.current.changes.count
   }
 }
 
 /**
- * Events with tags, and appends on a condition (dynamic consistency boundary). It needs no feature version of its own: `_admin` creates a
- * DCB context only when all nodes know this feature.
+ * Tagged events and conditional appends (Dynamic Consistency Boundary). This feature needs no feature version, because `_admin` creates a
+ * DCB context only when all nodes support it.
  */
 export const dcbFeature = defineFeature({
   name: 'dcb',

@@ -8,12 +8,12 @@ import type { DcbState } from './dcb-state.js'
 import { eventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
 
-/** A stream has reached the head. Its reader must wait before it asks for the next piece. */
+/** Yielded when a stream has reached the head. The reader must await `until` before requesting the next batch. */
 interface Idle {
   readonly until: Promise<void>
 }
 
-/** The reading operations of the service DcbEventStore. Positions are tokens. */
+/** Implements the read RPCs of the DcbEventStore service. DCB positions are tokens. */
 export class DcbReads {
   readonly #streams = new Set<AbortController>()
 
@@ -42,25 +42,28 @@ export class DcbReads {
     return this.#streams.size
   }
 
-  /** Position and criteria of an encoded request for events. Throws when they are beyond the limit. */
+  /** Decodes the start position and criteria of a read request. Throws if the criteria have too many terms. */
   selectionOf(request: Buffer): Selection {
     this.state.current.requireActive()
     return readSelection(request, this.options.criteriaTermsMax)
   }
 
-  /** GetHead: the position of the next event. Every append that any node has confirmed is below it. */
+  /** Returns the position of the next event (GetHead). Every append acknowledged by any node is below it. */
   async head(): Promise<number> {
     this.state.current.requireActive()
     return (await this.store.currentLastToken()) + 1
   }
 
-  /** GetTail: the position of the first stored event. */
+  /** Returns the position of the first stored event (GetTail). */
   tail(): number {
     this.state.current.requireActive()
     return this.store.firstToken()
   }
 
-  /** GetSequenceAt. Between two events it is the earlier one, as the tests of released clients expect; after the last one, the head. */
+  /**
+   * Returns the position of the event at an instant (GetSequenceAt). For an instant between two events it returns the earlier one, as the
+   * tests of released clients expect. After the last event it returns the head.
+   */
   async sequenceAt(instantMs: number): Promise<number> {
     const head = await this.head()
     return this.state.read(async state => {
@@ -72,16 +75,17 @@ export class DcbReads {
   }
 
   /**
-   * Source: the selected events below `head`, in pieces. An empty piece announces a large event. Fails with AXONIQ-9000 if retention has
-   * deleted one of them.
+   * Yields the matching events below `head` in batches (Source). An empty batch signals that a large event follows. Throws AXONIQ-9000 if
+   * retention has deleted a matching event.
    */
   source(selection: Selection, head: number, caller: Caller): AsyncGenerator<FoundEvent[]> {
     return this.#select(selection, head, caller, 'fail')
   }
 
   /**
-   * Stream: Source, again and again up to the newest event, so stored and new events have no seam between them. It goes on until `life` is
-   * aborted: by the caller, or with the error for the client when this node ends its streams. It skips deleted events.
+   * Yields the matching events and then follows the head (Stream), skipping deleted events. Stored and new events take the same path, so
+   * there is no handover between them. Runs until `controller` is aborted, either by the caller or, with the error for the client as the
+   * reason, when this node closes its streams.
    */
   async *stream(
     { from, criteria }: Selection,
@@ -99,7 +103,7 @@ export class DcbReads {
     this.#streams.add(life)
     const removeReader = store.addReader({ reader }, from)
     try {
-      // The stream must know all tag changes that were confirmed. Without a leader it still delivers what this node has.
+      // The stream must see every acknowledged tag change. If there is no leader, it still delivers what this node has.
       await store.caughtUp()?.catch(() => {})
       for (let next = from; !caller.cancelled; ) {
         const head = store.lastToken() + 1
@@ -109,7 +113,7 @@ export class DcbReads {
           continue
         }
         const until = new Promise<void>(resolve => {
-          // The appends that brought the new events are answered first.
+          // Defer the read, so that the appends that stored the new events are acknowledged first.
           wake = () => store.options.clock.defer(resolve)
           store.options.tail.wait(wake)
         })
@@ -142,11 +146,11 @@ export class DcbReads {
     }
   }
 
-  /** A stream never ends with OK, because clients open it again only after an error. */
+  /** Streams never complete with OK, because clients reopen a stream only after an error. */
   #ended(): ServerError {
     return new ServerError(
       'AXONIQ-1400',
-      `This node no longer serves streams of context ${this.store.name}: open the stream again from where it ended`
+      `This node no longer serves streams for context ${this.store.name}. Reopen the stream from the last position received`
     )
   }
 }

@@ -23,30 +23,34 @@ import { type SavedTagChanges, TagChanges } from './tag-changes.js'
 import { keysWithValue } from './tag-keys.js'
 import { type Searched, TagSearch } from './tag-search.js'
 
-/** The answer to an append whose condition is not met: the token of an event that breaks it. */
+/** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
 export interface Conflict {
   readonly conflict: number
-  /** The event was not compared: it came or got other tags after the leader's check, and may have been transformed or has expired. */
+  /**
+   * Set if `apply` could not evaluate the event, so the leader must check again. The event was stored or retagged after the leader's check,
+   * and has expired or may have been transformed.
+   */
   readonly isUnchecked?: true
 }
 
+/** What the DCB state uses from other features. */
 export interface DcbStateNeeds {
   readonly aggregates: { readonly classicEnd: number | undefined }
   readonly transformations: AppliedTransformations
   readonly retention: { readonly expiredBefore: number; readonly tombstones: DeletedEvents }
 }
 
-/** A context that is being converted stays classic while its index of tags lacks more events: every call would have to read them all. */
+/** A context under conversion stays classic while more events than this are unindexed, because every call would have to scan them all. */
 const UNINDEXED_EVENTS_MAX = 10_000
 
-/** Decides conditional appends, and changes tags. The verdict depends on events and tags alone, never on the state of the index. */
+/** Applies conditional appends and tag changes. Results depend only on the events and their tags, never on the state of the index. */
 export class DcbState implements FeatureState<SavedTagChanges | undefined>, Searched {
   readonly segments: EventSegments
   readonly indexes: IndexVersions
   readonly changes: TagChanges
-  /** Conditions of the entries that this node is proposing, so that `prepare` need not read them again. */
+  /** The decoded conditions of the entries that this node is proposing, so that `prepare` does not have to decode them again. */
   readonly proposed = new Map<Buffer, Selection>()
-  /** What `prepare` has found for the next entry. Nothing changes between the two calls. */
+  /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */
   #prepared: { readonly refusal?: Conflict; readonly tags?: EventTags | undefined } | undefined
   readonly #life = { cancelled: false }
 
@@ -75,20 +79,20 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.needs.retention.tombstones
   }
 
-  /** See `DcbCalls.isActive`. */
+  /** See `DcbApi.isActive`. */
   get isActive(): boolean {
     if (this.needs.aggregates.classicEnd !== undefined) return true
     return this.context.options.dcb === true && this.index.stats.unindexedEvents <= UNINDEXED_EVENTS_MAX
   }
 
-  /** Rejects a DCB call on a classic context. A newcomer with Axon Framework 5 sees this error first, so it explains what to do. */
+  /** Throws AXONIQ-2311 in a classic context. This is the first error that a new Axon Framework 5 user sees, so it explains what to do. */
   requireActive(): void {
     if (this.isActive) return
     const { name, dcb } = this.context.options
     const message = dcb
-      ? `Context ${name} is becoming a DCB context, and this node has ${this.index.stats.unindexedEvents} events left to index (myelin.dcb.index.behind): try again later`
-      : `Context ${name} stores events by aggregate, but this call needs a DCB context, as Axon Framework 5 does. Turn it into one with "myelin convert-context -c ${name}". Or create one with "myelin register-context -c NAME --dcb" and connect to it, or start a new server with axoniq.axonserver.standalone-dcb=true`
-    // With this status, clients try again slowly.
+      ? `Context ${name} is being converted to a DCB context, and this node has ${this.index.stats.unindexedEvents} events left to index (myelin.dcb.index.behind). Try again later`
+      : `Context ${name} stores events by aggregate, but this call needs a DCB context, which Axon Framework 5 uses. Convert it with "myelin convert-context -c ${name}", create one with "myelin register-context -c NAME --dcb" and connect to that, or start a new server with axoniq.axonserver.standalone-dcb=true`
+    // This status makes clients back off before they retry.
     throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
   }
 
@@ -101,12 +105,14 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return keysWithValue(this, value, range)
   }
 
-  /** How far a check that begins now will have looked. */
+  /** The current head and tag change count: the position covered by a check that starts now. */
   get now(): Checked {
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
-  /** True when memory shows at once that nothing after `checked` breaks the condition. False: only `findConflict` can tell. */
+  /**
+   * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
+   */
   isSurelyMet(condition: Selection, checked: Checked): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false
@@ -117,14 +123,14 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     )
   }
 
-  /** Looks at what happened between `checked` and now: new events, and older ones whose tags changed. Returns the token of a match. */
+  /** Returns the token of an event that violates the condition, considering only the events stored or retagged since `checked`. */
   async findConflict(
     { from, criteria }: Selection,
     checked: Checked,
     pace: Pace
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
-    // The changed tags of an event outlive its deletion.
+    // An event's changed tags outlive the event itself.
     const oldest = this.tombstones.areInForce ? 0 : this.segments.firstToken
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
@@ -137,7 +143,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       pace.release()
     }
     const { segments, index, changes, transformedBefore } = this
-    // Events that came after a check were also changed after it, so the loop above has seen all tags that they gained.
+    // Events stored after a check can only have been retagged after it, so the loop above has already seen every tag added to them.
     const searched = { segments, index, changes, transformedBefore, skipsGained: checked.head > 0 }
     return new TagSearch(searched, criteria, pace).first(Math.max(from, checked.head), head)
   }
@@ -172,7 +178,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.indexes.discardFrom(fromToken)
   }
 
-  /** Called when a transformation has been applied, which may have changed the names of events. */
+  /** Called after a transformation has been applied, since it may have renamed events. */
   eventsTransformed(): void {
     this.indexes.renew()
   }
@@ -199,7 +205,10 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.indexes.close()
   }
 
-  /** The name that is kept with changed tags may be from before a transformation. Then the tags alone decide, and the leader checks again. */
+  /**
+   * The name stored alongside changed tags may predate a transformation. In that case only the tags are compared, and the leader checks
+   * again.
+   */
   #mayMatch(criteria: Criteria, token: number, event: EventTags): boolean {
     return token < this.transformedBefore
       ? criteria.some(({ tags }) => tags.length > 0 && tags.every(tag => event.tags.has(tag)))
@@ -211,7 +220,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     const isUnchanged = checked.head === this.segments.nextToken && checked.tagChanges === this.changes.count
     const condition =
       bytes === undefined || isUnchanged ? undefined : (this.proposed.get(entry) ?? readSelection(bytes))
-    // Members may see different names of an event that is being transformed, and may be unable to read one that has expired.
+    // Replicas may see different names for an event that is being transformed, and may be unable to read an expired event.
     const comparableFrom = Math.max(this.transformedBefore, this.needs.retention.expiredBefore)
     if (condition !== undefined && Math.max(condition.from, checked.head) < comparableFrom) {
       this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }

@@ -10,25 +10,25 @@ import {
   termsOf
 } from '../../core/tags/terms.js'
 
-/** All that criteria can ask about one event. */
+/** The name and tags of an event: everything that criteria can match. */
 export interface EventTags {
   readonly name: Term
-  /** Each tag once, as an encoded `Tag`. */
+  /** The distinct tags, each as an encoded `Tag`. */
   readonly tags: Map<Term, Buffer>
 }
 
-/** Name and tags with which an event was stored. */
+/** Returns the name and tags that an event was stored with. */
 export function storedTags(stored: Buffer): EventTags {
   const message = withoutMark(stored)
   return { name: termsOf(stored)[0]!, tags: isTagged(stored) ? tagsIn(message) : aggregateTags(message) }
 }
 
-/** The tags that clients and people see, each as an encoded `Tag`. */
+/** Returns the tags that clients can see, each as an encoded `Tag`. The internal aggregate tag is omitted. */
 export function visibleTags({ tags }: EventTags): Buffer[] {
   return [...tags].filter(([term]) => !keyOf(term)?.equals(AGGREGATE_KEY)).map(([, tag]) => tag)
 }
 
-/** The tags of a `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
+/** Reads the tags of an encoded `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
 export function tagsIn(message: Buffer): Map<Term, Buffer> {
   const tags = new Map<Term, Buffer>()
   const reader = new FieldReader(message)
@@ -39,7 +39,7 @@ export function tagsIn(message: Buffer): Map<Term, Buffer> {
   return tags
 }
 
-/** `u8 length`, the name, then the tags as in a `TaggedEvent`. */
+/** Encodes a name and tags as `u8 length`, the name, and the tags in `TaggedEvent` format. */
 export function encodeEventTags({ name, tags }: EventTags): Buffer {
   const fields = [...tags.values()].map(tag => wrapMessage(TaggedEventField.tag >>> 3, tag))
   return Buffer.concat([Buffer.of(name.length), Buffer.from(name, 'latin1'), ...fields])

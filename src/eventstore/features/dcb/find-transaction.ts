@@ -7,15 +7,16 @@ import { termsOf } from '../../core/tags/terms.js'
 import { BYTES_PER_READ } from './match-reader.js'
 import { type Searched, TagSearch } from './tag-search.js'
 
-/** dcb.proto: protobuf tag of `Event.identifier`. */
+/** Protobuf tag of `Event.identifier` in dcb.proto. */
 const IDENTIFIER = 10
 
+/** Returns the identifier of a stored tagged event, or an empty string if it has none. */
 export function identifierOf(stored: Buffer): string {
   const reader = new FieldReader(withoutTags(stored))
   return reader.find(IDENTIFIER) ? reader.string() : ''
 }
 
-/** Where these events are stored one after another, at or after `from`; undefined when they are not. */
+/** Finds a consecutive run of these events at or after `from`. Returns undefined if they are not stored. */
 export async function findTransaction(
   { segments, index }: Searched,
   events: readonly Buffer[],
@@ -46,7 +47,7 @@ async function areAt(segments: EventSegments, token: number, events: readonly Bu
   return true
 }
 
-/** Does not compare all bytes, because an interceptor may have changed the two attempts differently. */
+/** Compares only identifier and timestamp, because an interceptor may have modified the two attempts differently. */
 function isSame(a: Buffer, b: Buffer): boolean {
   return (
     isTagged(a) &&

@@ -4,14 +4,14 @@ import { type Selection, termCount } from '../../core/tags/criteria.js'
 const LONG_MS = 1000
 const LOG_EVERY_MS = 10_000
 
-/** Tells operators about conditions whose check takes a second or more. */
+/** Counts and logs condition checks that take a second or more. */
 export class LongChecks {
   count = 0
   #loggedMs = Number.NEGATIVE_INFINITY
 
   constructor(private readonly options: Pick<ContextOptions, 'clock' | 'log' | 'name'>) {}
 
-  /** Also counts a check that fails, because its client may have given up. */
+  /** Runs and times a check. Failed checks count too, because the client may have given up on a slow one. */
   async watch<T>({ from, criteria }: Selection, check: () => Promise<T>): Promise<T> {
     const { clock, log, name } = this.options
     const beganMs = clock.monotonicMs()
@@ -25,7 +25,7 @@ export class LongChecks {
         this.#loggedMs = nowMs
         log.info(
           { context: name, tookMs, marker: from, terms: termCount(criteria), longChecks: this.count },
-          'the check of a condition took long: append with the marker that Source gave, and look at myelin.dcb.index.behind'
+          'slow append condition check; append with the marker returned by Source, and check the metric myelin.dcb.index.behind'
         )
       }
     }

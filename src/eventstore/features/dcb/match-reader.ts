@@ -2,22 +2,22 @@ import { EventDeletedError, type EventSegments } from '../../../storage/index.js
 import type { FoundEvent } from '../../core/tags/criteria.js'
 import { bytesMaxAt, type Match, positionAt } from './index/postings.js'
 
-/** A reader that does not take its events holds this much, or one event. */
+/** Limits of one read. A stalled reader holds at most this much memory, or a single larger event. */
 export const EVENTS_PER_READ = 128
 export const BYTES_PER_READ = 512 * 1024
 
-/** The stored event with this token, which must exist. */
+/** Reads the stored event with this token, which must be below the head. Throws `EventDeletedError` if it has been deleted. */
 export async function eventAt(segments: EventSegments, token: number): Promise<Buffer> {
   if (token < segments.firstToken) throw new EventDeletedError(token, segments.firstToken)
   return (await segments.cursor(token).next(1, 0)).events[0]!
 }
 
-/** Whether the event alone is larger than a read. */
+/** Returns whether the event alone may exceed `BYTES_PER_READ`. */
 export function isLarge({ location }: Match): boolean {
   return location !== undefined && bytesMaxAt(location) > BYTES_PER_READ
 }
 
-/** Reads the events of some matches from `start` on: at least one, and as many as one read gives. */
+/** Reads the events of the matches from index `start` on: as many as fit in one read, and at least one. */
 export async function readMatches(
   segments: EventSegments,
   matches: readonly Match[],

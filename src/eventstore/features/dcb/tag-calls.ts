@@ -8,10 +8,10 @@ import { type EventTags, encodeEventTags, storedTags, visibleTags } from './even
 import { eventAt } from './match-reader.js'
 import { checkTagged, type DcbOptions } from './tag-limits.js'
 
-/** dcb.proto: protobuf tag of the field `sequence` in all three requests. */
+/** Protobuf tag of the `sequence` field, which is the same in all three requests (dcb.proto). */
 const SEQUENCE = 8
 
-/** The operations of the service DcbEventStore on the tags of a stored event. Each takes its encoded request. */
+/** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
 export class TagCalls {
   constructor(
     private readonly store: Pick<
@@ -22,7 +22,7 @@ export class TagCalls {
     private readonly options: DcbOptions
   ) {}
 
-  /** GetTags: each tag once, as an encoded `Tag`. */
+  /** Returns an event's distinct tags, each as an encoded `Tag` (GetTags). */
   async get(request: Buffer): Promise<Buffer[]> {
     const token = readPosition(request)
     const stored = await this.#stored(token)
@@ -30,23 +30,23 @@ export class TagCalls {
     return visibleTags(changed ?? stored)
   }
 
-  /** The tags that an event has now, as `key=value`. Undefined when it still has those with which it was stored. */
+  /** Returns an event's current tags as `key=value` strings, or undefined if they have never been changed. */
   async changed(token: number): Promise<string[] | undefined> {
     const now = await this.state.read(state => state.changes.current(token))
     return now && visibleTags(now).map(readTagText)
   }
 
-  /** Whether any event at or after this token has had its tags changed. */
+  /** Returns whether the tags of any event at or after this token have been changed. */
   hasChangesFrom(token: number): boolean {
     return token < this.state.current.changes.unchangedFrom
   }
 
-  /** AddTags: a tag that the event has is no error. */
+  /** Adds tags to an event (AddTags). Tags that it already has are ignored. */
   add(request: Buffer): Promise<void> {
     return this.#change(DcbEntry.addTags, request)
   }
 
-  /** RemoveTags: a tag that the event lacks is no error. */
+  /** Removes tags from an event (RemoveTags). Tags that it does not have are ignored. */
   remove(request: Buffer): Promise<void> {
     return this.#change(DcbEntry.removeTags, request)
   }
@@ -67,7 +67,7 @@ export class TagCalls {
     if (token < store.firstToken() || token >= head)
       throw new ServerError(
         'AXONIQ-2000',
-        `Context ${store.name} has no event ${token}: name a sequence of at least ${store.firstToken()} and below the head, ${head}`,
+        `Context ${store.name} has no event ${token}. The sequence must be at least ${store.firstToken()} and less than the head (${head})`,
         { status: GrpcStatus.NOT_FOUND }
       )
     return this.state.read(async ({ segments }) => storedTags(await eventAt(segments, token)))

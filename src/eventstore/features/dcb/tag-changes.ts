@@ -7,26 +7,31 @@ import { decodeEventTags, type EventTags, encodeEventTags, tagsIn } from './even
 import type { SearchRange } from './index/postings.js'
 import { tooManyTags } from './tag-limits.js'
 
+/** The state store key kinds that record tag changes. */
 export const TagKey = {
-  /** suffix: token of an event whose tags were changed; value: its name and its tags of now */
+  /** Suffix: token of a retagged event. Value: its name and current tags. */
   current: 0x61,
-  /** bucket: one tag; suffix: token of an event that has gained it, and may have lost it again */
+  /** Bucket: one tag. Suffix: token of an event that the tag was added to (it may have been removed since). */
   gained: 0x62,
-  /** suffix: number of a change, from 0; value: token of its event */
+  /** Suffix: zero-based change number. Value: token of the changed event. */
   change: 0x63
 } as const
 
+/** The checkpoint value of the DCB feature. Stored as JSON. */
 export interface SavedTagChanges {
   readonly count: number
-  /** No event from this token on was ever changed, so searches among new events read no keys. */
+  /** No event at or after this token has ever been retagged, so searches over new events skip the state store. */
   readonly unchangedFrom: number
 }
 
-/** The tags of an event must fit in one answer. This is a rule of `apply`, so it is no property. */
+/** An event's tags must fit in one response. `apply` enforces this limit on every replica, so it is not configurable. */
 const TAGS_BYTES_MAX = 1024 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** Tags that were added or removed after their event was stored. Event files and index never change, so searches ask here as well. */
+/**
+ * Records tags that were added or removed after an event was stored. Event files and the index are immutable, so searches also consult this
+ * class.
+ */
 export class TagChanges implements SavedTagChanges {
   count: number
   unchangedFrom: number
@@ -40,25 +45,25 @@ export class TagChanges implements SavedTagChanges {
     this.unchangedFrom = saved?.unchangedFrom ?? 0
   }
 
-  /** Undefined when the event still has the tags with which it was stored. */
+  /** Returns an event's name and current tags, or undefined if its tags have never been changed. */
   async current(token: number): Promise<EventTags | undefined> {
     if (token >= this.unchangedFrom) return undefined
     const value = await this.overlay.get(this.#bucket(TagKey.current), encodeOrdered(token))
     return value && decodeEventTags(value)
   }
 
-  /** Tokens of the events that have gained the tag at some time, ascending. */
+  /** Returns the tokens of the events that this tag has ever been added to, in ascending order. */
   async gained(tag: Term, { from, to, limit }: SearchRange): Promise<number[]> {
     const range = { gte: encodeOrdered(from), lt: encodeOrdered(to), limit }
     return (await this.overlay.range(this.#gainedBucket(tag), range)).map(item => decodeOrdered(item.suffix))
   }
 
-  /** Token of the event that the change with this number, which is below `count`, was about. */
+  /** Returns the token of the event affected by a change. `change` must be less than `count`. */
   async tokenOf(change: number): Promise<number> {
     return decodeOrdered((await this.overlay.get(this.#bucket(TagKey.change), encodeOrdered(change)))!)
   }
 
-  /** `event` has the tags before the change. Beyond a limit nothing changes, and the refusal is returned. */
+  /** Adds tags to an event whose current tags are `event`. If that would exceed a limit, changes nothing and returns AXONIQ-2001. */
   add({ token, request, tagsMax }: TagChange, event: EventTags): ServerError | undefined {
     const added = [...tagsIn(request)].filter(([term]) => !event.tags.has(term))
     if (added.length === 0) return undefined
@@ -67,7 +72,7 @@ export class TagChanges implements SavedTagChanges {
     if (value.length > TAGS_BYTES_MAX)
       return new ServerError(
         'AXONIQ-2001',
-        `The tags of event ${token} would have more than ${TAGS_BYTES_MAX} bytes together: remove some first`
+        `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
       )
     for (const [term] of added) this.overlay.put(this.#gainedBucket(term), encodeOrdered(token), NOTHING)
     this.#store(token, value)
@@ -80,7 +85,7 @@ export class TagChanges implements SavedTagChanges {
     if (tags.size < event.tags.size) this.#store(token, encodeEventTags({ name: event.name, tags }))
   }
 
-  /** Undefined without changes, so that the checkpoints of other contexts stay as they are. */
+  /** Returns the checkpoint value, or undefined if no tag was ever changed, so that the checkpoints of such contexts are unaffected. */
   save(): SavedTagChanges | undefined {
     return this.count === 0 ? undefined : { count: this.count, unchangedFrom: this.unchangedFrom }
   }
@@ -95,7 +100,7 @@ export class TagChanges implements SavedTagChanges {
     return contextBucket(kind, this.keySpace)
   }
 
-  /** The term of a tag states its own length, so no bucket is the beginning of another. */
+  /** Terms are length-prefixed, so no bucket is a prefix of another. */
   #gainedBucket(tag: Term): Buffer {
     return Buffer.concat([this.#bucket(TagKey.gained), Buffer.from(tag, 'latin1')])
   }

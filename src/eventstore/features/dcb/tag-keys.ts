@@ -8,8 +8,9 @@ import type { Searched } from './tag-search.js'
 const KEYS_MAX = 1000
 
 /**
- * The keys of the tags with this value, sorted, among the events with `from` ≤ token < `to` and possibly others. It leaves out tags that were
- * added later, and keys that the index knows only by their hash. Fails with AXONIQ-2001 at more than 1,000 keys.
+ * Returns the sorted keys of all tags with this value on the events with `from` ≤ token < `to`. The result may include keys from outside
+ * that range. It omits tags added after an event was stored, and keys that the index holds only as a hash. Throws AXONIQ-2001 if there are
+ * more than 1,000 keys.
  */
 export async function keysWithValue(
   { segments, index }: Searched,
@@ -22,7 +23,7 @@ export async function keysWithValue(
     if (term.length > prefix.length && term.startsWith(prefix) && tags.add(term).size > KEYS_MAX)
       throw new ServerError(
         'AXONIQ-2001',
-        `More than ${KEYS_MAX} keys of tags have the value ${value}, so it names no aggregate. Read its events by tag`
+        `More than ${KEYS_MAX} tag keys have the value ${value}, so it does not identify an aggregate. Read its events by tag instead`
       )
   }
   for (let at = Math.max(from, segments.firstToken); at < to; ) {

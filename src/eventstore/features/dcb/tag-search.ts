@@ -9,18 +9,19 @@ import { UnusableTableError } from './index/tag-table.js'
 import { BYTES_PER_READ, EVENTS_PER_READ, isLarge, readMatches } from './match-reader.js'
 import type { TagChanges } from './tag-changes.js'
 
+/** The events, index and tag changes that a search runs over. */
 export interface Searched {
   readonly segments: EventSegments
   readonly index: TagIndex
-  /** Events below this token may have got another name since they were stored. */
+  /** Events below this token may have been renamed by a transformation. */
   readonly transformedBefore?: number
-  /** Absent: events count with the tags with which they were stored. */
+  /** If omitted, events are matched by the tags that they were stored with. */
   readonly changes?: TagChanges
-  /** True: events that match only with an added tag are left out, which saves a read of the state store for each tag of the criteria. */
+  /** Whether to omit events that match only through an added tag. This saves one state store read per tag in the criteria. */
   readonly skipsGained?: boolean
 }
 
-/** All matches from the beginning of a range up to `next`. There may be none. */
+/** All matches from the start of a range up to `next` (exclusive). May be empty. */
 interface Page {
   readonly found: readonly Match[]
   readonly next: number
@@ -29,7 +30,7 @@ interface Page {
 const MATCHES_PER_PAGE = 1024
 const EVENTS_PER_TURN = 512
 
-/** Finds the events that match criteria, in order. Ranges are `from` ≤ token < `to`, and `to` is at most the head. */
+/** Finds the events that match criteria, in token order. Ranges are `from` ≤ token < `to`, and `to` must not exceed the head. */
 export class TagSearch {
   constructor(
     private readonly searched: Searched,
@@ -37,18 +38,18 @@ export class TagSearch {
     private readonly pace: Pace
   ) {}
 
-  /** Token of the first match. */
+  /** Returns the token of the first match. */
   async first(from: number, to: number): Promise<number | undefined> {
     return (await this.#firstMatch(from, to))?.token
   }
 
-  /** The first match, in its stored form. */
+  /** Returns the first matching event, in stored form. */
   async firstEvent(from: number, to: number): Promise<Buffer | undefined> {
     const match = await this.#firstMatch(from, to)
     return match && (await readMatches(this.searched.segments, [match], 0))[0]!.event
   }
 
-  /** Token of the last match. The index leads only forward, so it passes all others. */
+  /** Returns the token of the last match. The index can only be read forward, so this visits every earlier match. */
   async last(from: number, to: number): Promise<number | undefined> {
     let token: number | undefined
     for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
@@ -60,8 +61,8 @@ export class TagSearch {
   }
 
   /**
-   * All matches, in pieces. An empty piece announces a large event, so that the caller can wait for memory. `onDeleted` is awaited when
-   * events from a token on are deleted, or were deleted during the search, before any later match is delivered.
+   * Yields all matches in batches. An empty batch signals that a large event follows, so that the caller can wait for memory. If the search
+   * reaches deleted events, including events deleted while it runs, it awaits `onDeleted` before yielding any later match.
    */
   async *events(
     from: number,
@@ -80,7 +81,8 @@ export class TagSearch {
         yield events
         delivered += events.length
         if (delivered < EVENTS_PER_TURN) continue
-        // Readers that find many events share no turns. Otherwise many projections together could not keep up with the appends.
+        // Readers with many matches only yield to the event loop. If they queued behind other searches, a large number of projections could
+        // not keep up with appends.
         delivered = 0
         await this.pace.rest()
       }
@@ -99,7 +101,7 @@ export class TagSearch {
 
   async #page(range: SearchRange): Promise<Page> {
     const { changes, segments } = this.searched
-    // Retention has deleted events since the last page.
+    // Retention has deleted events since the previous page.
     if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
     try {
       const hasOldNames =
@@ -113,7 +115,7 @@ export class TagSearch {
     }
   }
 
-  /** Asks the index only for tags, and reads the names from the events. */
+  /** Queries the index by tags only, and reads the names from the events. */
   async #checkingNames(range: SearchRange): Promise<Page> {
     const { searched, criteria, pace } = this
     if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
@@ -130,14 +132,16 @@ export class TagSearch {
     return { found, next }
   }
 
-  /** Undefined when no transformation can have changed the name. */
+  /** Reads the event's current name. Returns undefined if no transformation can have renamed it. */
   async #newName(match: Match): Promise<Term | undefined> {
     const { segments, transformedBefore = 0 } = this.searched
     if (match.token >= transformedBefore) return undefined
     return termsOf((await readMatches(segments, [match], 0))[0]!.event)[0]
   }
 
-  /** A long search ends its page after each piece of the index, so that a waiting search gets its place. */
+  /**
+   * Matches events as they were stored. A long search ends its page after each memtable or SSTable, to free its slot for a waiting search.
+   */
   async #asStored(range: SearchRange): Promise<Page> {
     const { index } = this.searched
     let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
@@ -179,7 +183,7 @@ export class TagSearch {
     for (const event of events) {
       const terms = criteria.length === 0 ? undefined : termsOf(event)
       if (terms === undefined || matchesTerms(criteria, terms)) {
-        // A large event is read again when its reader has memory for it.
+        // A large event is not retained here. It is read again once the reader has memory for it.
         found.push(
           event.length < BYTES_PER_READ
             ? { token, event }
@@ -194,7 +198,10 @@ export class TagSearch {
     return { found, next: token }
   }
 
-  /** An event that matches now has matched when it was stored, or has gained a tag of the criteria. Its tags of now decide. */
+  /**
+   * Applies tag changes to a page. The candidates are the events that matched when stored, plus those that later received one of the
+   * criteria's tags. Each is evaluated against its current tags.
+   */
   async #withChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
     const { criteria, pace } = this
     let candidates = stored

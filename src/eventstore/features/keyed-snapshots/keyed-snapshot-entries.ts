@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto'
 import { entryBody } from '../../core/entry.js'
 
-/** Body: the id of a key, a sequence, and the snapshot if one is added. */
+/** The log entry kinds for DCB snapshots. Body: the hash of the key, a sequence, and the snapshot if one is being added. */
 export const KeyedSnapshotEntry = {
   add: 10,
-  /** Also deletes the snapshots below the sequence. */
+  /** Adds a snapshot and deletes those with a lower sequence. */
   addAndPrune: 11,
-  /** Deletes the snapshots below the sequence. */
+  /** Deletes the snapshots with a lower sequence. */
   delete: 12
 } as const
 
@@ -14,7 +14,7 @@ export const SEQUENCE_BYTES = 8
 const ID_BYTES = 32
 const SIGN = 2n ** 63n
 
-/** Keys may have any length, so the state holds their SHA-256. */
+/** Returns the SHA-256 of a snapshot key. Keys can be of any length, so the state stores this hash as their id. */
 export function idOf(key: Buffer): Buffer {
   return createHash('sha256').update(key).digest()
 }

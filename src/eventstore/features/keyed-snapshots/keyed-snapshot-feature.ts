@@ -8,14 +8,14 @@ import { encodeSequence, idOf, KeyedSnapshotEntry } from './keyed-snapshot-entri
 import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
-/** After a larger snapshot, the next one is read alone. */
+/** After a snapshot larger than this, the next read fetches only one snapshot. */
 const SMALL_SNAPSHOT_BYTES = 32 * 1024
 
 export interface KeyedSnapshotNeeds {
   readonly dcb: { requireActive(): void }
 }
 
-/** The operations of the service DcbSnapshotStore. */
+/** Implements the RPCs of the DcbSnapshotStore service. */
 export class KeyedSnapshotCalls {
   constructor(
     private readonly store: Pick<StoreCore, 'limits' | 'header' | 'propose' | 'caughtUp'>,
@@ -23,7 +23,7 @@ export class KeyedSnapshotCalls {
     private readonly needs: KeyedSnapshotNeeds
   ) {}
 
-  /** Add: replaces a snapshot with the same key and sequence. With `prune`, those with a lower sequence are deleted. */
+  /** Stores a snapshot, replacing one with the same key and sequence (Add). With `prune`, also deletes those with a lower sequence. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
     throwIfRefused(checkSize(1, snapshot.length, this.store.limits))
@@ -32,20 +32,23 @@ export class KeyedSnapshotCalls {
     if (!isDone) await this.delete(key, sequence)
   }
 
-  /** Delete: all snapshots below `to`. Many are deleted by several entries, the lowest first, so that appends go on in between. */
+  /**
+   * Deletes all snapshots with a sequence below `to`, lowest first (Delete). A large deletion spans several entries, so that appends can
+   * proceed in between.
+   */
   async delete(key: Buffer, to: bigint): Promise<void> {
     let isDone = false
     while (!isDone) isDone = await this.#propose(KeyedSnapshotEntry.delete, idOf(key), encodeSequence(to))
   }
 
-  /** GetLast: the snapshot with the highest sequence. */
+  /** Returns the snapshot with the highest sequence (GetLast). */
   async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
     this.needs.dcb.requireActive()
     await this.store.caughtUp()
     return this.state.read(state => state.newest(idOf(key)))
   }
 
-  /** List: `from` ≤ sequence < `to`, descending, in pieces. */
+  /** Yields the snapshots with `from` ≤ sequence < `to` in batches, in descending order (List). */
   async *list(key: Buffer, from: bigint, to: bigint): AsyncGenerator<KeyedSnapshot[]> {
     const newest = await this.last(key)
     if (newest === undefined) return
@@ -67,7 +70,7 @@ export class KeyedSnapshotCalls {
   }
 }
 
-/** The snapshots of a DCB context. Clients choose their keys and sequences; neither is compared with the events. */
+/** Snapshots in a DCB context. Clients choose the keys and sequences, and neither is validated against the events. */
 export const keyedSnapshotFeature = defineFeature({
   name: 'keyedSnapshots',
   entryKinds: KeyedSnapshotEntry,

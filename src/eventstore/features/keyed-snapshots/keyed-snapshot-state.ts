@@ -12,12 +12,13 @@ import {
   SEQUENCE_BYTES
 } from './keyed-snapshot-entries.js'
 
+/** The state store key kinds for DCB snapshots. */
 export const KeyedSnapshotKey = {
-  /** suffix: id of a key; value: sequence, `u8` whether older ones exist, the snapshot with the highest sequence */
+  /** Suffix: key hash. Value: the highest sequence, a `u8` flag for whether older snapshots exist, and the snapshot. */
   newest: 0x64,
-  /** bucket: id of a key; suffix: sequence; value: any other snapshot */
+  /** Bucket: key hash. Suffix: sequence. Value: a snapshot other than the newest. */
   older: 0x65,
-  /** The same without a value, so that a deletion need not read the snapshots. */
+  /** Like `older` but without a value, so that a deletion does not have to read the snapshots. */
   olderSequence: 0x66
 } as const
 
@@ -31,13 +32,16 @@ interface Newest extends KeyedSnapshot {
   readonly hasOlder: boolean
 }
 
-/** One entry deletes at most this many older snapshots. This is a rule of `apply`. */
+/** Maximum number of older snapshots that one entry deletes. `apply` depends on it, so it must be the same on every replica. */
 const DELETIONS_MAX = 1000
 const NOTHING = Buffer.alloc(0)
 
-/** Snapshots by key. Clients nearly always prune, which overwrites one value: no range is read, and no deleted keys pile up. */
+/**
+ * Stores snapshots by key. Clients almost always prune, which just overwrites one value, so it needs no range read and deleted keys do not
+ * accumulate.
+ */
 export class KeyedSnapshotState implements FeatureState {
-  /** `lowest` has the lowest older sequences, if the next entry deletes: one more than it may delete. */
+  /** The result of `prepare`. If the next entry deletes snapshots, `lowest` holds up to `DELETIONS_MAX + 1` of the lowest sequences. */
   #prepared: { readonly newest: Newest | undefined; readonly lowest: readonly bigint[] } | undefined
 
   constructor(
@@ -49,7 +53,7 @@ export class KeyedSnapshotState implements FeatureState {
     return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKey.newest), id))
   }
 
-  /** The older snapshots with `from` ≤ sequence < `to`, descending. */
+  /** Returns the snapshots other than the newest with `from` ≤ sequence < `to`, in descending order. */
   async older(
     id: Buffer,
     { from, to, limit }: { from: bigint; to: bigint; limit: number }
@@ -68,7 +72,7 @@ export class KeyedSnapshotState implements FeatureState {
     return undefined
   }
 
-  /** Returns false when snapshots below the sequence are left for a further entry to delete. */
+  /** Applies an entry. Returns false if another entry is needed to finish deleting the snapshots below the sequence. */
   apply({ kind }: EntryHeader, entry: CommittedEntry): boolean {
     assert(this.#prepared !== undefined, 'prepared before apply')
     let { newest, lowest } = this.#prepared

@@ -6,21 +6,21 @@ import type { Deletion } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'
 import { type Tombstone, tombstoneOf } from './tombstones.js'
 
-/** One log entry ends with the event that reaches one of these limits. A tombstone has about 25 bytes, and at most 422. */
+/** A deletion entry ends at the event that reaches one of these limits. A tombstone typically takes 25 bytes, and at most 422. */
 const TOMBSTONES_MAX = 2048
 const EVENT_BYTES_MAX = 16 * 1024 * 1024
 const EVENTS_PER_READ = 128
 const BYTES_PER_READ = 512 * 1024
 
 /**
- * The next step in deleting the events before a token: reads the first remaining events, and derives their tombstones. Classic contexts
- * get tombstones too, because they may be converted later. Rejects if an event cannot be read.
+ * Prepares the next step of deleting the events before a token, by reading the oldest remaining events and deriving their tombstones.
+ * Classic contexts get tombstones too, because they may be converted later. Rejects if an event cannot be read.
  */
 export async function prepareDeletion(state: RetentionState, before: number, pace: Pace): Promise<Deletion> {
   const { segments } = state.context
   const { dcb, transformations } = state.needs
   const from = segments.firstToken
-  assert(before <= segments.nextToken, 'only stored events are deleted')
+  assert(before <= segments.nextToken, 'only stored events can be deleted')
   const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effective }
   if (state.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
   const last = new Map<Term, readonly [token: number, typeTag: Term | undefined]>()

@@ -1,12 +1,13 @@
 import type { Tombstone } from './tombstones.js'
 
-/** From this feature version on, every member knows the entries from `seal` on. */
+/** The feature version that introduced `seal` and all later entry kinds. */
 export const DELETION_FEATURE_VERSION = 4
 
+/** The log entry kinds of the retention feature. */
 export const RetentionEntry = {
-  /** Body: `u64 token`. Primaries may offload the segments before it. */
+  /** Body: `u64 token`. Allows primaries to offload the segments before the token. */
   expireBefore: 20,
-  /** Body: `u64 token`. A deletion without tombstones, which only leaders of release 0.3.0 propose. */
+  /** Body: `u64 token`. Deletes events without leaving tombstones. Only leaders running release 0.3.0 propose it. */
   deleteBefore: 21,
   /** No body. Seals the active segment on every replica, unless it is empty. */
   seal: 22,
@@ -14,22 +15,22 @@ export const RetentionEntry = {
   timeMark: 23,
   /** Body: `u48 from, u48 to, u48 tagChanges, u48 transformations`, then for each tombstone `u8 length, key, u8 length, value`. */
   delete: 24,
-  /** Body: `u8`, 1 or 0. Whether reads and conditions ignore deleted events. */
+  /** Body: `u8` (1 or 0). Sets whether reads and conditions ignore deleted events. */
   ignoreDeleted: 25
 } as const
 
-/** All events before `token` were stored no later than `atMs`, by the clocks of a majority of the nodes. */
+/** Records that all events before `token` were stored no later than `atMs`, according to the clocks of a majority of the nodes. */
 export interface TimeMark {
   readonly token: number
   /** Milliseconds since the epoch. */
   readonly atMs: number
 }
 
-/** Deletes the events with `from` ≤ token < `to`, and leaves tombstones in their place. */
+/** One deletion step: it deletes the events with `from` ≤ token < `to` and stores their tombstones. */
 export interface Deletion {
   readonly from: number
   readonly to: number
-  /** How many tag changes and transformations the leader had applied when it began to read the events. */
+  /** The number of tag changes and transformations that the leader had applied when it started reading the events. */
   readonly tagChanges: number
   readonly transformations: number
   readonly tombstones: Iterable<Tombstone>
@@ -53,7 +54,7 @@ export function encodeDeletion({ from, to, tagChanges, transformations, tombston
   return Buffer.concat(fields)
 }
 
-/** The tombstones are views of `body`, and can be iterated once. */
+/** Decodes a `delete` entry. The tombstones are views into `body` and can be iterated only once. */
 export function decodeDeletion(body: Buffer): Deletion {
   return {
     from: numberAt(body, 0),

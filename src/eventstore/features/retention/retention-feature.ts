@@ -22,17 +22,18 @@ import {
 
 const NAME = 'retention'
 
-/** From this feature version on, every member can open a store with stubs, or without its first files. */
+/** The feature version from which every member can open a store that has stubs or lacks its first segment files. */
 const RETENTION_FEATURE_VERSION = 3
 
-/** How far retention has come in one state of a context. The values follow the log until a state transfer replaces that state. */
+/** A live view of a context's retention state. It follows the log until a state transfer replaces the state. */
 export type RetentionProgress = Pick<
   RetentionState,
   'expiredBefore' | 'markedBefore' | 'lastSeal' | 'tombstonesWritten' | 'ignoresDeleted' | 'oldestMark'
 >
 
-/** The steps of retention that go through the log. `src/cluster/tiering` decides when to take them. Each rejects while a member runs a
- * release that does not know it.
+/**
+ * Proposes the replicated steps of retention; `src/cluster/tiering` decides when to take them. A step is rejected while any member runs a
+ * release that does not support it.
  */
 export class RetentionCalls {
   constructor(
@@ -47,27 +48,32 @@ export class RetentionCalls {
     return this.state.current
   }
 
-  /** True when all members know every step. */
+  /** Whether all members support every retention step. */
   get isSupported(): boolean {
     return this.store.featureVersion >= DELETION_FEATURE_VERSION
   }
 
-  /** Allows primaries to drop the segments before this token that the secondaries have. */
+  /** Allows primaries to offload the segments before this token once the secondaries have them. */
   async expireBefore(token: number): Promise<void> {
     await this.#propose(RetentionEntry.expireBefore, encodeOrdered(token), RETENTION_FEATURE_VERSION)
   }
 
-  /** Seals the active segment on every replica, unless it is empty. Resolves with a token at which a segment begins on all of them. */
+  /** Seals the active segment on every replica, unless it is empty. Returns a token that is a segment boundary on all replicas. */
   async sealSegment(): Promise<number> {
     return (await this.#propose(RetentionEntry.seal, Buffer.alloc(0))) as number
   }
 
-  /** The clocks must have been read after the events before the mark were stored. `isSeal`: the token is a result of `sealSegment`. */
+  /**
+   * Records a watermark. Its time must have been read after the events before it were stored. Set `isSeal` if the token came from
+   * `sealSegment`.
+   */
   async markTime(mark: TimeMark, isSeal: boolean): Promise<void> {
     await this.#propose(RetentionEntry.timeMark, encodeTimeMark(mark, isSeal))
   }
 
-  /** A bounded step towards deleting the events before this token. Changes nothing. Rejects if the events cannot be read. */
+  /**
+   * Prepares a bounded step toward deleting the events before this token, without changing anything. Rejects if the events cannot be read.
+   */
   prepareDeletion(before: number): Promise<Deletion> {
     const { streamsEnded } = this.store
     const caller = {
@@ -78,12 +84,12 @@ export class RetentionCalls {
     return this.state.read(state => prepareDeletion(state, before, this.store.pace(caller)))
   }
 
-  /** Deletes events on all members, for good. False: they have changed since `prepareDeletion`, and nothing was deleted. */
+  /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if they have changed since `prepareDeletion`. */
   async delete(deletion: Deletion): Promise<boolean> {
     return (await this.#propose(RetentionEntry.delete, encodeDeletion(deletion))) === true
   }
 
-  /** True: reads and conditions treat deleted events as if they had never existed, and deletions leave no tombstones. */
+  /** Sets whether reads and conditions treat deleted events as if they had never existed. If so, deletions leave no tombstones. */
   async ignoreDeleted(ignores: boolean): Promise<void> {
     await this.#propose(RetentionEntry.ignoreDeleted, Buffer.of(Number(ignores)))
   }
@@ -92,20 +98,20 @@ export class RetentionCalls {
     const { featureVersion, options } = this.store
     if (featureVersion < version)
       throw new Error(
-        'Old events are kept, because not all members have confirmed that their version has retention: update and start all of them'
+        'Old events are being retained because not all members have confirmed that their version supports retention. Upgrade and start all members'
       )
-    // `store.propose` refuses when the disk is nearly full, which is when these entries are needed most.
+    // Bypass `store.propose`: it rejects entries when the disk is nearly full, which is when these are needed most.
     return options.sequencer.propose(options.group, encodeEntry(this.store.header(kind), body))
   }
 }
 
-/** Records how old the events are, which of them may be offloaded, and which are deleted (ADR 29). */
+/** Records the age of events, which of them may be offloaded, and which have been deleted (ADR 29). */
 export const retentionFeature = defineFeature({
   name: NAME,
   entryKinds: RetentionEntry,
   keyKinds: RetentionKey,
   featureVersion: DELETION_FEATURE_VERSION,
-  // Release 0.2.0 could not open a state with stubs, or without its first files.
+  // Release 0.2.0 cannot open a state that has stubs or lacks its first segment files.
   manifestFormat: 3,
   open: (context, saved: SavedRetention | undefined, needs: RetentionStateNeeds) =>
     new RetentionState(context, saved, needs),
@@ -114,7 +120,7 @@ export const retentionFeature = defineFeature({
   recoverDeleted: deletedWithoutTrace
 })
 
-/** Returns the token before which the events of a checkpoint or a manifest are deleted. For tools that have no event store. */
+/** Returns the first undeleted token of a checkpoint or manifest. Intended for tools that run without an event store. */
 export function firstTokenOf(saved: SavedFeatures | undefined): number {
   return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
 }

@@ -12,40 +12,43 @@ import {
 } from './retention-entries.js'
 import { TOMBSTONE_KEY_KIND, Tombstones } from './tombstones.js'
 
+/** The state store key kinds of the retention feature. */
 export const RetentionKey = {
-  /** suffix: token of a `TimeMark` whose events are not all deleted; value: its time */
+  /** Suffix: token of a watermark that still covers undeleted events. Value: its time. */
   timeMark: 0x72,
   tombstone: TOMBSTONE_KEY_KIND
 } as const
 
-/** All tokens only rise. The optional fields are absent until feature version 4. */
+/** The checkpoint value of the retention feature, stored as JSON. Tokens never decrease. The optional fields need feature version 4. */
 export interface SavedRetention {
-  /** A member may have offloaded or deleted events before this token, and no later ones. */
+  /** The offload watermark: replicas may have offloaded or deleted events before this token, but none after it. */
   readonly expiredBefore: number
-  /** Events before this token are deleted on all members. */
+  /** Events before this token are deleted on all replicas. */
   readonly deletedBefore: number
-  /** Token of the newest time mark. */
+  /** Token of the newest time watermark. */
   readonly markedBefore?: number
-  /** The newest time mark at which a segment begins on every replica. */
+  /** The newest watermark that is a segment boundary on every replica. */
   readonly lastSeal?: TimeMark
-  /** Counts a tag or name once for each entry that has a tombstone for it. */
+  /** Number of tombstones written. A tag or name is counted once per entry that has a tombstone for it. */
   readonly tombstonesWritten?: number
-  /** The tombstones of the events before this token were lost with an earlier state. These events may have had any tag and name. */
+  /** The tombstones for events before this token were lost with an earlier state, so those events may have had any name and tags. */
   readonly tombstonesLostBefore?: number
-  /** The context's `event.deleted-events` is `ignore`. */
+  /** Whether the context's `event.deleted-events` property is `ignore`. */
   readonly ignoresDeleted?: boolean
 }
 
 const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
-/** Tombstones take several times their size in the log while they wait for a checkpoint, so they ask for one at this size. */
+/**
+ * Until the next checkpoint, tombstones take several times more space in memory than in the log. Exceeding this size triggers a checkpoint.
+ */
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
-/** The saved value of a context of which nothing is left but event files, which begin with this token. */
+/** Returns the checkpoint value for a context that has lost everything but its event files, which start at this token. */
 export function deletedWithoutTrace(token: number): SavedRetention {
   return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
 }
 
-/** A tombstone records the name and the tags of an event, and these two features can change them. */
+/** A tombstone records an event's name and tags, so retention depends on the two features that can change them. */
 export interface RetentionStateNeeds {
   readonly transformations: { readonly effective: number }
   readonly dcb: {
@@ -58,12 +61,12 @@ export interface RetentionStateNeeds {
   }
 }
 
-/** How old events are, and which are deleted. A deletion takes effect at its entry, and `apply` reads no event for it. */
+/** Tracks the age of events and which have been deleted. A deletion takes effect when its entry is applied, without reading any event. */
 export class RetentionState implements FeatureState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
-  /** Forgotten whenever an entry is applied. */
+  /** Cache for `oldestWatermark`. Cleared whenever an entry is applied. */
   #oldestMark: Promise<TimeMark | undefined> | undefined
-  /** What `prepare` has found for the next entry: an event that it deletes got other tags after the leader had read it. */
+  /** Set by `prepare` if an event that the next entry deletes was retagged after the leader read it. */
   #wasRetagged = false
   #services: MemberServices | undefined
 
@@ -102,7 +105,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved.ignoresDeleted === true
   }
 
-  /** The first time mark with events that are not deleted. */
+  /** Returns the oldest watermark that still covers undeleted events. */
   async oldestMark(): Promise<TimeMark | undefined> {
     const { segments, overlay } = this.context
     if (this.markedBefore <= segments.firstToken) return undefined
@@ -181,7 +184,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     }
   }
 
-  /** False: the events have changed since the leader derived the tombstones, and nothing is deleted. */
+  /** Applies a deletion. Returns false, and deletes nothing, if the events have changed since the leader derived the tombstones. */
   #delete({ from, to, transformations, tombstones }: Deletion): boolean {
     const { segments, overlay } = this.context
     const isCurrent = !this.#wasRetagged && transformations === this.needs.transformations.effective
@@ -193,7 +196,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     }
     this.saved = { ...this.saved, tombstonesWritten }
     overlay.delete(this.#marks, encodeOrdered(to))
-    // A condition that was checked only up to one of these events now goes back to the leader, which consults the tombstones.
+    // From now on, an append whose check stopped before the end of these events is returned to the leader, which consults the tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)
     if (overlay.bytes > OVERLAY_BYTES_MAX) this.#checkpointSoon()

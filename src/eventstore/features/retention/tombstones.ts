@@ -7,10 +7,10 @@ import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY, decodeKeyPiece, keyPiece, type Term, termOf } from '../../core/tags/terms.js'
 
 /**
- * What remains of the deleted events with one tag or name.
+ * The record that remains of the deleted events with a given tag or name.
  *
- * * `key`: 12 bytes of the SHA-256 of the tag's value or of the name, then the tag's key as in a `Term`.
- * * `value`: `u48` token of the last such event. Under `AGGREGATE_KEY`, the type of the aggregate follows, like the key of a `Term`.
+ * - `key`: the first 12 bytes of the SHA-256 of the tag value or name, followed by the tag key as encoded in a `Term`.
+ * - `value`: the `u48` token of the last such event. For `AGGREGATE_KEY`, the aggregate type follows, encoded like a tag key.
  */
 export interface Tombstone {
   readonly key: Buffer
@@ -21,10 +21,10 @@ export const TOMBSTONE_KEY_KIND = 0x76
 
 const HASH_BYTES = 12
 const TOKEN_BYTES = 6
-/** More keys than an aggregate may have (`tag-keys.ts`). */
+/** One more than the number of tag keys that an aggregate may have (see `tag-keys.ts`). */
 const KEYS_MAX = 1001
 
-/** `typeTag`: for a tag with `AGGREGATE_KEY`, the tag with the type of the aggregate. */
+/** Creates the tombstone for a term. If the term's key is `AGGREGATE_KEY`, `typeTag` is the tag that holds the aggregate type. */
 export function tombstoneOf(term: Term, token: number, typeTag?: Term): Tombstone {
   const value = Buffer.allocUnsafe(TOKEN_BYTES)
   value.writeUIntBE(token, 0, TOKEN_BYTES)
@@ -34,7 +34,10 @@ export function tombstoneOf(term: Term, token: number, typeTag?: Term): Tombston
   }
 }
 
-/** Tells an entity whose events were deleted from one that never had any. Part of the replicated state. */
+/**
+ * Stores and queries tombstones, which distinguish an entity whose events were deleted from one that never had any. They are replicated
+ * state.
+ */
 export class Tombstones implements DeletedEvents {
   constructor(
     private readonly context: Pick<StateCore, 'segments' | 'overlay' | 'keySpace'>,
@@ -50,15 +53,15 @@ export class Tombstones implements DeletedEvents {
     return tombstonesWritten > 0 && !ignoresDeleted
   }
 
-  /** Only `apply` calls this. The tombstone may be a view of a log entry. */
+  /** Stores a tombstone, which may be a view into a log entry. Call this only from `apply`. */
   put({ key, value }: Tombstone): void {
     this.context.overlay.put(...this.#locate(key), Buffer.from(value))
   }
 
   /**
-   * Undefined if no deleted event at or after `from` has matched. Otherwise a token after which none has. It is that of the last match
-   * if each criterion has one term. Several terms count as a match even if they were on different events. Every event whose
-   * tombstones are lost counts as a match.
+   * Returns an upper bound on the token of the last deleted event that matched, or undefined if none at or after `from` did. The bound is
+   * exact if each criterion has a single term. Multiple terms count as a match even if they occurred on different events, and so does any
+   * event whose tombstones were lost.
    */
   async lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined> {
     const { segments } = this.context
@@ -81,21 +84,21 @@ export class Tombstones implements DeletedEvents {
   readError(subject: string, token: number): ServerError {
     return new ServerError(
       'AXONIQ-9000',
-      `Retention has deleted events of ${subject}, up to position ${token}: read from position ${token + 1}, or from a snapshot. To read without them, set event.deleted-events=ignore on the context`
+      `Retention has deleted events of ${subject}, up to position ${token}. Read from position ${token + 1} or from a snapshot. To skip deleted events, set event.deleted-events=ignore on the context`
     )
   }
 
-  /** The type that the last deleted event from an aggregate call stated for this aggregate. */
+  /** Returns the type declared by this aggregate's last deleted event, among those appended through the aggregate API. */
   async aggregateType(id: Buffer): Promise<Buffer | undefined> {
     const value = this.areInForce ? await this.#get(termOf(id, AGGREGATE_KEY)) : undefined
     return value && decodeKeyPiece(value.toString('latin1', TOKEN_BYTES))
   }
 
-  /** The keys of the tags with this value on deleted events at or after `from`, without keys that a `Term` only has the hash of. */
+  /** Returns the keys of the tags with this value on deleted events at or after `from`. Keys stored only as a hash are omitted. */
   async keysWithValue(value: Buffer, from: number): Promise<Buffer[]> {
     if (!this.areInForce) return []
     const [bucket, prefix] = this.#locate(keyOf(termOf(value)))
-    // The name with the same text has no key. A key begins with its length, or with 0xff if it is hashed.
+    // The range excludes an event name with the same text, which has no key, and hashed keys, which start with 0xff instead of a length.
     const range = { gte: Buffer.of(...prefix, 0), lt: Buffer.of(...prefix, 0xff), limit: KEYS_MAX }
     return (await this.context.overlay.range(bucket, range))
       .filter(item => item.value.readUIntBE(0, TOKEN_BYTES) >= from)
@@ -111,7 +114,7 @@ export class Tombstones implements DeletedEvents {
     return this.context.overlay.get(...this.#locate(keyOf(term)))
   }
 
-  /** A range read visits all unwritten items of its bucket, so the first byte of the hash spreads them over 256 buckets. */
+  /** A range read scans all unflushed items in its bucket, so tombstones are spread over 256 buckets by the first byte of their hash. */
   #locate(key: Buffer): [bucket: Buffer, suffix: Buffer] {
     const bucket = contextBucket(TOMBSTONE_KEY_KIND, this.context.keySpace)
     return [Buffer.concat([bucket, key.subarray(0, 1)]), key.subarray(1)]

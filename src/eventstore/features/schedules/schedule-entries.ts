@@ -1,20 +1,21 @@
+/** The log entry kinds of the schedule feature. */
 export const ScheduleEntry = {
   schedule: 3,
   cancel: 4,
   fire: 5,
-  /** Like `schedule`, but it takes the event of the schedule that it replaces. Only DCB contexts have it. */
+  /** Like `schedule`, but reuses the event of the schedule that it replaces. Used only in DCB contexts. */
   move: 13
 } as const
 
 export interface ScheduleBody {
   readonly token: string
-  /** Empty, or the token of the entry that this one replaces. */
+  /** Token of the schedule that this one replaces, or an empty string. */
   readonly replaces: string
   readonly dueMs: number
   readonly event: Buffer
 }
 
-/** Body of `schedule`: two texts with a u16 length, `f64 dueMs`, the event. */
+/** Encodes the body of a `schedule` or `move` entry: `token` and `replaces` (each with a `u16` length), `f64 dueMs`, and the event. */
 export function encodeScheduleBody(body: ScheduleBody): Buffer[] {
   const due = Buffer.allocUnsafe(8)
   due.writeDoubleBE(body.dueMs, 0)
@@ -32,7 +33,7 @@ export function decodeScheduleBody(body: Buffer): ScheduleBody {
   }
 }
 
-/** Body of `cancel` and `fire`: the token. The time of firing is the entry's `storedAtMs`. */
+/** Encodes the body of a `cancel` or `fire` entry: the schedule token. The publication time is the entry's `storedAtMs`. */
 export function encodeTokenBody(token: string): Buffer {
   return Buffer.from(token, 'utf8')
 }

@@ -18,14 +18,14 @@ import { ScheduleState, type ScheduleStateNeeds } from './schedule-state.js'
 import { ScheduleKey } from './schedule-store.js'
 import { Scheduler } from './scheduler.js'
 
-/** Schedule tokens are never longer. A longer one is treated like any unknown token, which is no error. */
+/** Maximum length of a schedule token. A longer one is treated like any other unknown token, which is not an error. */
 const TOKEN_CHARACTERS_MAX = 255
 
 export interface ScheduleNeeds {
   readonly dcb: { readonly isActive: boolean; requireActive(): void }
 }
 
-/** The operations of the services EventScheduler and DcbEventScheduler. */
+/** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
 export class ScheduleCalls {
   constructor(
     private readonly store: Pick<StoreCore, 'options' | 'limits' | 'stats' | 'header' | 'propose'>,
@@ -33,17 +33,17 @@ export class ScheduleCalls {
     private readonly needs: ScheduleNeeds
   ) {}
 
-  /** The number of events that wait to be published. */
+  /** Number of events waiting to be published. */
   get count(): number {
     return this.state.current.stored.count
   }
 
-  /** Lists the first `limit` waiting events that this node knows, soonest first. */
+  /** Returns the first `limit` pending schedules known to this node, earliest first. */
   upcoming(limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
     return this.state.read(({ stored }) => stored.due(Number.MAX_SAFE_INTEGER, limit))
   }
 
-  /** EventScheduler.ScheduleEvent and RescheduleEvent; returns the token of the new entry. */
+  /** Schedules an event and returns its schedule token (EventScheduler.ScheduleEvent and RescheduleEvent). */
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     checkEvents([event])
@@ -53,7 +53,7 @@ export class ScheduleCalls {
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
-  /** The same for DcbEventScheduler, with an `Event` of dcb.proto. It is published without tags. */
+  /** Like `schedule`, but for DcbEventScheduler: takes a dcb.proto `Event`, which is published without tags. */
   async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     this.needs.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
@@ -61,18 +61,21 @@ export class ScheduleCalls {
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
   }
 
-  /** DcbEventScheduler.RescheduleEvent without an event. Fails with AXONIQ-2610 when no event waits under the token. */
+  /**
+   * Changes the due time of a schedule and returns its new token (DcbEventScheduler.RescheduleEvent without an event). Rejects with
+   * AXONIQ-2610 if no schedule with the token `replaces` is pending.
+   */
   async move(dueMs: number, replaces: string): Promise<string> {
     this.needs.dcb.requireActive()
     return this.#put(ScheduleEntry.move, { replaces, dueMs, event: Buffer.alloc(0) })
   }
 
-  /** EventScheduler.CancelScheduledEvent: an unknown token is no error. */
+  /** Cancels a schedule (EventScheduler.CancelScheduledEvent). An unknown token is ignored. */
   async cancel(token: string): Promise<void> {
     await this.#propose(ScheduleEntry.cancel, encodeTokenBody(token))
   }
 
-  /** Publishes a due event now. Resolves with the reason when it can never be published. */
+  /** Publishes a due event. Returns an error if the event can never be published. */
   async fire(token: string): Promise<ServerError | undefined> {
     const result = await this.#propose(ScheduleEntry.fire, encodeTokenBody(token))
     if (result instanceof ServerError) return result
@@ -87,7 +90,7 @@ export class ScheduleCalls {
       return token
     throw new ServerError(
       'AXONIQ-2610',
-      `No event waits under the token "${replaces}": it was published, cancelled or moved. Schedule it anew`
+      `No scheduled event is pending for the token "${replaces}": it was published, cancelled or rescheduled. Schedule the event again`
     )
   }
 
@@ -96,7 +99,7 @@ export class ScheduleCalls {
   }
 }
 
-/** Events that are published at a later time. A checkpoint saves how many are waiting. */
+/** Publishes events at a scheduled time. Its checkpoint value is the number of pending schedules. */
 export const scheduleFeature = defineFeature({
   name: 'schedules',
   entryKinds: ScheduleEntry,

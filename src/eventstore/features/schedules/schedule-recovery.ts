@@ -7,8 +7,8 @@ import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } f
 import { ScheduleStore } from './schedule-store.js'
 
 /**
- * The log may have lost the entry that published a scheduled event. Then the event is in the event files, and must not be published again.
- * `count` events were waiting at the checkpoint.
+ * Recovers the schedules after the log has lost entries. If a lost entry published a scheduled event, the event is already in the event
+ * files and must not be published again. `count` is the number of schedules that were pending at the checkpoint.
  */
 export async function recoverSchedules(
   lost: LostEntries,
@@ -21,7 +21,7 @@ export async function recoverSchedules(
   const published: string[] = []
   return {
     claim(record) {
-      // A schedule publishes only one event.
+      // A schedule publishes exactly one event.
       const [event] = record.count === 1 ? iterateEvents(record.events) : []
       const token = event === undefined ? undefined : waiting.get(withoutTime(event))?.shift()
       if (token === undefined) return undefined
@@ -47,8 +47,8 @@ async function replay(schedules: ScheduleStore, data: Buffer): Promise<void> {
 }
 
 /**
- * Tokens of all events that were due at `dueMs`. One event has several tokens when a client scheduled it again, because it did not receive
- * the first answer.
+ * Returns the tokens of all schedules due by `dueMs`, grouped by event. An event has several tokens if a client scheduled it again after
+ * losing the first response.
  */
 async function tokensByEvent(
   schedules: ScheduleStore,
@@ -73,7 +73,7 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
   schedules.remove(token)
 }
 
-/** The key ignores timestamp and mark, because a scheduled event may get them only when it is published. */
+/** Hashes an event without its timestamp and format marker, because those may be added only at publication. */
 function withoutTime(event: Buffer): string {
   return createHash('sha256')
     .update(withoutMark(publishedAt(event, 0)))

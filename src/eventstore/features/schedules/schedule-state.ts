@@ -9,7 +9,7 @@ import { decodeScheduleBody, decodeTokenBody, ScheduleEntry } from './schedule-e
 import { ScheduleStore } from './schedule-store.js'
 
 export interface ScheduleStateNeeds {
-  /** A scheduled event is appended under the same conditions as any other. */
+  /** Scheduled events are subject to the same sequence number checks as any other append. */
   readonly aggregates: {
     readonly classicEnd: number | undefined
     append(entry: CommittedEntry, transaction: Transaction): AppendResult | ServerError
@@ -19,7 +19,7 @@ export interface ScheduleStateNeeds {
 /** Applies the entries that schedule, cancel and publish events. */
 export class ScheduleState implements FeatureState<number> {
   readonly stored: ScheduleStore
-  /** Called when an event was scheduled, no matter which node received the request. */
+  /** Called when an event has been scheduled, regardless of which node received the request. */
   onScheduled: ((dueMs: number) => void) | undefined
 
   constructor(
@@ -64,7 +64,7 @@ export class ScheduleState implements FeatureState<number> {
     if (head.isDomainEvent) await this.context.index.prepare([head.aggregateIdentifier])
   }
 
-  /** One entry both publishes the event and removes its schedule, so that a crash cannot cause a second publication. */
+  /** A single entry both publishes the event and removes its schedule, so a crash cannot cause a duplicate. */
   #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined

@@ -2,10 +2,11 @@ import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/ke
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { ScheduleBody } from './schedule-entries.js'
 
+/** The state store key kinds of the schedule feature. */
 export const ScheduleKey = {
-  /** suffix: schedule token; value: an event to publish */
+  /** Suffix: schedule token. Value: the scheduled event. */
   schedule: 0x54,
-  /** suffix: due time and schedule token */
+  /** Suffix: due time and schedule token. No value. */
   due: 0x44
 } as const
 
@@ -13,11 +14,11 @@ export interface ScheduledEvent {
   readonly token: string
   readonly dueMs: number
   readonly event: Buffer
-  /** Set when publishing failed for good: kept for the operator, never tried again. */
+  /** Why publishing failed permanently, or an empty string. A failed schedule is retained for the operator and never retried. */
   readonly failure: string
 }
 
-/** Events to publish later. `prepare` loads the data that a log entry needs, so that `apply` never waits. */
+/** Stores scheduled events. `prepare` loads the data that a log entry needs, so that `apply` never waits. */
 export class ScheduleStore {
   readonly #loaded = new Map<string, ScheduledEvent | undefined>()
 
@@ -26,13 +27,14 @@ export class ScheduleStore {
     private waiting: number
   ) {}
 
-  /** Number of events that wait to be published. */
+  /** Number of events waiting to be published. */
   get count(): number {
     return this.waiting
   }
 
   /**
-   * Undefined when the event is in memory already. It is kept here as well, because a checkpoint may drop it from memory before `apply`.
+   * Loads a schedule for the next entry, and returns undefined if it is already in memory. Either way it is cached here, because a
+   * checkpoint may evict it from the overlay before `apply`.
    */
   prepare(token: string): Promise<void> | undefined {
     if (token === '') return undefined
@@ -42,7 +44,7 @@ export class ScheduleStore {
     return undefined
   }
 
-  /** The event from memory or from `prepare`; undefined when it does not wait to be published any more. */
+  /** Returns a prepared schedule, or undefined if it is no longer pending. */
   find(token: string): ScheduledEvent | undefined {
     const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
     const found =
@@ -57,7 +59,7 @@ export class ScheduleStore {
     this.waiting++
   }
 
-  /** Unknown, fired and cancelled tokens are no error. */
+  /** Removes and returns a prepared schedule. Returns undefined if the token is unknown, or was already published or cancelled. */
   remove(token: string): ScheduledEvent | undefined {
     const scheduled = this.find(token)
     this.#loaded.delete(token)
@@ -68,7 +70,10 @@ export class ScheduleStore {
     return scheduled
   }
 
-  /** Stores a schedule in place of the prepared one that it names, if any. False: it should keep an event that no longer waits. */
+  /**
+   * Stores a schedule and removes the prepared one that it replaces, if any. Returns false if `keepsEvent` is set but the replaced schedule
+   * is no longer pending.
+   */
   replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)
     const kept = keepsEvent ? replaced?.event : event
@@ -81,7 +86,7 @@ export class ScheduleStore {
     this.put({ ...scheduled, failure })
   }
 
-  /** Tokens due before `untilMs`, soonest first. */
+  /** Returns up to `limit` schedules that are due before `untilMs`, earliest first. */
   async due(untilMs: number, limit: number): Promise<{ readonly token: string; readonly dueMs: number }[]> {
     const items = await this.options.state.range(this.#dueBucket(), {
       lt: encodeOrdered(Math.max(0, untilMs)),
@@ -109,14 +114,14 @@ export class ScheduleStore {
 }
 
 const NOTHING = Buffer.alloc(0)
-/** Limits the failure text, which may contain a long aggregate identifier. */
+/** Maximum length of the stored failure message, which may contain a long aggregate identifier. */
 const FAILURE_CHARACTERS_MAX = 1000
 
 function dueSuffix(scheduled: ScheduledEvent): Buffer {
   return Buffer.concat([encodeOrdered(Math.max(0, scheduled.dueMs)), Buffer.from(scheduled.token, 'utf8')])
 }
 
-/** `f64 dueMs, u16 length, failure text, event`. */
+/** Layout: `f64 dueMs, u16 length`, the failure message, the event. */
 function encode(scheduled: ScheduledEvent): Buffer {
   const failure = Buffer.from(scheduled.failure.slice(0, FAILURE_CHARACTERS_MAX), 'utf8')
   const head = Buffer.allocUnsafe(10)

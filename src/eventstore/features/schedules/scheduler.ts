@@ -3,16 +3,13 @@ import type { ServerError } from '../../../wire/index.js'
 import type { LeaderWork, StoreCore } from '../../core/feature.js'
 import type { ScheduleState } from './schedule-state.js'
 
-/** Timers do not follow the wall clock, so events are late by up to this time when a clock that was behind is corrected. */
+/** Maximum timer delay. Timers do not follow the wall clock, so this bounds how late an event can be after the clock jumps forward. */
 const SLEEP_MS_MAX = 10_000
 const RETRY_MS_MAX = 60_000
 const RETRY_MS_MIN = 100
 const BATCH = 256
 
-/**
- * Publishes the scheduled events of one context when they are due, on the node that leads it. It uses one timer, and reads due events from
- * the state in batches.
- */
+/** Runs on a context's leader and publishes scheduled events when they are due. It uses a single timer and reads due events in batches. */
 export class Scheduler implements LeaderWork {
   readonly #clock: Clock
   readonly #nextRun: DelayedTask
@@ -21,7 +18,7 @@ export class Scheduler implements LeaderWork {
   #retryMs = RETRY_MS_MIN
   #running = false
 
-  /** The first run finds all due events in the state. */
+  /** Starts the scheduler. Its first run picks up all events that are already due. */
   constructor(
     private readonly store: Pick<StoreCore, 'name' | 'options'>,
     private readonly state: Pick<ScheduleState, 'stored' | 'onScheduled'>,
@@ -56,7 +53,7 @@ export class Scheduler implements LeaderWork {
       if (this.#nextRun.isStopped) return
       this.store.options.log.warn(
         { context: this.store.name, retryMs: this.#retryMs, error },
-        'a scheduled event could not be published yet; the node tries again'
+        'failed to publish a scheduled event; retrying'
       )
       this.#wakeAt(this.#clock.now() + this.#retryMs)
       this.#retryMs = Math.min(this.#retryMs * 2, RETRY_MS_MAX)
@@ -65,13 +62,13 @@ export class Scheduler implements LeaderWork {
     }
   }
 
-  /** Returns the due time of the first event that is not due yet. */
+  /** Publishes all due events, and returns the due time of the next one, if any. */
   async #publishDue(): Promise<number | undefined> {
     for (;;) {
       const entries = await this.state.stored.due(Number.MAX_SAFE_INTEGER, BATCH)
       const due = entries.filter(entry => entry.dueMs <= this.#clock.now())
       if (this.#nextRun.isStopped) return undefined
-      // All at once and in order, so that they share syncs. An event that is tried again after a failure is still published only once.
+      // Propose them concurrently and in order, so that they share fsyncs. A retry after a failure still publishes each event only once.
       await Promise.all(due.map(({ token }) => this.#publish(token)))
       if (due.length < entries.length || entries.length === 0) return entries[due.length]?.dueMs
     }
@@ -82,7 +79,7 @@ export class Scheduler implements LeaderWork {
     if (failure === undefined) return
     this.store.options.log.error(
       { context: this.store.name, token, reason: failure.message },
-      'a scheduled event can never be published; it is kept as failed'
+      'a scheduled event can never be published; marked it as failed'
     )
   }
 

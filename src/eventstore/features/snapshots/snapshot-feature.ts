@@ -14,6 +14,7 @@ import {
 } from './snapshot-state.js'
 import { SnapshotKey, type SnapshotRange, type StoredSnapshot } from './snapshot-store.js'
 
+/** What the snapshot API uses from other features, and its options. */
 export interface SnapshotNeeds {
   readonly options: SnapshotOptions
   readonly dcb: { readonly isActive: boolean }
@@ -28,7 +29,7 @@ export interface SnapshotNeeds {
   }
 }
 
-/** The operations of the service EventStore on snapshots. */
+/** Implements the snapshot RPCs of the EventStore service. */
 export class SnapshotCalls {
   constructor(
     private readonly store: Pick<StoreCore, 'limits' | 'featureVersion' | 'header' | 'propose' | 'caughtUp'>,
@@ -36,12 +37,12 @@ export class SnapshotCalls {
     private readonly needs: SnapshotNeeds
   ) {}
 
-  /** The number of snapshots that were ever stored. */
+  /** Total number of snapshots ever stored. */
   get count(): number {
     return this.state.current.stored.count
   }
 
-  /** EventStore.AppendSnapshot */
+  /** Stores a snapshot (EventStore.AppendSnapshot). Rejects with AXONIQ-2000 if its sequence number fails the configured check. */
   async append(event: Buffer): Promise<void> {
     const { store } = this
     const head = scanEvent(event)
@@ -56,7 +57,10 @@ export class SnapshotCalls {
     throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
   }
 
-  /** EventStore.ListAggregateSnapshots: newest first; `limit` ≤ 0 is unlimited. */
+  /**
+   * Returns an aggregate's snapshots from `from` to `to` (inclusive), newest first (EventStore.ListAggregateSnapshots). A `limit` ≤ 0 means
+   * no limit.
+   */
   async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
     if (!mayExist(aggregateId)) return []
     await this.store.caughtUp()
@@ -65,24 +69,24 @@ export class SnapshotCalls {
     return snapshots.map(snapshot => markSnapshot(snapshot.event))
   }
 
-  /** Returns the snapshots of an aggregate that this node has, newest first and as they were stored. */
+  /** Returns an aggregate's snapshots in stored form, newest first, without a read barrier. */
   range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
     return this.state.read(({ stored }) => stored.range(aggregateId, range))
   }
 
-  /** Returns the snapshot with the highest sequence number of at most `to` that this node has. */
+  /** Returns the newest snapshot with a sequence number of at most `to`, without a read barrier. */
   newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
     return this.state.read(({ stored }) => stored.newest(aggregateId, to))
   }
 
-  /** Lists the ids of the aggregates that have snapshots, in byte order: from the first one, or from the one after `after`. */
+  /** Returns up to `limit` ids of aggregates that have snapshots, in byte order, starting after `after` if it is given. */
   aggregateIds(after: string | undefined, limit: number): Promise<string[]> {
     return this.state.read(({ stored }) => stored.aggregates(after, limit))
   }
 
   /**
-   * Reports each new snapshot until `stop` is called, or until a state transfer makes `isCurrent` return false. `watcher` runs while an entry
-   * is applied, and must not throw.
+   * Calls `watcher` for each new snapshot until `stop` is called, or until a state transfer makes `isCurrent` return false. `watcher` runs
+   * inside `apply` and must not throw.
    */
   watch(watcher: (aggregateId: string, sequenceNumber: number) => void): {
     stop(): void
@@ -92,7 +96,10 @@ export class SnapshotCalls {
     return { stop: watched.stored.watch(watcher), isCurrent: () => this.state.current === watched }
   }
 
-  /** A number that none of the aggregate's events has was counted by the client. Reads would send events again that the snapshot covers. */
+  /**
+   * Rejects a sequence number that belongs to none of the aggregate's events. The client must have derived it by counting, and later reads
+   * would resend events that the snapshot already covers.
+   */
   async #checkPosition(head: EventHead): Promise<void> {
     await this.store.caughtUp()
     await this.needs.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
@@ -102,7 +109,7 @@ export class SnapshotCalls {
   }
 }
 
-/** Snapshots of aggregates. A checkpoint saves how many were ever stored. */
+/** Stores aggregate snapshots. Its checkpoint value is the total number of snapshots ever stored. */
 export const snapshotFeature = defineFeature({
   name: 'snapshots',
   entryKinds: SnapshotEntry,

@@ -6,17 +6,20 @@ import type { FeatureState, StateCore } from '../../core/feature.js'
 import { KNOWN_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { SnapshotStore } from './snapshot-store.js'
 
-/** The body of both kinds is the snapshot, an encoded Event. */
+/** The log entry kinds for aggregate snapshots. The body of both is the snapshot as an encoded `Event`. */
 export const SnapshotEntry = {
-  /** Refused when its sequence number is higher than that of the aggregate's last event. */
+  /** Rejected if its sequence number is higher than that of the aggregate's last event. */
   checked: 2,
-  /** The proposing node has checked it, in a DCB context. Or it has the check switched off, from feature version `CHECK_IN_ENTRY` on. */
+  /**
+   * Stored without a check: the proposer has either checked it (in a DCB context) or has the check disabled (since
+   * `ENTRY_CHECK_FEATURE_VERSION`).
+   */
   unchecked: 6
 } as const
 
 /**
- * From this feature version on, the kind of a snapshot's entry says whether its sequence number is checked. Before, each
- * member used its own setting.
+ * The feature version from which the entry kind determines whether a snapshot's sequence number is checked. In earlier versions, each
+ * replica used its own setting.
  */
 export const CHECK_IN_ENTRY = 2
 
@@ -82,7 +85,7 @@ export class SnapshotState implements FeatureState<number> {
   }
 }
 
-/** Tests of released clients compare this text. */
+/** Creates the error for an invalid snapshot sequence number. The tests of released clients compare this exact text. */
 export function invalidSnapshot(
   { aggregateIdentifier, sequenceNumber }: Pick<EventHead, 'aggregateIdentifier' | 'sequenceNumber'>,
   highest: number

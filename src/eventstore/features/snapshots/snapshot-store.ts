@@ -2,10 +2,11 @@ import type { CacheBudget } from '../../../storage/index.js'
 import { aggregateBucket, contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 
+/** The state store key kinds for aggregate snapshots. */
 export const SnapshotKey = {
-  /** bucket: one aggregate; suffix: sequence number; value: a snapshot */
+  /** Bucket: one aggregate. Suffix: sequence number. Value: the snapshot. */
   snapshot: 0x53,
-  /** suffix: id of an aggregate that has at least one snapshot */
+  /** Suffix: id of an aggregate that has at least one snapshot. No value. */
   presence: 0x50
 } as const
 
@@ -14,19 +15,18 @@ export interface StoredSnapshot {
   readonly event: Buffer
 }
 
+/** Selects up to `limit` snapshots by sequence number. Both bounds are inclusive. */
 export interface SnapshotRange {
-  /** Inclusive. */
   readonly from: number
-  /** Inclusive. */
   readonly to: number
   readonly limit: number
 }
 
 const PRESENT = Buffer.alloc(0)
 
-/** The snapshots of a context's aggregates. A new snapshot replaces an older one with the same sequence number. */
+/** Stores the aggregate snapshots of a context. A new snapshot replaces an existing one with the same sequence number. */
 export class SnapshotStore {
-  /** Cache: whether an aggregate has any snapshot; oldest entry first. */
+  /** Caches whether an aggregate has any snapshots. The oldest entry is evicted first. */
   readonly #known = new Map<string, boolean>()
   readonly #emptyKnown = () => this.#known.clear()
   readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
@@ -38,7 +38,7 @@ export class SnapshotStore {
       readonly knownMax: number
       readonly budget: CacheBudget
     },
-    /** Snapshots ever stored: zero means that no aggregate has one. */
+    /** Total number of snapshots ever stored. While it is zero, lookups are skipped. */
     private stored: number
   ) {}
 
@@ -59,20 +59,20 @@ export class SnapshotStore {
     for (const watcher of this.#watchers) watcher(aggregateId, sequenceNumber)
   }
 
-  /** Reports each new snapshot until the returned function is called. `watcher` runs while an entry is applied, and must not throw. */
+  /** Calls `watcher` for each new snapshot until the returned function is called. `watcher` runs inside `apply` and must not throw. */
   watch(watcher: (aggregateId: string, sequenceNumber: number) => void): () => void {
     this.#watchers.add(watcher)
     return () => this.#watchers.delete(watcher)
   }
 
-  /** The ids of aggregates that have snapshots, in the order of their bytes, from the first one or from the one behind `after`. */
+  /** Returns up to `limit` ids of aggregates that have snapshots, in byte order, starting after `after` if it is given. */
   async aggregates(after: string | undefined, limit: number): Promise<string[]> {
     const range = after === undefined ? { limit } : { gte: Buffer.from(`${after}\0`), limit }
     const items = await this.options.state.range(this.#presenceBucket(), range)
     return items.map(({ suffix }) => suffix.toString())
   }
 
-  /** The snapshot with the highest sequence number of at most `to`. */
+  /** Returns the newest snapshot with a sequence number of at most `to`. */
   async newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
     if (this.stored === 0) return undefined
     const present = this.#known.get(aggregateId) ?? (await this.#loadPresence(aggregateId))
@@ -81,7 +81,7 @@ export class SnapshotStore {
     return newest
   }
 
-  /** Newest first. */
+  /** Returns an aggregate's snapshots in a range, newest first. */
   async range(aggregateId: string, range: SnapshotRange): Promise<StoredSnapshot[]> {
     if (this.stored === 0 || range.to < range.from) return []
     const bucket = aggregateBucket(SnapshotKey.snapshot, this.options.keySpace, aggregateId)
@@ -98,7 +98,7 @@ export class SnapshotStore {
     this.options.budget.remove(this.#emptyKnown)
   }
 
-  /** A point read that the store's bloom filter answers for the many aggregates without snapshots. */
+  /** Uses a point read, so that the state store's Bloom filter can rule out the many aggregates that have no snapshots. */
   async #loadPresence(aggregateId: string): Promise<boolean> {
     const before = this.stored
     const value = await this.options.state.get(this.#presenceBucket(), Buffer.from(aggregateId, 'utf8'))

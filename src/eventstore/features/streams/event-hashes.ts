@@ -6,40 +6,43 @@ import { invalidRequest } from './stream-errors.js'
 import type { EventSelector } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 
-/** Instead of a hash: the filter leaves the event out. */
+/** Sentinel hash for an event that the filter excludes. */
 export const NO_SEGMENT = -1
-/** Instead of a hash: the key could not be read in time. A guess could lose the event, because the next attempt may succeed. */
+/**
+ * Sentinel hash for an event whose sequence key could not be read in time. Guessing a segment could lose the event, because a later attempt
+ * may yield a different one.
+ */
 export const EVERY_SEGMENT = -2
 
 const REMEMBERED_RUNS_MAX = 64
 
-/** Applies the filter and the sequencing policy of a stream to events. */
+/** Applies a stream's filter and sequencing policy to events, producing the hashes that assign them to segments. */
 export class EventHashes {
-  /** Told about each event on which the filter or a path was given up. Such an event is delivered. */
+  /** Called for each event whose filter or path evaluation exceeded its limits. Such an event is still delivered. */
   onUndecided: ((token: number) => void) | undefined
   readonly #policy: SequencingPolicy
   readonly #select: ((run: EventRun) => ReturnType<EventSelector['select']>) | undefined
-  /** Segments that follow others closely need no second evaluation. */
+  /** Recent results, so that a segment that closely follows another does not evaluate the same events again. */
   readonly #remembered: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
 
-  /** Throws AXONIQ-2311 if this node cannot use the definition. */
+  /** Throws AXONIQ-2311 if the definition is invalid or this node does not support it. */
   constructor({ policy, parameters, filter }: StreamDefinition, selector: EventSelector | undefined) {
     this.#policy = sequencingPolicy(policy, parameters)
     const selection: Selection = { filter, paths: this.#policy.paths }
     if (filter.trim() === '' && selection.paths.length === 0) return
     if (selector === undefined)
       throw invalidRequest(
-        'Filters and PropertySequencingPolicy need the plugin "search". Add it to myelin.plugins on every node'
+        'Filters and PropertySequencingPolicy require the "search" plugin. Add it to myelin.plugins on every node'
       )
     this.#select = run => selector.select(selection, run)
   }
 
-  /** Rejects with AXONIQ-2511 if the filter or a path cannot be read. */
+  /** Rejects with AXONIQ-2511 if the filter or a path cannot be parsed. */
   async check(): Promise<void> {
     await this.#select?.({ firstToken: 0, events: [] })
   }
 
-  /** The hashes of the sequence keys of the first events of a run that is not empty: at least one. */
+  /** Returns the sequence key hashes for a prefix of `run`, which must not be empty. The prefix has at least one event. */
   async of(run: EventRun): Promise<readonly number[]> {
     const { firstToken, events } = run
     for (const known of this.#remembered) {

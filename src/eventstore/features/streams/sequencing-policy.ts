@@ -3,19 +3,19 @@ import type { PayloadPath } from '../../../search/index.js'
 import { FieldReader, readTypedMap } from '../../../wire/index.js'
 import { invalidRequest, quoted } from './stream-errors.js'
 
-/** CRC-32 of the sequence key of an `Event`. Stored positions depend on it, so it must never change. */
+/** Returns the CRC-32 of an `Event`'s sequence key. Stored positions depend on the result, so it must never change. */
 type HashOf = (event: Buffer, token: number) => number
 
-/** Says which events must be handled in order. */
+/** Determines which events must be handled in order: those with the same sequence key. */
 export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
-  /** For the events in which no path finds a value. */
+  /** The fallback for events in which no path finds a value. */
   readonly hashOf: HashOf
 }
 
 const BY_PROPERTY = 'PropertySequencingPolicy'
 const BY_AGGREGATE = 'SequentialPerAggregatePolicy'
-/** event.proto, `Event`: two protobuf tags, and a field number. */
+/** Two protobuf tags and one field number of `Event` in event.proto. */
 const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
 const META_DATA_FIELD = 7
@@ -28,7 +28,10 @@ const POLICIES = new Map<string, (parameters: readonly string[]) => HashOf>([
   ['FullConcurrencyPolicy', () => byEvent]
 ])
 
-/** An empty name means the policy by aggregate. Throws AXONIQ-2311 for an unknown name or wrong parameters. */
+/**
+ * Creates the named policy; an empty name selects SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid
+ * parameters.
+ */
 export function sequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
   if (name === BY_PROPERTY) return byProperty(parameters)
   return { paths: [], hashOf: policyNamed(name)(parameters) }
@@ -38,11 +41,11 @@ function policyNamed(name: string): (parameters: readonly string[]) => HashOf {
   const policy = POLICIES.get(name || BY_AGGREGATE)
   if (policy !== undefined) return policy
   throw invalidRequest(
-    `There is no sequencing policy ${quoted(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
+    `Unknown sequencing policy ${quoted(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
   )
 }
 
-/** Groups of four parameters. The fallback of the last group counts, and what follows are its parameters. */
+/** Parameters come in groups of four. Only the last group's fallback policy is used, and any remaining values are its parameters. */
 function byProperty([
   written = '',
   payloadType,
@@ -53,7 +56,7 @@ function byProperty([
   const format = formatOf(written)
   if (format === undefined || !payloadType || !path)
     throw invalidRequest(
-      `${BY_PROPERTY} needs groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and the policy for all other events`
+      `${BY_PROPERTY} requires groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and a fallback policy for all other events`
     )
   if (fallback !== BY_PROPERTY) policyNamed(fallback)
   const others = formatOf(rest[0] ?? '') === undefined ? sequencingPolicy(fallback, rest) : byProperty(rest)
@@ -66,7 +69,7 @@ function formatOf(written: string): PayloadPath['format'] | undefined {
 
 function byMetaData(parameters: readonly string[]): HashOf {
   if (parameters.length === 0)
-    throw invalidRequest('MetaDataSequencingPolicy needs at least one key of the metadata as its parameter')
+    throw invalidRequest('MetaDataSequencingPolicy requires at least one metadata key as a parameter')
   const keys = [...new Set(parameters)]
   return event => {
     const metaData = readTypedMap(event, META_DATA_FIELD)

@@ -23,12 +23,14 @@ import {
 import { type StreamStatus, streamStatuses } from './stream-status.js'
 import type { PersistentStream } from './stream-summary.js'
 
-/** The Java connector sends this initial position for "only events from now on". */
+/** The initial position that the Java connector sends to request only new events. */
 const HEAD = -99
 const NAME_LENGTH_MAX = 500
 const DEFINITION_LENGTH_MAX = 32_768
 
-/** The operations of PersistentStreamService. Bad input fails with AXONIQ-2311, and a filter or path that cannot be read with AXONIQ-2511. */
+/**
+ * Implements the RPCs of PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511.
+ */
 export class StreamCalls {
   readonly #deliveries: Deliveries
 
@@ -52,12 +54,12 @@ export class StreamCalls {
     this.#deliveries = new Deliveries(store, state, options, change => this.propose(change))
   }
 
-  /** Whether this node delivers the streams of the context. */
+  /** Whether this node delivers the context's streams. */
   get isLeader(): boolean {
     return this.#deliveries.isLeader
   }
 
-  /** The number of streams that this node is delivering, or whose progress it still has to store. */
+  /** Number of streams that this node is delivering or still has to store progress for. */
   get activeCount(): number {
     return this.#deliveries.size
   }
@@ -67,17 +69,20 @@ export class StreamCalls {
     return this.#deliveries.counts
   }
 
-  /** Starts to accept clients. The core calls this when the node becomes the leader. */
+  /** Starts accepting clients. The core calls this when the node becomes the leader. */
   lead(): LeaderWork {
     return this.#deliveries.lead()
   }
 
-  /** Adds a client to a stream. Call `ready` first. Throws if the stream is unknown or has too many clients, or if this node does not lead. */
+  /**
+   * Adds a client to a stream. Call `ready` first. Throws if the stream is unknown or has too many clients, or if this node is not the
+   * leader.
+   */
   join(id: string, clientId: string, sink: ConsumerSink): Consumer {
     return this.#deliveries.join(id, clientId, sink)
   }
 
-  /** Takes all segments from the clients, because the node stops. Resolves when they have let go. */
+  /** Revokes all leases before the node shuts down. Resolves once they have been released. */
   withdraw(): Promise<void> {
     return this.#deliveries.withdraw()
   }
@@ -87,13 +92,13 @@ export class StreamCalls {
     return this.#deliveries.flush()
   }
 
-  /** Resolves when this node knows all streams. Rejects while a member runs a version without them. */
+  /** Resolves once this node has caught up with all stream changes. Rejects while any member runs a version without persistent streams. */
   async ready(): Promise<void> {
     await this.store.caughtUp()
     await this.store.requireFeatureVersion(STREAM_FEATURE_VERSION, 'Persistent streams')
   }
 
-  /** False: the stream exists, and stays as it is. */
+  /** Creates a stream. Returns false, and changes nothing, if it already exists. */
   async create(id: string, properties: InitializationProperties): Promise<boolean> {
     const { segments, initialPosition, sequencingPolicy, filter, streamName } = properties
     const definition = {
@@ -108,7 +113,7 @@ export class StreamCalls {
       this.#compare(id, existing.definition, definition)
       return false
     }
-    // Events that arrive while the filter is checked belong to the stream.
+    // Read the head first, so that events appended while the filter is being validated are included in the stream.
     const position = initialPosition === HEAD ? this.store.lastToken() : before(initialPosition)
     checkName('id', id)
     this.#checkSegments(segments)
@@ -124,7 +129,7 @@ export class StreamCalls {
     })
   }
 
-  /** An empty name and 0 segments mean "unchanged". */
+  /** Renames or resizes a stream. An empty name or a segment count of 0 leaves that property unchanged. */
   async update(id: string, { name, segments }: { name: string; segments: number }): Promise<void> {
     if (name !== '') checkName('name', name)
     if (segments !== 0) this.#checkSegments(segments)
@@ -133,8 +138,10 @@ export class StreamCalls {
     await this.#administer({ kind: 'update', id, name, segments })
   }
 
+  /** Moves all segments of a stream to the head, the tail, a position or a time. */
   async reset(id: string, target: ResetStreamConfiguration['type']): Promise<void> {
-    if (target === undefined) throw invalidRequest('A reset needs a target: head, tail, a time or a position')
+    if (target === undefined)
+      throw invalidRequest('A reset requires a target: head, tail, a time or a position')
     await this.ready()
     let position = -1
     if (target.$case === 'head') position = this.store.lastToken()
@@ -143,20 +150,20 @@ export class StreamCalls {
     await this.#administer({ kind: 'reset', id, position })
   }
 
-  /** An unknown stream is no error. */
+  /** Deletes a stream. An unknown id is ignored. */
   async delete(id: string): Promise<void> {
     await this.ready()
     await this.#administer({ kind: 'delete', id })
   }
 
-  /** Stores the acknowledgements that have arrived, so that the answer shows them. */
+  /** Returns the status of all streams, after flushing pending acknowledgements so that the result reflects them. */
   async list(): Promise<StreamStatus[]> {
     await this.ready()
     await this.flush()
     return this.statuses()
   }
 
-  /** What this node knows now, by id. Only the leader knows the clients. */
+  /** Returns the status of all streams, sorted by id, without a read barrier. Only the leader has client information. */
   statuses(): StreamStatus[] {
     return streamStatuses(this.store, this.state.current, this.#deliveries)
   }
@@ -183,7 +190,7 @@ export class StreamCalls {
         segments: positions?.length,
         position: positions && Math.min(...positions)
       },
-      'a persistent stream was changed'
+      'persistent stream changed'
     )
     return true
   }
@@ -192,7 +199,7 @@ export class StreamCalls {
     const { segmentsMax } = this.options
     if (segments < 1 || segments > segmentsMax)
       throw invalidRequest(
-        `A persistent stream has 1 to ${segmentsMax} segments (myelin.streams.segments-max), but ${segments} were asked for`
+        `A persistent stream must have 1 to ${segmentsMax} segments (myelin.streams.segments-max), but ${segments} were requested`
       )
   }
 
@@ -200,12 +207,12 @@ export class StreamCalls {
     if (rulesOf(stored) === rulesOf(asked)) return
     this.store.options.log.warn(
       { context: this.store.name, stream: id },
-      'a client asks for another filter or sequencing policy than its persistent stream has. The stream stays as it is: to change it, delete it or use another id'
+      'a client requested a different filter or sequencing policy for an existing persistent stream, which is left unchanged; delete the stream or use another id'
     )
   }
 }
 
-/** The position of a segment whose next event has this token. */
+/** Returns the position of a segment whose next event has this token. */
 function before(token: number): number {
   return Math.max(token, 0) - 1
 }
@@ -218,18 +225,18 @@ function checkDefinition(definition: StreamDefinition): void {
   checkName('name', definition.name)
   if (rulesOf(definition).length > DEFINITION_LENGTH_MAX)
     throw invalidRequest(
-      `The filter and the sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters together`
+      `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters in total`
     )
 }
 
 function checkName(what: 'id' | 'name', text: string): void {
   if (text === '' || text.length > NAME_LENGTH_MAX)
     throw invalidRequest(
-      `The ${what} of a persistent stream has 1 to ${NAME_LENGTH_MAX} characters, but this one has ${text.length}`
+      `The ${what} of a persistent stream must have 1 to ${NAME_LENGTH_MAX} characters, but has ${text.length}`
     )
 }
 
-/** Persistent streams: event streams whose progress the server stores. A checkpoint saves the newest generation. */
+/** Persistent streams: event streams whose progress is stored on the server. Its checkpoint value is the newest generation. */
 export const streamFeature = defineFeature({
   name: 'streams',
   entryKinds: StreamEntry,

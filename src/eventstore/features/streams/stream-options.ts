@@ -13,9 +13,9 @@ export interface StreamOptions {
   readonly closeMs: number
   /** myelin.streams.lost-client-wait */
   readonly lostClientMs: number
-  /** How long acknowledgements are collected for one log entry. */
+  /** How long acknowledgements are batched before they are written as one log entry. */
   readonly bufferMs: number
-  /** Undefined: filters and paths into payloads are refused. */
+  /** Evaluates filters and payload paths. Without it, streams that use them are rejected. */
   readonly selector?: EventSelector | undefined
 }
 
@@ -28,11 +28,12 @@ export const DEFAULT_STREAM_OPTIONS: StreamOptions = {
   bufferMs: 0
 }
 
-/** Evaluates filters and paths into payloads apart from the node, because clients choose both the expressions and the payloads. */
+/** Evaluates filters and payload paths off the main thread, because clients control both the expressions and the payloads. */
 export interface EventSelector {
   /**
-   * The verdicts on the first events of the run, at least on one if it has any. `undecided`: the event took too much time or memory.
-   * Rejects with AXONIQ-2511 if the selection cannot be read. A stream passes the same `selection` object each time.
+   * Returns the results for a prefix of the run, which has at least one event unless the run is empty. `undecided` means that the event
+   * exceeded the time or memory limit. Rejects with AXONIQ-2511 if the selection cannot be parsed. A stream always passes the same
+   * `selection` object.
    */
   select(selection: Selection, run: EventRun): Promise<readonly (SelectionResult | 'undecided')[]>
 }

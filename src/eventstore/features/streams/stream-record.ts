@@ -1,65 +1,70 @@
-/** What an application states about a stream. Only the name can change later. */
+/** The properties of a stream that an application defines. Only the name can be changed later. */
 export interface StreamDefinition {
   readonly name: string
   readonly policy: string
   readonly parameters: readonly string[]
-  /** In the language of event search; empty: all events. */
+  /** An expression in the event search language. An empty filter matches all events. */
   readonly filter: string
 }
 
-/** One division of a stream into segments. Each reset and each resize begins a new one. */
+/** One partitioning of a stream into segments. Every reset or resize starts a new generation. */
 export interface Generation {
-  /** Unique in the context, so that progress never counts for another generation or for a later stream with the same id. */
+  /** Unique within the context, so that progress is never credited to another generation or to a later stream with the same id. */
   readonly generation: number
-  /** For each segment, the token up to which its events are handled. */
+  /** For each segment, the token up to which its events have been handled. */
   readonly positions: readonly number[]
 }
 
+/** A generation that a reset or resize has superseded. */
 export interface EarlierGeneration extends Generation {
-  /** What happens to the events that it has handled: after a resize they are skipped, after a reset they are replays. */
+  /** How to treat the events that this generation has handled: they are skipped after a resize, and marked as replays after a reset. */
   readonly handled: 'skip' | 'replay'
 }
 
-/** The replicated state of a persistent stream. */
+/** The replicated state of a persistent stream. Stored as JSON. */
 export interface StreamRecord extends Generation {
   readonly id: string
   readonly definition: StreamDefinition
-  /** Kept until all segments have passed their positions. */
+  /** Superseded generations, retained until all current segments have passed their positions. */
   readonly earlier: readonly EarlierGeneration[]
-  /** What clients have reported, by segment. */
+  /** The errors that clients have reported, by segment. */
   readonly errors: Readonly<Record<number, string>>
 }
 
+/** A position update for one segment. Stored as JSON in log entries. */
 export interface Progress {
   readonly generation: number
   readonly segment: number
   readonly position: number
-  /** Empty: the former error is over. Absent: it stays. */
+  /** The error reported by the client. An empty string clears the previous error; undefined leaves it unchanged. */
   readonly error?: string | undefined
 }
 
 const EARLIER_MAX = 8
 
-/** The new segments begin at the lowest position, so that no event is lost. */
+/** Returns the record with a new segment count. The new segments start at the lowest old position, so that no event is lost. */
 export function resized(record: StreamRecord, segments: number, generation: number): StreamRecord {
   const positions = Array<number>(segments).fill(Math.min(...record.positions))
   return { ...record, generation, positions, errors: {}, earlier: allGenerations(record) }
 }
 
+/** Returns the record with all segments moved to `position`. Events that were already handled are delivered again as replays. */
 export function reset(
   record: StreamRecord,
   { position, generation, lastToken }: { position: number; generation: number; lastToken: number }
 ): StreamRecord {
   const earlier = allGenerations(record).map(old => ({
     generation: old.generation,
-    // A position may lie beyond the last event, but future events are no replays.
+    // A position may be beyond the last event, but future events are not replays.
     positions: old.positions.map(reached => Math.min(reached, lastToken)),
     handled: 'replay' as const
   }))
   return { ...record, generation, positions: record.positions.map(() => position), errors: {}, earlier }
 }
 
-/** Positions only rise. `earlier` and `errors` stay the same objects unless they change. */
+/**
+ * Returns the record with the progress applied. Positions never decrease. `earlier` and `errors` keep their identity unless they change.
+ */
 export function withProgress(record: StreamRecord, progress: readonly Progress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
   const positions = raised(record, current)
@@ -73,7 +78,10 @@ export function withProgress(record: StreamRecord, progress: readonly Progress[]
   return { ...record, positions, earlier, errors }
 }
 
-/** What earlier generations say about the event with this token and this hash of its sequence key; undefined: it is new. */
+/**
+ * Returns whether to skip or replay an event that an earlier generation has handled, or undefined if the event is new. `hash` is the hash
+ * of its sequence key.
+ */
 export function treatmentOf(
   earlier: readonly EarlierGeneration[],
   token: number,
@@ -81,7 +89,7 @@ export function treatmentOf(
 ): EarlierGeneration['handled'] | undefined {
   let treatment: 'replay' | undefined
   for (const { positions, handled } of earlier) {
-    // Without a hash, the event belongs to every segment.
+    // An event without a hash belongs to every segment.
     if (token > (hash < 0 ? Math.min(...positions) : positions[hash % positions.length]!)) continue
     if (handled === 'skip') return handled
     treatment = handled
@@ -89,7 +97,7 @@ export function treatmentOf(
   return treatment
 }
 
-/** Beyond the limit, the generation that came least far is forgotten. Its events may then be delivered once more. */
+/** Returns the earlier generations plus the current one. At the limit, the least advanced is dropped, and its events may be redelivered. */
 function allGenerations({ earlier, generation, positions }: StreamRecord): EarlierGeneration[] {
   const kept = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)
   return [...kept, { generation, positions, handled: 'skip' }]

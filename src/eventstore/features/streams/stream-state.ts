@@ -13,21 +13,23 @@ import {
   withProgress
 } from './stream-record.js'
 
-/** The body is a `StreamChange` as JSON. */
+/** The log entry kind for persistent streams. Its body is a `StreamChange` as JSON. */
 export const StreamEntry = { change: 40 } as const
 
-/** The suffix is the id of a stream, and the value JSON. Positions change all the time, so they lie apart from the rest of the record. */
+/** The state store key kinds for streams. Suffix: stream id. Value: JSON. Positions change constantly, so they have their own key. */
 export const StreamKey = { record: 0x74, positions: 0x75 } as const
 
+/** The feature version that introduced persistent streams. */
 export const STREAM_FEATURE_VERSION = 3
 
+/** A change to a persistent stream. Stored as JSON in log entries. */
 export type StreamChange = { readonly id: string } & (
   | {
       readonly kind: 'create'
       readonly definition: StreamDefinition
       readonly segments: number
       readonly position: number
-      /** The limit of the proposer, so that all members decide alike. */
+      /** The proposer's limit, so that all replicas reach the same result. */
       readonly streamsMax: number
     }
   | { readonly kind: 'update'; readonly name: string; readonly segments: number }
@@ -38,10 +40,12 @@ export type StreamChange = { readonly id: string } & (
 
 type StreamContext = Pick<StateCore, 'options' | 'segments' | 'overlay' | 'keySpace'>
 
-/** The persistent streams of a context, all in memory. A checkpoint saves the newest generation; undefined before the first stream. */
+/**
+ * Holds all persistent streams of a context in memory. Its checkpoint value is the newest generation, or undefined before the first stream.
+ */
 export class StreamState implements FeatureState<number | undefined> {
   readonly records = new Map<string, StreamRecord>()
-  /** Called within `apply`, when a stream was deleted or has a new generation. */
+  /** Called from `apply` when a stream has been deleted or has a new generation. */
   onChanged: ((id: string) => void) | undefined
 
   private constructor(
@@ -66,7 +70,7 @@ export class StreamState implements FeatureState<number | undefined> {
 
   prepare(): undefined {}
 
-  /** False: the stream to create exists, or the one to delete or to advance does not. */
+  /** Applies a change. Returns false if the stream to create already exists, or if the stream to delete or advance does not. */
   apply(_: EntryHeader, entry: CommittedEntry): boolean | ServerError {
     const change: StreamChange = JSON.parse(entryBody(entry.data).toString())
     const before = this.records.get(change.id)
@@ -95,7 +99,7 @@ export class StreamState implements FeatureState<number | undefined> {
     if (this.records.size >= streamsMax)
       return new ServerError(
         'AXONIQ-2311',
-        `Context ${this.context.options.name} may have at most ${streamsMax} persistent streams. Delete one, or raise myelin.streams.streams-max`
+        `Context ${this.context.options.name} may have at most ${streamsMax} persistent streams. Delete a stream or raise myelin.streams.streams-max`
       )
     const positions = Array<number>(segments).fill(position)
     this.#put({ id, definition, generation: ++this.generation, positions, earlier: [], errors: {} })

@@ -4,12 +4,14 @@ import type { StreamDefinition } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 import type { SegmentStatus } from './stream-summary.js'
 
+/** A persistent stream's definition, client count and per-segment progress. */
 export interface StreamStatus extends StreamDefinition {
   readonly id: string
   readonly clients: number
   readonly segments: readonly SegmentStatus[]
 }
 
+/** Returns the status of every stream, sorted by id. */
 export function streamStatuses(
   store: Pick<StoreCore, 'firstToken' | 'lastToken'>,
   state: StreamState,

@@ -1,29 +1,29 @@
-// The dashboard's page compiles this file too, so it imports nothing.
+// The dashboard also compiles this file, so it must not import anything.
 
 export interface SegmentStatus {
   readonly segment: number
-  /** Stored token up to which its events are handled. */
+  /** The stored position: the token up to which the segment's events have been handled. */
   readonly position: number
-  /** Events of the context that it has not passed yet, those of other segments included. */
+  /** Number of events in the context that the segment has not passed yet, including those that belong to other segments. */
   readonly lag: number
-  /** Empty: no client has it. */
+  /** The client that holds the segment, or an empty string if it is unassigned. */
   readonly clientId: string
   readonly error: string
 }
 
-/** A persistent stream as operators see it. Nodes exchange it as JSON. */
+/** A summary of a persistent stream for operators. Nodes exchange it as JSON. */
 export interface PersistentStream {
   readonly context: string
   readonly id: string
   readonly name: string
-  /** With its parameters. */
+  /** The sequencing policy, followed by its parameters. */
   readonly policy: string
   readonly filter: string
   readonly clients: number
   readonly segmentCount: number
-  /** Events that its slowest segment has not passed. */
+  /** The lag of the slowest segment, in events. */
   readonly lag: number
   readonly isInError: boolean
-  /** Empty when the leader has too many to send. */
+  /** Per-segment details. Empty if the leader has too many segments to send. */
   readonly segments: readonly SegmentStatus[]
 }

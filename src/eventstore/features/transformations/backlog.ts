@@ -2,22 +2,24 @@ import type { Corrections, EventRun } from '../../../storage/index.js'
 import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
 
+/** A transformation that this replica has not finished processing. */
 export interface Unfinished {
   transformation: Transformation
-  /** The files of this member have all its changes below this token. */
+  /** This replica's segment files contain all of the transformation's changes below this token. */
   rewrittenTo: number
 }
 
 /**
- * The transformations for which this member still has to rewrite segments or delete keys, the oldest first. Readers get the changes of the
- * applied ones from the keys meanwhile. So a member that is slow, was away or has a full disk serves no old content, and delays nobody.
+ * The transformations for which this replica still has to rewrite segments or delete keys, oldest first. In the meantime, reads overlay the
+ * changes of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves
+ * old content, and does not delay the others.
  */
 export class Backlog implements Corrections {
   readonly items: Unfinished[] = []
 
   constructor(private readonly stored: TransformationStore) {}
 
-  /** Takes note of the new state of a transformation. */
+  /** Records the new state of a transformation. */
   update(transformation: Transformation): void {
     const { state, number, extent } = transformation
     const last = this.items.at(-1)
@@ -26,7 +28,7 @@ export class Backlog implements Corrections {
       this.items.push({ transformation, rewrittenTo: state === 'CANCELLED' ? extent.to : extent.from })
   }
 
-  /** The events from the next change that the files lack to the last one. */
+  /** Number of events from the first change missing from the files to the last one. */
   get eventsLeft(): number {
     return this.items.reduce(
       (sum, item) => sum + Math.max(0, item.transformation.extent.to - item.rewrittenTo),

@@ -3,7 +3,10 @@ import { quarantineBeside } from '../../core/removal/quarantine.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../core/state/keys.js'
 import type { Workplace } from './rewriting.js'
 
-/** Removes the copies of old content outside the segments: in the journal, in interrupted transfers, and in the state store. Waits until none is in quarantine. */
+/**
+ * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until
+ * none remains in quarantine.
+ */
 export async function eraseOldContent({
   context,
   waits,
@@ -14,23 +17,23 @@ export async function eraseOldContent({
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
   await waits.until(
-    'the journal still holds older entries of the context, for example for a state transfer',
+    'the journal still holds older entries for the context, for example because of a state transfer',
     async () => {
       await checkpointer.releaseLog()
       return isErased?.() ?? true
     }
   )
-  // Their iterators would keep old values in the store.
-  await waits.until('a backup or a transfer is copying the state of this node', () => !isCopying())
+  // Their open iterators would pin old values in the state store.
+  await waits.until("a backup or state transfer is copying this node's state", () => !isCopying())
   await waits.until(
-    'retention has not removed the files of deleted events yet',
+    'retention has not yet removed the files of deleted events',
     () => !segments.retention.hasDeleted
   )
   await discardReceived()
-  // A member that has caught up by the log, and not by a transfer, still has the files of its preserved store.
+  // A replica that caught up from the log rather than by state transfer still has the files of its preserved store.
   await new ReturnedSegments(options).release()
   await waits.until(
-    'the quarantine of this node holds older content of the context: see "myelin quarantine list"',
+    'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
     async () => (await quarantineBeside(options).entriesOf(options)).length === 0
   )
   // The state store retains deleted and overwritten values until it compacts their keys.

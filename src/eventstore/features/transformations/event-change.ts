@@ -6,9 +6,12 @@ import { FOOTER_BYTES_PER_CHANGE } from './space.js'
 import { type ChangeBounds, refusal } from './transformation.js'
 import type { Change } from './transformation-store.js'
 
-/** event.proto, `Event`. The fields before the payload are identifier, aggregate, sequence number, aggregate type and timestamp. */
+/**
+ * Field number of `Event.payload` in event.proto. It is preceded by identifier, aggregate id, sequence number, aggregate type and
+ * timestamp.
+ */
 const PAYLOAD_FIELD = 6
-/** Clients know a deleted event by this payload type. */
+/** Clients recognize a deleted event by this payload type. */
 const EMPTY_PAYLOAD = wrapMessage(PAYLOAD_FIELD, wrapMessage(1, Buffer.from('empty')))
 const NOTHING = Buffer.alloc(0)
 const FIXED_FIELDS = [
@@ -17,15 +20,19 @@ const FIXED_FIELDS = [
   ['aggregateSequenceNumber', 'sequence number']
 ] as const
 
+/** A validated change, with its bounds. */
 export interface CheckedChange extends Change {
   readonly bounds: ChangeBounds
 }
 
-/** What a stored event becomes. Without `replacement`, an `Event`, it loses payload and metadata. Throws if the change is not allowed. */
+/**
+ * Builds the change that replaces a stored event with `replacement`, an encoded `Event`. Without a replacement, the change removes the
+ * payload and metadata. Throws if the change is not allowed.
+ */
 export function changeOf(token: number, stored: Buffer, replacement: Buffer | undefined): CheckedChange {
   if (isTagged(stored))
     throw refusal(
-      `Event ${token} was appended with tags (DCB), and the protocol cannot transform such events: leave it out`
+      `Event ${token} was appended with tags (DCB), and the protocol cannot transform such events. Omit it from the transformation`
     )
   const before = asClassicEvent(stored, token)
   if (replacement !== undefined) checkReplacement(token, before, replacement)
@@ -49,7 +56,7 @@ function checkReplacement(token: number, original: Buffer, replacement: Buffer):
   for (const [field, name] of FIXED_FIELDS) {
     if (before[field] === after[field]) continue
     throw refusal(
-      `The replacement of event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", but the stored event has another one. A transformation cannot change it: check the token, and copy the field from the stored event`
+      `The replacement for event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", which differs from the stored event. A transformation cannot change this field. Check the token, and copy the field from the stored event`
     )
   }
 }

@@ -8,17 +8,17 @@ import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
 import type { Waits } from './waits.js'
 
-/** What the steps of the work need. */
+/** The dependencies shared by the steps of the transformation worker. */
 export interface Workplace extends MemberServices {
   readonly context: Pick<StateCore, 'options' | 'segments' | 'manifest' | 'keySpace'>
   readonly stored: TransformationStore
   readonly waits: Waits
 }
 
-/** In the directory of the context: the next version of a segment, while it is being written. */
+/** Name of the temporary file, in the context's directory, to which the next version of a segment is written. */
 const NEW_FILE = 'rewritten.unfinished'
 
-/** Rewrites the segments that lack changes of a transformation, one at a time. The version in each file tells how far the work is. */
+/** Rewrites the segments that lack a transformation's changes, one at a time. The version in each segment file records the progress. */
 export async function rewriteSegments(place: Workplace, unfinished: Unfinished): Promise<void> {
   const { stored, context } = place
   const { segments, options } = context
@@ -46,16 +46,17 @@ export async function rewriteSegments(place: Workplace, unfinished: Unfinished):
       const percent = Math.floor((100 * (Math.min(nextToken, to) - from)) / (to - from))
       options.log.info(
         { context: options.name, transformation: transformation.id, segment, percent },
-        'an event segment was rewritten'
+        'rewrote an event segment'
       )
     }
   }
-  // An earlier run may have ended between a rename and its sync.
+  // An earlier run may have stopped between a rename and its fsync.
   await options.fs.syncDirectory(options.directory)
   await context.manifest.update(segments)
   unfinished.rewrittenTo = to
 }
 
+/** Deletes the temporary file of a segment rewrite, if it exists. */
 export function removeNewFile({ fs, directory }: SegmentPlace): Promise<void> {
   return fs.remove(join(directory, NEW_FILE))
 }
@@ -77,11 +78,14 @@ async function rewriteSegment(
     })
     await replaceWhenUnused(place, replace)
   })
-  // The new file has the corrupt events of the old one.
+  // The new file inherits the corrupt events of the old one.
   if (wasCorrupt) await segments.integrity.check(segment)
 }
 
-/** A segment that is too corrupt to be rewritten cannot be repaired either once the other members have rewritten theirs. */
+/**
+ * Fetches the rewritten segment from a peer, and returns whether one had it. A segment that is too corrupt to rewrite can no longer be
+ * repaired once the other replicas have rewritten theirs.
+ */
 async function fetchRewritten(
   place: Workplace,
   { number }: Transformation,
@@ -98,17 +102,23 @@ async function fetchRewritten(
   return true
 }
 
-/** Backups and transfers begin between two checkpoints, and need the files as they were then. */
+/**
+ * Replaces a segment file once no backup or state transfer is running. Those start between checkpoints and need the files to stay
+ * unchanged.
+ */
 function replaceWhenUnused(
   { waits, checkpointer, isCopying }: Workplace,
   replace: () => Promise<void>
 ): Promise<void> {
-  return waits.until('a backup or a transfer is copying the files of this node', () =>
+  return waits.until("a backup or state transfer is copying this node's files", () =>
     checkpointer.between(async () => !isCopying() && replace().then(() => true))
   )
 }
 
-/** A segment that retention has dropped here is rewritten where its file is. Gives up when retention fetches or deletes it meanwhile. */
+/**
+ * Waits for an offloaded segment to be rewritten on the node that holds it, and adopts the new version. Returns early if retention fetches
+ * or deletes the segment in the meantime.
+ */
 function adoptSegment(
   { context, waits, repairSources }: Workplace,
   { number }: Transformation,
@@ -116,7 +126,7 @@ function adoptSegment(
 ): Promise<void> {
   const { segments } = context
   const { nextToken } = segments.segmentOf(segment)
-  return waits.until(`no SECONDARY has rewritten the events from token ${segment} on yet`, async () => {
+  return waits.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
     const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
       copy => (copy.version ?? 0) >= number
     )
@@ -128,7 +138,7 @@ function adoptSegment(
   })
 }
 
-/** Retention leaves the files alone meanwhile. */
+/** Runs `work` with the path of the temporary file, while retention is paused. */
 async function withNewFile(
   { segments, options }: Workplace['context'],
   work: (path: string) => Promise<void>
@@ -143,7 +153,7 @@ async function withNewFile(
   }
 }
 
-/** Holds the changes of one range in memory, and at most one page beyond it. */
+/** Returns a function that loads the replacements for a token range. It keeps that range and at most one more page in memory. */
 function replacementsOf({ stored, waits }: Workplace, transformation: Transformation) {
   const end = transformation.extent.to
   const events = new Map<number, Buffer>()

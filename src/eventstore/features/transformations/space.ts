@@ -4,11 +4,14 @@ import type { ContextOptions } from '../../core/event-store-options.js'
 import type { StateCore } from '../../core/feature.js'
 import type { Transformation } from './transformation.js'
 
-/** Positions in a file have 32 bits. This leaves room for appends to the active segment after the check. */
+/**
+ * Maximum size of a rewritten file. File offsets are 32 bits, and this leaves headroom for appends to the active segment after the check.
+ */
 const FILE_BYTES_MAX = 3 * 1024 * 1024 * 1024
-/** What the footer of a file grows by for each changed event, rounded up. */
+/** Growth of a file's footer per changed event, in bytes, rounded up. */
 export const FOOTER_BYTES_PER_CHANGE = 9
 
+/** Returns an upper bound on the size of a segment file after the transformation, in bytes. */
 export function rewrittenBytesMax(
   { firstToken, nextToken, fileLength }: ReturnType<EventSegments['segmentOf']>,
   { extent }: Transformation
@@ -17,7 +20,10 @@ export function rewrittenBytesMax(
   return fileLength + Math.min(extent.growthBytes, ifAllGrow)
 }
 
-/** Each new file replaces its old one at once. So the disk needs room for the largest segment, and for what all of them grow. */
+/**
+ * Checks that a transformation can be applied. Files are replaced one at a time, so the disk needs space for the largest segment plus the
+ * total growth. Throws AXONIQ-9100 if space is insufficient, or AXONIQ-2001 if a file could become too large.
+ */
 export async function checkSpaceToApply(
   { segments, options }: Pick<StateCore, 'segments' | 'options'>,
   transformation: Transformation
@@ -29,7 +35,7 @@ export async function checkSpaceToApply(
     if (rewrittenBytesMax(segment, transformation) > FILE_BYTES_MAX)
       throw new ServerError(
         'AXONIQ-2001',
-        `The transformation adds ${growthBytes} bytes, so that an event file could grow beyond ${FILE_BYTES_MAX}: cancel it, and split it into smaller ones`
+        `The transformation adds ${growthBytes} bytes, so an event file could grow beyond ${FILE_BYTES_MAX} bytes. Cancel it and split it into smaller transformations`
       )
     if (!segments.retention.isOffloaded(segment.firstToken))
       largestBytes = Math.max(largestBytes, segment.fileLength)
@@ -38,6 +44,7 @@ export async function checkSpaceToApply(
   await checkSpace(options, largestBytes + growthBytes)
 }
 
+/** Throws AXONIQ-9100 if writing `bytes` would leave less than the configured minimum of free disk space. */
 export async function checkSpace(
   { fs, directory, freeBytesMin }: ContextOptions,
   bytes: number
@@ -46,6 +53,6 @@ export async function checkSpace(
   if (missing <= 0) return
   throw new ServerError(
     'AXONIQ-9100',
-    `The disk of ${directory} has too little space: the new event files need ${bytes} bytes, and ${freeBytesMin} must stay free (myelin.storage.free-bytes-min). Free ${missing} more bytes`
+    `Not enough disk space for ${directory}: the new event files need ${bytes} bytes, and ${freeBytesMin} bytes must stay free (myelin.storage.free-bytes-min). Free ${missing} more bytes`
   )
 }

@@ -4,21 +4,25 @@ import type { StoreCore } from '../../core/feature.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import type { ChangeBounds, Expectation } from './transformation.js'
 
-/** The feature version that has transformations. */
+/** The feature version that introduced transformations. */
 export const TRANSFORMATION_FEATURE_VERSION = 3
 
-/** body: `u32 length`, a `Step` as JSON, then the frames of its events */
+/** The log entry kind for transformations. Body: `u32 length`, a `TransformationStep` as JSON, and the frames of its events. */
 export const TransformationEntry = { step: 50 } as const
 
+/** One step in the lifecycle of a transformation. Stored as JSON in log entries. */
 export type Step =
-  /** `filesVersion`: the highest of the leader's segments, which may have outlived the state that knew their transformations. */
+  /**
+   * `filesVersion` is the highest version among the leader's segments, which may have outlived the state that recorded their
+   * transformations.
+   */
   | {
       readonly kind: 'start'
       readonly id: string
       readonly filesVersion: number
       readonly description: string
     }
-  /** The entry has a new event for each token. */
+  /** The entry carries one replacement event per token. */
   | (Expectation & {
       readonly kind: 'change'
       readonly tokens: readonly number[]
@@ -26,13 +30,13 @@ export type Step =
     })
   | (Expectation & { readonly kind: 'cancel' })
   | (Expectation & { readonly kind: 'apply'; readonly requester: string })
-  /** The leader has rewritten its segments. */
+  /** The leader has finished rewriting its segments. */
   | { readonly kind: 'applied'; readonly id: string }
   | { readonly kind: 'compact' }
 
 const LENGTH_BYTES = 4
 
-/** Resolves when the step is durable and applied on this node. Throws its refusal. */
+/** Proposes a step, and resolves once it is durable and applied on this node. Throws if `apply` rejects it. */
 export async function proposeStep(
   store: Pick<StoreCore, 'header' | 'propose'>,
   step: Step,

@@ -22,16 +22,16 @@ import {
 import { TransformationKey } from './transformation-store.js'
 import type { TransformationSummary } from './transformation-summary.js'
 
-/** event.proto, `TransformRequest` */
+/** A decoded `TransformRequest` (event.proto). */
 export interface ChangeRequest {
   readonly id: string
   readonly sequence: number
   readonly token: number
-  /** An encoded `Event`; undefined: the event is deleted. */
+  /** An encoded `Event`, or undefined to delete the event. */
   readonly replacement: Buffer | undefined
 }
 
-/** How far transformations have come in one state of a context. The values follow the log until a state transfer replaces that state. */
+/** A live view of a context's transformations. It follows the log until a state transfer replaces the state. */
 export type TransformationProgress = Pick<
   TransformationState,
   | 'newest'
@@ -46,14 +46,14 @@ export type TransformationProgress = Pick<
 >
 
 const DESCRIPTION_CHARACTERS_MAX = 2000
-/** An entry takes no further change beyond these, so that appends behind it hardly wait. */
+/** Limits on the changes in one entry, so that appends queued behind it are barely delayed. */
 const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
-/** Most compactions take less, and the protocol does not tell a client when one has ended. */
+/** How long a request waits for a running compaction. Most finish sooner, and the protocol does not notify clients when one completes. */
 const COMPACTION_WAIT_MS = 5000
 const LOOK_AGAIN_MS = 20
 
-/** The operations of the service EventTransformationService. All but `list` need the leader. A refused one changes nothing. */
+/** Implements the RPCs of EventTransformationService. All except `list` require the leader. A rejected request changes nothing. */
 export class TransformationCalls {
   readonly #throttle: Throttle
 
@@ -67,22 +67,22 @@ export class TransformationCalls {
     this.#throttle = appendAwareThrottle(store)
   }
 
-  /** What this node knows now, without a read barrier. */
+  /** This node's current view, without a read barrier. */
   get progress(): TransformationProgress {
     return this.#state
   }
 
-  /** All transformations of the context, the newest first. */
+  /** Returns all transformations of the context, newest first. */
   async list(): Promise<Transformation[]> {
     await this.store.caughtUp()
     return this.state.read(state => state.list())
   }
 
-  /** Returns the id of the new transformation. */
+  /** Starts a transformation and returns its id. */
   async start(description: string): Promise<string> {
     if (description.length > DESCRIPTION_CHARACTERS_MAX)
       throw refusal(
-        `The description of a transformation has at most ${DESCRIPTION_CHARACTERS_MAX} characters, this one has ${description.length}`
+        `The description of a transformation may have at most ${DESCRIPTION_CHARACTERS_MAX} characters, but has ${description.length}`
       )
     await this.#awaitReadiness()
     const id = this.store.options.randomId()
@@ -93,7 +93,7 @@ export class TransformationCalls {
     return id
   }
 
-  /** Stores the first of these requests, at least one, and returns how many. Throws when the very first is refused. */
+  /** Stores a non-empty prefix of the requests and returns its length. Throws if the first request is rejected. */
   async change(requests: readonly ChangeRequest[]): Promise<number> {
     const { id, sequence } = requests[0]!
     const expected = { id, lastSequence: sequence - 1 }
@@ -122,7 +122,7 @@ export class TransformationCalls {
     await proposeStep(this.store, { kind: 'cancel', id })
   }
 
-  /** Resolves when the transformation is APPLYING. Too little space on this node fails with AXONIQ-9100. */
+  /** Starts applying a transformation, and resolves once it is APPLYING. Rejects with AXONIQ-9100 if this node lacks disk space. */
   async apply(id: string, lastSequence: number, requester: string): Promise<void> {
     await this.store.caughtUp()
     const { newest } = this.#state.saved
@@ -131,7 +131,7 @@ export class TransformationCalls {
     await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
   }
 
-  /** Resolves when it is certain that every member will erase the old content. */
+  /** Requests erasure of the old content. Resolves once the request is committed; each replica then erases in the background. */
   async compact(): Promise<void> {
     await this.#awaitReadiness()
     await proposeStep(this.store, { kind: 'compact' })
@@ -154,7 +154,7 @@ export class TransformationCalls {
   }
 }
 
-/** Ends before a request that is refused. The next call begins with that one, and throws. */
+/** Validates a prefix of the requests, stopping before the first invalid one. The next call starts with that request and throws. */
 async function checkFirst(
   context: Pick<StateCore, 'segments' | 'options'>,
   requests: readonly ChangeRequest[]
@@ -182,7 +182,7 @@ async function storedEvent(
   const { firstToken, events } = await segments.cursor(token).next(1, 0)
   if (firstToken === token && events[0] !== undefined) return events[0]
   throw refusal(
-    `Context ${options.name} has no event with token ${token}: its events begin at token ${segments.firstToken}, and end before ${segments.nextToken}`
+    `Context ${options.name} has no event with token ${token}. The token must be at least ${segments.firstToken} and less than ${segments.nextToken}`
   )
 }
 
@@ -212,7 +212,7 @@ export const transformationFeature = defineFeature({
   removeFiles: removeNewFile
 })
 
-/** Summarizes the transformations of the contexts on this node that have had any, for the dashboard. */
+/** Summarizes the transformations of each context on this node that has any, for the dashboard. */
 export const TransformationStatistics = token<() => Promise<TransformationSummary[]>>(
   'eventstore/TransformationStatistics@1'
 )

@@ -15,15 +15,16 @@ import { decodeStep, type Step } from './transformation-entries.js'
 import { TransformationStore } from './transformation-store.js'
 import { TransformationWork } from './transformation-work.js'
 
+/** The checkpoint value of the transformation feature. Stored as JSON. */
 export interface SavedTransformations {
   readonly newest?: Transformation
   /** The number of applied transformations. */
   readonly version: number
-  /** Of all transformations that are applied or being applied. */
+  /** The combined change bounds of all transformations that are applied or being applied. */
   readonly extent: ChangeBounds
-  /** How often `Compact` was accepted. */
+  /** Number of accepted `Compact` requests. */
   readonly compactions: number
-  /** The number of the newest transformation when that was last. */
+  /** The number of the newest transformation at the time of the last `Compact` request. */
   readonly compactedThrough?: number | undefined
 }
 
@@ -33,11 +34,11 @@ export interface TransformationStateNeeds {
   readonly dcb: { eventsTransformed(): void }
 }
 
-/** The replicated state of transformations. It decides what the events are; `TransformationWork` makes the files follow. */
+/** The replicated state of transformations. It defines the content of the events; `TransformationWorker` updates the files to match. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
   readonly backlog: Backlog
-  /** The last compaction that this member has finished. */
+  /** The number of the last compaction that this replica has finished. */
   erased = 0
   isLeading = false
   #services: MemberServices | undefined
@@ -56,7 +57,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     context.segments.versions.correctWith(this.backlog)
   }
 
-  /** Finds the work that is left for this member. */
+  /** Loads the work that remains for this replica. */
   async load(): Promise<void> {
     const { newest, compactions } = this.saved
     if (compactions > 0 && (await this.stored.hasErased(compactions))) this.erased = compactions
@@ -80,7 +81,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.saved.extent.to
   }
 
-  /** How many events this member has yet to go through to bring its files up to date. */
+  /** Number of events that this replica still has to process to bring its files up to date. */
   get eventsLeft(): number {
     return this.backlog.eventsLeft
   }
@@ -94,36 +95,36 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return postdated !== undefined && postdated.timestampMs >= instantMs ? postdated.token : undefined
   }
 
-  /** How many transformations readers see: those that are applied or being applied. */
+  /** Number of transformations whose changes readers may see: those that are applied or being applied. */
   get effective(): number {
     const { newest, version } = this.saved
     return newest?.state === 'APPLYING' ? newest.version : version
   }
 
-  /** `Compact` was accepted, and old content may still be on the disks of this member. */
+  /** Whether `Compact` has been accepted but old content may still be on this replica's disks. */
   get isCompacting(): boolean {
     return this.erased < this.saved.compactions
   }
 
-  /** What has become of the old content of all transformations so far, on the disks of this member. */
+  /** The state of all transformations' old content on this replica's disks. */
   get oldContent(): 'kept' | 'erasing' | 'erased' {
     if (this.saved.compactedThrough !== this.saved.newest?.number) return 'kept'
     return this.isCompacting ? 'erasing' : 'erased'
   }
 
-  /** The newest transformations first. */
+  /** Returns up to `limit` transformations, newest first. */
   async list(limit = Number.MAX_SAFE_INTEGER): Promise<Transformation[]> {
     const { newest } = this.saved
     if (newest === undefined) return []
     return limit === 1 ? [newest] : [newest, ...(await this.stored.before(newest.number, limit - 1))]
   }
 
-  /** Why the work of this member does not advance; undefined when it does, or is done. */
+  /** Why this replica's worker is blocked, or undefined if it is making progress or has finished. */
   get obstacle(): string | undefined {
     return this.#work?.obstacle
   }
 
-  /** Like `obstacle`, but only when it will hardly go away by itself. */
+  /** Like `obstacle`, but set only if the problem is unlikely to resolve itself. */
   get stall(): string | undefined {
     return this.#work?.stall
   }
@@ -225,7 +226,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     const { id: transformation, state, sequence, applyRequester } = newest
     log.info(
       { context, transformation, state, requests: sequence + 1, ...(applyRequester && { applyRequester }) },
-      'a transformation has a new state'
+      'transformation state changed'
     )
   }
 }

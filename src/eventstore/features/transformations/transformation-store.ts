@@ -2,25 +2,26 @@ import type { StateCore } from '../../core/feature.js'
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { Transformation } from './transformation.js'
 
-/** After the key space, one byte names a `Section`. */
+/** The state store key kind for transformations. The byte after the key space selects a `Section`. */
 export const TransformationKey = { transformation: 0x78 } as const
 
 const Section = {
-  /** suffix: number; value: a transformation that has ended */
+  /** Suffix: transformation number. Value: the finished transformation, as JSON. */
   ended: 1,
-  /** suffix: number of a transformation, and token; value: the new event */
+  /** Suffix: transformation number and token. Value: the replacement event. */
   change: 2,
-  /** the whole key; value: names the last compaction that this member has finished */
+  /** No suffix. Value: a marker for the last compaction that this replica has finished. */
   erased: 3
 } as const
 
+/** The replacement for one stored event. */
 export interface Change {
   readonly token: number
-  /** In its stored form. */
+  /** The new event, in stored form. */
   readonly event: Buffer
 }
 
-/** All changes from the beginning of a range up to the token `next`. */
+/** All changes from the start of a range up to the token `next` (exclusive). */
 export interface ChangePage {
   readonly changes: readonly Change[]
   readonly next: number
@@ -30,8 +31,8 @@ const PAGE_CHANGES_MAX = 128
 const PAGE_BYTES_MAX = 1024 * 1024
 
 /**
- * The keys of transformations. Each member deletes changes by itself, when its files have them. So members differ in these keys, but keys
- * and files of one member always add up to the same events, also in a transfer or a backup.
+ * Stores transformations and their changes. Each replica deletes a change independently once its files contain it, so these keys differ
+ * between replicas. A replica's keys and files together always yield the same events, including in a state transfer or backup.
  */
 export class TransformationStore {
   constructor(private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>) {}
@@ -44,7 +45,7 @@ export class TransformationStore {
     )
   }
 
-  /** The transformations with a lower number, the newest first. */
+  /** Returns up to `limit` transformations with a lower number, newest first. */
   async before(number: number, limit: number): Promise<Transformation[]> {
     const range = { lt: encodeOrdered(number), reverse: true, limit }
     const items = await this.context.overlay.range(this.#bucket(Section.ended), range)
@@ -57,7 +58,7 @@ export class TransformationStore {
       this.context.overlay.put(bucket, changeSuffix(number, token), Buffer.from(events[i]!))
   }
 
-  /** The first changes with `from` ≤ token < `to`. */
+  /** Returns the first page of changes with `from` ≤ token < `to`. */
   async changes({ number, extent }: Transformation, from: number, to: number): Promise<ChangePage> {
     const limit = Math.min(PAGE_CHANGES_MAX, Math.ceil(PAGE_BYTES_MAX / extent.eventBytesMax))
     const range = { gte: changeSuffix(number, from), lt: changeSuffix(number, to), limit }
@@ -66,13 +67,13 @@ export class TransformationStore {
     return { changes, next: changes.length < limit ? to : changes.at(-1)!.token + 1 }
   }
 
-  /** The number of the oldest transformation of which changes are left. */
+  /** Returns the number of the oldest transformation that still has stored changes. */
   async oldestWithChanges(): Promise<number | undefined> {
     const [first] = await this.context.overlay.range(this.#bucket(Section.change), { limit: 1 })
     return first && decodeOrdered(first.suffix)
   }
 
-  /** Deletes changes that a checkpoint has written. */
+  /** Deletes changes from the state store. A checkpoint must have flushed them first. */
   deleteChanges({ number }: Transformation, changes: readonly Change[]): Promise<void> {
     const bucket = this.#bucket(Section.change)
     const batch = this.context.options.store.batch()
@@ -91,7 +92,9 @@ export class TransformationStore {
     return batch.write({ sync: true })
   }
 
-  /** Names the journal too: a transfer brings the mark of another member, which says nothing about this disk. */
+  /**
+   * The marker includes the journal's identity, because a state transfer copies the sender's marker, which says nothing about this disk.
+   */
   #erasureMark(compaction: number): Buffer {
     const { keySpace, options } = this.context
     return Buffer.from([compaction, keySpace, options.sequencer.recoveredLog?.identity].join())

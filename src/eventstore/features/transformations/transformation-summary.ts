@@ -1,17 +1,18 @@
-// The dashboard's page compiles this file too, so it imports nothing.
+// The dashboard also compiles this file, so it must not import anything.
 
+/** One transformation as the dashboard lists it. */
 export interface TransformationRow {
   readonly id: string
   readonly description: string
   readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
-  /** Of its last change, from 0. */
+  /** The zero-based sequence of its last change. */
   readonly sequence: number
-  /** −1 until it is applied. */
+  /** When it was applied, in milliseconds since the epoch, or −1 if it has not been applied. */
   readonly appliedAtMs: number
   readonly applyRequester: string
 }
 
-/** What one node knows about the transformations of a context, and how far its work is. Nodes exchange it as JSON. */
+/** One node's view of a context's transformations, including its own progress. Nodes exchange it as JSON. */
 export interface TransformationSummary {
   readonly context: string
   readonly newest: readonly TransformationRow[]

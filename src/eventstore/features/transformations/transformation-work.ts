@@ -7,7 +7,7 @@ import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
 import { Waits } from './waits.js'
 
-/** What the work reads and updates in the state of transformations. */
+/** The subset of the transformation state that the worker reads and updates. */
 interface TransformationWorkNeeds extends Pick<Workplace, 'context' | 'stored'> {
   readonly backlog: Backlog
   readonly saved: { readonly compactions: number }
@@ -18,11 +18,14 @@ interface TransformationWorkNeeds extends Pick<Workplace, 'context' | 'stored'> 
 
 const FAILURES_TO_REPORT = 2
 
-/** The work of one member on its own disks. Each step can be repeated, so after a crash or a failure the work simply begins again. */
+/**
+ * Applies transformations to one replica's files in the background. Every step is idempotent, so it simply restarts after a crash or
+ * failure.
+ */
 export class TransformationWork {
   readonly #place: Workplace & { readonly state: TransformationWorkNeeds }
   readonly #task: BackgroundTask
-  /** The steps that have failed in a row without rewriting an event. */
+  /** Consecutive failures during which no event was rewritten. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
   constructor(state: TransformationWorkNeeds, services: MemberServices) {
@@ -42,10 +45,7 @@ export class TransformationWork {
         const { eventsLeft } = state.backlog
         const before = this.#failures?.eventsLeft === eventsLeft ? this.#failures.count : 0
         this.#failures = { count: before + 1, reason: waits.obstacle, eventsLeft }
-        log.warn(
-          { context, reason: waits.obstacle },
-          'the work on a transformation has failed; the node tries again'
-        )
+        log.warn({ context, reason: waits.obstacle }, 'a transformation step failed; retrying')
       }
     })
   }
@@ -54,7 +54,10 @@ export class TransformationWork {
     return this.#place.waits.obstacle
   }
 
-  /** Why the work keeps failing, or has been waiting for long. Waiting for a backup or a transfer does not count, as those end. */
+  /**
+   * Why the worker keeps failing or has been blocked for a long time. Waits for a backup or state transfer do not count, since those
+   * finish.
+   */
   get stall(): string | undefined {
     const { state, waits, isCopying } = this.#place
     if (waits.isOverdue && !isCopying()) return waits.obstacle
@@ -62,7 +65,7 @@ export class TransformationWork {
     return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
   }
 
-  /** The work begins after the entry that is being applied, so that the position of the log includes this entry. */
+  /** Wakes the worker after the current entry has been applied, so that the applied log position includes that entry. */
   wake(): void {
     queueMicrotask(() => this.#task.wake())
   }
@@ -96,7 +99,7 @@ export class TransformationWork {
         () => true,
         () => false
       )
-    return waits.until('the context accepts no writes', () => !state.isLeading || isStored())
+    return waits.until('the context is not accepting writes', () => !state.isLeading || isStored())
   }
 
   async #deleteChanges(transformation: Transformation): Promise<void> {
@@ -120,16 +123,19 @@ export class TransformationWork {
     state.erased = compactions
     store.options.log.info(
       { context: store.name },
-      'compacted: the disks of this node no longer hold the old content of transformed events'
+      "compaction finished; this node's disks no longer hold the old content of transformed events"
     )
   }
 
-  /** A start goes back to the last checkpoint, and must not find files or keys that are ahead of it. */
+  /**
+   * Waits for a checkpoint at the applied index. A restart resumes from the last checkpoint, and must not find files or keys that are ahead
+   * of it.
+   */
   #checkpoint(): Promise<void> {
     const { store, checkpointer, waits } = this.#place
     const { sequencer, group } = store.options
     const { index } = sequencer.applied(group)
-    return waits.until('no checkpoint can be written, probably because the disk is full', async () => {
+    return waits.until('a checkpoint cannot be written, probably because the disk is full', async () => {
       await checkpointer.reach(group, index)
       return (checkpointer.newest(group)?.position.index ?? 0) >= index
     })

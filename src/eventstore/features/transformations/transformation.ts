@@ -1,35 +1,36 @@
 import { ServerError } from '../../../wire/index.js'
 
-/** One transformation of a context, as all members know it. Stored as JSON. */
+/** The replicated record of one transformation. Stored as JSON. */
 export interface Transformation {
-  /** Rises with each transformation of the context, also a cancelled one. Its rewritten segments have this as their version. */
+  /** Increases with every transformation in the context, including cancelled ones. Rewritten segments use it as their version. */
   readonly number: number
   readonly id: string
   readonly description: string
   readonly state: 'ACTIVE' | 'CANCELLED' | 'APPLYING' | 'APPLIED'
-  /** Of the last stored request; −1 without one. */
+  /** The sequence of the last stored request, or −1 if there is none. */
   readonly sequence: number
-  /** The number of applied transformations, with this one. */
+  /** The number of applied transformations, counting this one. */
   readonly version: number
   readonly applyRequester: string
-  /** Milliseconds since the epoch; −1 until it is applied. */
+  /** When it was applied, in milliseconds since the epoch, or −1 if it has not been applied. */
   readonly appliedAtMs: number
-  /** Bounds of its changes. The member name is part of the stored format, and is unrelated to the extents of a segment. */
+  /** The bounds of its changes. The name is fixed by the stored format and is unrelated to segment extents. */
   readonly extent: ChangeBounds
 }
 
-/** Upper bounds of what some changes do. */
+/** Upper bounds on the effects of a set of changes. */
 export interface ChangeBounds {
   /** All changed events have `from` ≤ token < `to`. */
   readonly from: number
   readonly to: number
-  /** By so much the files grow at most. */
+  /** Maximum total growth of the files, in bytes. */
   readonly growthBytes: number
   readonly eventBytesMax: number
-  /** Set when events get a later timestamp: the lowest of their tokens, and the latest of their timestamps. */
+  /** Set if any event gets a later timestamp. */
   readonly postdated?: Postdated | undefined
 }
 
+/** The lowest token and the latest new timestamp among the events whose timestamps were moved forward. */
 export interface Postdated {
   readonly token: number
   readonly timestampMs: number
@@ -57,40 +58,41 @@ export function mergeChangeBounds(a: ChangeBounds, b: ChangeBounds): ChangeBound
   }
 }
 
-/** The protocol has no codes of its own for transformations. */
+/** Creates a generic error (AXONIQ-0001), since the protocol has no error codes specific to transformations. */
 export function refusal(words: string): ServerError {
   return new ServerError('AXONIQ-0001', words)
 }
 
-/** Refuses to begin something new unless the newest transformation has ended. */
+/** Returns an error if the newest transformation is still active or being applied. */
 export function refuseUnlessIdle(newest: Transformation | undefined): ServerError | undefined {
   if (newest?.state !== 'ACTIVE' && newest?.state !== 'APPLYING') return undefined
   const advice = newest.state === 'ACTIVE' ? 'apply or cancel it first' : 'wait until it is APPLIED'
   return refusal(
-    `Transformation ${newest.id} is ${newest.state}, and a context has only one at a time: ${advice}`
+    `Transformation ${newest.id} is ${newest.state}, and a context can run only one at a time: ${advice}`
   )
 }
 
-/** What a request takes for granted: this transformation is active, and, if given, this is the sequence of its last request. */
+/** The precondition of a request: this transformation is active and, if `lastSequence` is given, its last request has that sequence. */
 export interface Expectation {
   readonly id: string
   readonly lastSequence?: number
 }
 
+/** Returns an error if the newest transformation does not meet the precondition. */
 export function refuseUnexpected(
   newest: Transformation | undefined,
   { id, lastSequence }: Expectation
 ): ServerError | undefined {
   if (newest?.id !== id)
     return refusal(
-      `Transformation ${id.slice(0, 100)} is unknown in this context, or has ended: start a new one`
+      `Transformation ${id.slice(0, 100)} is unknown in this context or has finished. Start a new one`
     )
   if (newest.state !== 'ACTIVE')
     return refusal(
-      `Transformation ${id} is ${newest.state}: only an ACTIVE one can be changed, cancelled or applied`
+      `Transformation ${id} is ${newest.state}. Only an ACTIVE transformation can be changed, cancelled or applied`
     )
   if (lastSequence === undefined || lastSequence === newest.sequence) return undefined
   return refusal(
-    `Wrong sequence: the last stored request of transformation ${id} has sequence ${newest.sequence}, not ${lastSequence}. Go on with sequence ${newest.sequence + 1}`
+    `Wrong sequence: the last stored request of transformation ${id} has sequence ${newest.sequence}, not ${lastSequence}. Continue with sequence ${newest.sequence + 1}`
   )
 }

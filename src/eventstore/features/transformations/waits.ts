@@ -6,11 +6,14 @@ const LOOK_AGAIN_MS = 500
 const REPORT_AFTER_MS = 5000
 const OVERDUE_MS = 60_000
 
-/** The waits of the work on transformations. They have no deadline, because the work must be done; a long one is reported instead. */
+/**
+ * Polls and throttles on behalf of the transformation worker. The work must complete eventually, so a long wait is reported instead of
+ * timing out.
+ */
 export class Waits {
-  /** Why the work does not advance, for operators. */
+  /** Why the worker is blocked, as a message for operators. */
   obstacle: string | undefined
-  /** The current wait has lasted for a minute. */
+  /** Whether the current wait has lasted a minute or more. */
   isOverdue = false
   readonly #stopped = new AbortController()
   readonly #throttle: Throttle
@@ -31,23 +34,20 @@ export class Waits {
     if (this.isStopped) throw new Error(`context ${this.store.name} is being closed`)
   }
 
-  /** Call this between the steps of a long task. Pauses while the context receives appends, and rejects once it is being closed. */
+  /** Call this between the steps of a long task. Pauses while the context is receiving appends, and rejects once the context is closing. */
   async throttle(): Promise<void> {
     await this.#throttle.waitAfterStep()
     this.throwIfStopped()
   }
 
-  /** Repeats `attempt` until it gives true. `reason` says why it would not. */
+  /** Polls `attempt` until it returns true. `reason` is reported as the obstacle if that takes more than five seconds. */
   async until(reason: string, attempt: () => boolean | Promise<boolean>): Promise<void> {
     this.throwIfStopped()
     for (let waitedMs = 0; !(await attempt()); waitedMs += LOOK_AGAIN_MS) {
       this.isOverdue = waitedMs >= OVERDUE_MS
       if (waitedMs === REPORT_AFTER_MS) {
         this.obstacle = reason
-        this.store.options.log.warn(
-          { context: this.store.name, reason },
-          'the work on a transformation waits'
-        )
+        this.store.options.log.warn({ context: this.store.name, reason }, 'a transformation is blocked')
       }
       await this.#sleep(LOOK_AGAIN_MS)
     }

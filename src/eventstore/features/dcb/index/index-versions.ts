@@ -3,7 +3,7 @@ import type { StateCore } from '../../../core/feature.js'
 import { removeTables, tableVersions } from './table-files.js'
 import { TagIndex } from './tag-index.js'
 
-/** What the index of tags has to know about transformations. */
+/** What the tag index needs to know about transformations. */
 export interface AppliedTransformations {
   readonly appliedCount: number
   /** No transformation has changed an event at or after this token. */
@@ -11,8 +11,8 @@ export interface AppliedTransformations {
 }
 
 /**
- * A transformation keeps the tags of events, but may change their names. So each applied one needs a new index. The old index answers by
- * tags until the new one has caught up, and searches check the names themselves meanwhile.
+ * Rebuilds the tag index after each applied transformation, because a transformation keeps the tags of events but may rename them. Until
+ * the new index has caught up, the old one serves lookups by tag, and searches read the names from the events.
  */
 export class IndexVersions {
   /** The index that searches use. */
@@ -29,7 +29,7 @@ export class IndexVersions {
     this.current = this.#create(this.#wanted)
   }
 
-  /** Begins to index. A context may do so at any time, and more than once; until then the index is empty and costs nothing. */
+  /** Starts indexing. It is idempotent and may be called at any time. Until then, the index is empty and uses no resources. */
   open(): Promise<void> {
     this.#opening ??= this.#open().catch((error: unknown) => {
       this.#opening = undefined
@@ -38,7 +38,7 @@ export class IndexVersions {
     return this.#opening
   }
 
-  /** Called when a transformation is applied. */
+  /** Schedules a rebuild. Called when a transformation has been applied. */
   renew(): void {
     if (this.current.version < this.#wanted)
       this.current.oldNamesBefore = this.transformations.transformedBefore
@@ -51,7 +51,7 @@ export class IndexVersions {
     this.#renewal?.wake()
   }
 
-  /** For events that get other content without a transformation. */
+  /** Reindexes the events from this token on. Used when their content changes without a transformation. */
   async discardFrom(token: number): Promise<void> {
     await this.current.discardFrom(token)
     await this.next?.discardFrom(token)
@@ -86,7 +86,7 @@ export class IndexVersions {
       onError: error =>
         options.log.warn(
           { context: options.name, reason: reasonOf(error) },
-          'the index of tags cannot be renewed after a transformation, so searches by name stay slow; the node tries again'
+          'failed to rebuild the tag index after a transformation; searches by name will be slow until a retry succeeds'
         )
     })
     this.#renewal.wake()

@@ -1,53 +1,59 @@
 import type { Term } from '../../../core/tags/terms.js'
 
-/** The first `limit` matches with `from` ≤ token < `to`. */
+/** Selects the first `limit` matches with `from` ≤ token < `to`. */
 export interface SearchRange {
   readonly from: number
   readonly to: number
   readonly limit: number
 }
 
-/** An event that a search has found. Without `location` and `event`, it must be read by its token. */
+/** An event found by a search. If it has neither `location` nor `event`, it must be read by token. */
 export interface Match {
   readonly token: number
   readonly location?: number
   readonly event?: Buffer
 }
 
-/** Some of the events that have one term, ascending, without leaving one out. */
+/** A contiguous section of a term's posting list: the events that have the term, in ascending token order. */
 export interface Postings {
   readonly length: number
   token(index: number): number
   location(index: number): number
 }
 
-/** The index of the events with `firstToken` ≤ token < `nextToken`, in memory or in a file. */
+/** A memtable or SSTable. It indexes the events with `firstToken` ≤ token < `nextToken`. */
 export interface PostingSource {
   readonly firstToken: number
   readonly nextToken: number
-  /** What a call of `postings` costs (`pace.ts`). */
+  /** The cost of one `postings` call, in the units of `Cost`. */
   readonly cost: number
-  /** Answers from memory. False: certainly no event has the term. */
+  /** Returns false if no event has the term. False positives are possible. Never reads from disk. */
   mayHave(term: Term): boolean
-  /** Postings that include the first event with this term at or after `from`; undefined when there is none. */
+  /**
+   * Returns a section of the term's posting list that includes its first event at or after `from`, or undefined if there is no such event.
+   */
   postings(term: Term, from: number): Postings | undefined | Promise<Postings | undefined>
-  /** Its tags whose first piece is `value`. */
+  /** Returns the indexed tags that have this value, under any key. */
   tagsWithValue(value: Term): Iterable<Term> | AsyncIterable<Term>
 }
 
-/** A posting in a file: `u48 token, u40 location`. */
+/** Size of a posting on disk: `u48 token, u40 location`. */
 export const POSTING_BYTES = 11
 const SIZE_CLASSES = 32
 
-/** The byte of its segment file at which an event's frame begins, with its rough size, by which readers bound their memory. */
+/**
+ * Packs the byte offset of an event's frame in its segment file together with the event's size class, which readers use to bound memory.
+ */
 export function locationOf(position: number, eventBytes: number): number {
   return position * SIZE_CLASSES + (32 - Math.clz32(eventBytes))
 }
 
+/** Returns the byte offset of the event's frame in its segment file. */
 export function positionAt(location: number): number {
   return Math.floor(location / SIZE_CLASSES)
 }
 
+/** Returns an upper bound on the event's size, in bytes. */
 export function bytesMaxAt(location: number): number {
   return 2 ** (location % SIZE_CLASSES)
 }
@@ -61,6 +67,7 @@ export function encodePostings(postings: Postings): Buffer {
   return bytes
 }
 
+/** A posting list that is read in place from a buffer. */
 export class EncodedPostings implements Postings {
   readonly length: number
 
@@ -85,7 +92,7 @@ export class EncodedPostings implements Postings {
   }
 }
 
-/** The first `limit` matches of two ascending lists, each token once. */
+/** Merges two lists sorted by token, without duplicates, and returns the first `limit` matches. */
 export function unite(first: readonly Match[], second: readonly Match[], limit: number): readonly Match[] {
   if (second.length === 0) return first
   const united: Match[] = []
@@ -99,7 +106,7 @@ export function unite(first: readonly Match[], second: readonly Match[], limit: 
   return united
 }
 
-/** The token below which `found` has all matches of the range. */
+/** Returns the token below which `found` contains every match in the range. */
 export function completeUpTo(found: readonly Match[], { to, limit }: SearchRange): number {
   return found.length < limit ? to : found.at(-1)!.token + 1
 }

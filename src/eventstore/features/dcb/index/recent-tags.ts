@@ -2,22 +2,22 @@ import { Cost, type Pace } from '../../../core/read/pace.js'
 import { keyPiece, type Term, termsOf } from '../../../core/tags/terms.js'
 import { locationOf, type PostingSource, type Postings } from './postings.js'
 
-/** Estimates of the memory that a term needs beyond its characters, and that a number in a growing array needs. */
+/** Estimated memory overhead of a term beyond its characters, and of one number in a growing array. */
 const TERM_BYTES = 120
 const NUMBER_BYTES = 12
-/** This many terms are sorted in about a millisecond. */
+/** Sorting this many terms takes about a millisecond. */
 const SORTED_AT_ONCE = 2048
 
-/** The index of some of the newest events, in memory. */
+/** The in-memory level of the tag index. It holds the posting lists for a range of recent events. */
 export class RecentTags implements PostingSource {
   readonly cost = Cost.term
   memoryBytes = 0
-  /** A start reads this many bytes of events to build it again. */
+  /** Total size of the indexed events, which a restart must read to rebuild this memtable. */
   eventBytes = 0
-  /** The events that have each term, counted from `firstToken`. */
+  /** The posting list of each term, as offsets from `firstToken`. */
   readonly #events = new Map<Term, number[]>()
   readonly #locations: number[] = []
-  /** The keys of the first `#keyedTerms` terms. They are collected only on demand, because most contexts never need them. */
+  /** The tag keys of the first `#keyedTerms` terms. They are collected lazily, because most contexts never need them. */
   readonly #keys = new Set<string>()
   #keyedTerms = 0
   #unkeyed: Iterator<Term> | undefined
@@ -28,7 +28,7 @@ export class RecentTags implements PostingSource {
     return this.firstToken + this.#locations.length
   }
 
-  /** Adds the next event, whose frame begins at this byte of its segment file. */
+  /** Indexes the next event. `position` is the byte offset of its frame in the segment file. */
   add(stored: Buffer, position: number): void {
     const event = this.#locations.push(locationOf(position, stored.length)) - 1
     const terms = termsOf(stored)
@@ -43,7 +43,7 @@ export class RecentTags implements PostingSource {
     this.eventBytes += stored.length
   }
 
-  /** Whether an event at or after `from` has the term. */
+  /** Returns whether an event at or after `from` has the term. */
   has(term: Term, from: number): boolean {
     const events = this.#events.get(term)
     return events !== undefined && this.firstToken + events[events.length - 1]! >= from
@@ -64,7 +64,7 @@ export class RecentTags implements PostingSource {
   }
 
   tagsWithValue(value: Term): Term[] {
-    // An iterator of a Map that has not ended also gives the entries that were added since.
+    // A Map iterator that is not yet exhausted also visits entries added after it was created.
     this.#unkeyed ??= this.#events.keys()
     for (; this.#keyedTerms < this.#events.size; this.#keyedTerms++)
       this.#keys.add(keyPiece(this.#unkeyed.next().value))
@@ -76,7 +76,7 @@ export class RecentTags implements PostingSource {
   }
 }
 
-/** A merge sort, because `sort` of 100,000 terms would hold up all calls for 50 ms. */
+/** A merge sort that yields to the event loop, because a single `sort` of 100,000 terms would block all calls for 50 ms. */
 async function sortInSlices(terms: Term[], pace: Pace): Promise<Term[]> {
   if (terms.length <= SORTED_AT_ONCE) {
     if (pace.spend(terms.length * Cost.term)) await pace.pause()

@@ -12,19 +12,19 @@ import {
 
 const END = Number.POSITIVE_INFINITY
 
-/** Leaves out the criteria that certainly no event of this piece of the index meets. */
+/** Removes the criteria that no event in this memtable or SSTable can match. */
 export function possibleIn(source: PostingSource, criteria: Criteria): Criteria {
   return criteria.filter(criterion => matches([criterion], term => source.mayHave(term)))
 }
 
-/** Searches one piece of the index. */
+/** Searches one memtable or SSTable. */
 export class SourceSearch {
   constructor(
     private readonly source: PostingSource,
     private readonly pace: Pace
   ) {}
 
-  /** There must be at least one criterion. */
+  /** Returns the matches in the range, in token order. `criteria` must not be empty. */
   async find(criteria: Criteria, range: SearchRange): Promise<readonly Match[]> {
     let found: readonly Match[] = []
     for (const criterion of criteria) {
@@ -36,8 +36,8 @@ export class SourceSearch {
   }
 
   /**
-   * Each tag is a requirement, and so are the names together. The requirements take turns to move the candidate on to their next event,
-   * until all agree. So the rarest one sets the cost, and a stretch without it is skipped.
+   * Intersects posting lists with a leapfrog join. Each tag is one requirement, and the names together form another. Each requirement in
+   * rotation advances the candidate to its next event, until all agree. The rarest requirement therefore determines the cost.
    */
   async #meeting({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
     const { source, pace } = this
@@ -70,7 +70,7 @@ export class SourceSearch {
   }
 }
 
-/** Moves forward through the events that have one term. */
+/** Iterates forward over the posting list of one term. */
 class TermCursor {
   token = -1
   #postings: Postings | undefined
@@ -82,12 +82,12 @@ class TermCursor {
     return this.#postings!.location(this.#index)
   }
 
-  /** Moves to the first event at or after `from`. False: it needs further postings. */
+  /** Advances to the first event at or after `from`. Returns false if more postings must be loaded first. */
   seek(from: number): boolean {
     if (this.token >= from) return true
     const postings = this.#postings
     if (postings === undefined) return false
-    // Tokens differ by at least one, which bounds how far the wanted one can be.
+    // Tokens increase by at least one per posting, which bounds the binary search.
     let high = Math.min(postings.length, this.#index + from - this.token)
     let low = this.#index
     while (low < high) {

@@ -3,15 +3,16 @@ import type { Term } from '../../../core/tags/terms.js'
 import { EncodedPostings, POSTING_BYTES } from './postings.js'
 
 /**
- * A table is a tree of blocks of this size. A block is `u32 checksum, u16 height, u16 count`, then entries of `u16 length, term, postings`,
- * sorted by term and token. Backwards from its end, a `u16` for each entry says where the entry ends. Leaves have height 0. An entry of a
- * higher block has the last term and token of a child, and the child's number in place of a location.
+ * Size of an SSTable block. An SSTable is a tree of blocks. Each block holds `u32 checksum, u16 height, u16 count`, followed by entries of
+ * `u16 length, term, postings` sorted by term and token. The `u16` end offsets of the entries grow backwards from the end of the block.
+ * Leaves have height 0. An entry in an inner block holds a child's last term and token, with the child's block number as the location.
  */
 export const BLOCK_BYTES = 4096
 const HEIGHT_AT = 4
 const COUNT_AT = 6
 const ENTRIES_AT = 8
 
+/** One block of an SSTable. See `BLOCK_BYTES` for the layout. */
 export class TableBlock {
   readonly byteLength = BLOCK_BYTES
 
@@ -43,7 +44,7 @@ export class TableBlock {
     return this.bytes.readUIntBE(this.#start(entry + 1) - POSTING_BYTES, 6)
   }
 
-  /** The first entry that has this term with a token of at least `from`, or a later term; `count` when there is none. */
+  /** Returns the first entry that has this term with a token of at least `from`, or a later term. Returns `count` if there is none. */
   find(term: Term, from: number): number {
     let low = 0
     let high = this.count
@@ -55,7 +56,7 @@ export class TableBlock {
     return low
   }
 
-  /** Negative when the term of the entry sorts before `term`, 0 when they are equal. */
+  /** Compares an entry's term with `term`. The result is negative if the entry sorts first, and 0 if the terms are equal. */
   compare(entry: number, term: Term): number {
     const start = this.#start(entry) + 2
     const length = this.#postingsAt(entry) - start
@@ -66,7 +67,7 @@ export class TableBlock {
     return length - term.length
   }
 
-  /** Adds as many of the encoded postings as fit, and returns their bytes. They extend the last entry if it has the same term. */
+  /** Adds as many encoded postings as fit, extending the last entry if it has the same term. Returns the number of bytes added. */
   add(term: Term, postings: Buffer): number {
     const { bytes, count } = this
     const isSame = count > 0 && this.height === 0 && this.compare(count - 1, term) === 0
@@ -87,7 +88,7 @@ export class TableBlock {
     return taken
   }
 
-  /** Writes the checksum. It begins with `seed`, so that a block at a wrong place is found too. */
+  /** Writes the checksum. The seed makes it possible to detect an intact block at the wrong position too. */
   seal(seed: number): void {
     this.bytes.writeUInt32BE(this.#checksum(seed), 0)
   }

@@ -9,11 +9,11 @@ import { eventAt } from '../match-reader.js'
 import { TableWriter } from './table-writer.js'
 import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
 
-/** Part of every checksum, so that tables of another format are built again. */
+/** Format version. It is included in every checksum, so that tables in another format are rebuilt. */
 const FORMAT = 2
-/** Each version of the index has its own folder. */
+/** Each version of the index has its own directory. */
 const FOLDER_NAME = /^tags(?:-([1-9]\d*))?$/
-/** First token, next token, level, number of blocks, checksum of the last event. */
+/** A file name holds the first token, next token, level, block count, and checksum of the last event. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
 const UNFINISHED = '.unfinished'
 
@@ -23,7 +23,9 @@ interface TableName extends TableRange {
   readonly lastCrc: number
 }
 
-/** The tables of a context on disk. They depend on its event files alone, so any of them may be deleted while the node is stopped. */
+/**
+ * Manages the SSTable files of a context. They are derived from the event files, so any of them may be deleted while the node is stopped.
+ */
 export class TableFiles {
   readonly #directory: string
 
@@ -35,7 +37,9 @@ export class TableFiles {
     this.#directory = folderOf(options.directory, version)
   }
 
-  /** Opens the largest tables that follow each other from the first event on and match the event files. Deletes all others. */
+  /**
+   * Opens the largest tables that cover the events contiguously from the first token and match the event files. Deletes all other tables.
+   */
   async openAll(): Promise<TagTable[]> {
     const { fs } = this.options
     const names = (await fs.list(this.#directory)).filter(isTableFile)
@@ -55,7 +59,7 @@ export class TableFiles {
     return tables
   }
 
-  /** Writes a table under another name, and renames it when it is synced. */
+  /** Writes a table to a temporary file, then fsyncs, renames and opens it. */
   async write(
     range: TableRange,
     pace: Pace,
@@ -91,9 +95,9 @@ export class TableFiles {
   async #openIfUsable(table: TableName): Promise<TagTable | undefined> {
     try {
       const { segments } = this
-      // A start must not wait for another node.
+      // Startup must not wait for another node to supply an offloaded segment.
       const isDropped = segments.retention.isOffloaded(segments.segmentOf(table.nextToken - 1).firstToken)
-      // A corrupt event says nothing about the table, and could not be indexed again.
+      // A corrupt event does not invalidate the table, and could not be reindexed anyway.
       const lastCrc = isDropped
         ? table.lastCrc
         : await this.#lastCrc(table).catch((error: unknown) => {
@@ -105,7 +109,7 @@ export class TableFiles {
       if (!(error instanceof UnusableTableError)) throw error
       this.options.log.warn(
         { context: this.options.name, reason: reasonOf(error) },
-        'a table of tags does not match the event files: it is built again from them'
+        'a tag index table does not match the event files; rebuilding it'
       )
       return undefined
     }
@@ -123,8 +127,8 @@ export class TableFiles {
   }
 
   /**
-   * Ties a table to its event files by their first tokens and its last event. Files from a peer with another segment size have the same
-   * events at other positions, and files from a backup may have other events.
+   * Derives the checksum seed that ties a table to its event files, from their first tokens and the table's last event. Files from a peer
+   * with a different segment size hold the same events at different offsets, and files from a backup may hold different events.
    */
   #seed({ firstToken, nextToken }: TableRange, lastCrc: number): number {
     const facts = [FORMAT, firstToken, nextToken, lastCrc]
@@ -141,13 +145,13 @@ export class TableFiles {
   }
 }
 
-/** The versions of the index that have a folder. */
+/** Returns the index versions that have a directory on disk. */
 export async function tableVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
   const found = (await fs.list(directory)).map(name => FOLDER_NAME.exec(name))
   return found.filter(match => match !== null).map(match => Number(match[1] ?? 0))
 }
 
-/** Deletes the tables of a context, except those of the `kept` versions. */
+/** Deletes the tables of a context, except those of the `retained` index versions. */
 export async function removeTables(place: SegmentPlace, kept: readonly number[] = []): Promise<void> {
   const { fs, directory } = place
   for (const version of await tableVersions(place)) {

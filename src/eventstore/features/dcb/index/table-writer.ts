@@ -9,7 +9,7 @@ import { TermFilter } from './term-filter.js'
 
 const BLOCKS_PER_WRITE = 64
 
-/** Writes one table, from memory or from other tables. It holds one open block for each height, however large the table is. */
+/** Writes one SSTable from a memtable or from other SSTables. It keeps one open block per tree level, regardless of the table's size. */
 export class TableWriter {
   readonly #open = [TableBlock.empty(0)]
   #unwritten: Buffer[] = []
@@ -30,7 +30,7 @@ export class TableWriter {
     }
   }
 
-  /** The tables must follow each other: then the postings of a term stay in order when they are taken table by table. */
+  /** Merges tables into this one. They must cover consecutive token ranges, so that concatenating a term's postings keeps them sorted. */
   async addMerged(tables: readonly TagTable[]): Promise<void> {
     this.#filter = TermFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
     const walks = tables.map(table => new EntryWalk(table.leaves()))
@@ -46,7 +46,7 @@ export class TableWriter {
     }
   }
 
-  /** Writes the remaining blocks, the filter and the root, and syncs the file. Returns the number of blocks. */
+  /** Writes the remaining blocks, the Bloom filter and the root, and fsyncs the file. Returns the number of blocks. */
   async finish(): Promise<number> {
     for (let height = 0; height < this.#open.length - 1; height++) this.#closeBlock(height)
     await this.#write()
@@ -58,7 +58,7 @@ export class TableWriter {
     return this.#nextBlock
   }
 
-  /** True: the slice is over. */
+  /** Adds a leaf entry. Returns true if the time slice is used up. */
   #addLeaf(term: Term, postings: Buffer): boolean {
     this.#filter.add(term)
     this.#add(0, term, postings)
@@ -97,16 +97,16 @@ export class TableWriter {
   }
 }
 
-/** Goes through the entries of a table in order. */
+/** Iterates over the entries of a table in order. */
 class EntryWalk {
-  /** Undefined at the end. */
+  /** The current block, or undefined at the end of the table. */
   block: TableBlock | undefined
   entry = 0
   term: Term = ''
 
   constructor(private readonly leaves: AsyncGenerator<TableBlock, undefined>) {}
 
-  /** False at the end of the block. */
+  /** Advances to the next entry. Returns false at the end of the block. */
   nextEntry(): boolean {
     if (this.block === undefined || ++this.entry === this.block.count) return false
     this.term = this.block.term(this.entry)

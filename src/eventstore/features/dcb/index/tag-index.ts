@@ -17,7 +17,7 @@ import { RecentTags } from './recent-tags.js'
 import { TableFiles } from './table-files.js'
 import { type TagTable, UnusableTableError } from './tag-table.js'
 
-/** When this many pieces of the index wait in memory for their tables, new events are indexed later. */
+/** Maximum number of full memtables waiting to be flushed. At this limit, indexing of new events is postponed. */
 const WAITING_MAX = 2
 const TABLES_PER_MERGE = 8
 const TABLE_BYTES_MAX = 1024 * 1024 * 1024
@@ -25,7 +25,7 @@ const EVENTS_PER_STEP = 256
 const BYTES_PER_STEP = 128 * 1024
 
 interface Edition {
-  /** The number of applied transformations whose names it has. */
+  /** The number of applied transformations that this index reflects. */
   readonly version: number
   readonly onCaughtUp: () => void
 }
@@ -34,26 +34,28 @@ export interface TagIndexStats {
   readonly tables: number
   readonly tableBytes: number
   readonly memoryBytes: number
-  /** Searches read each of these events. */
+  /** Number of events that are not indexed yet. Searches must scan each of them. */
   readonly unindexedEvents: number
-  /** Events are being indexed, or tables are being written. */
+  /** Whether the index is catching up, flushing or compacting. */
   readonly isBusy: boolean
 }
 
 /**
- * Finds events by the name and tags with which they were stored: old ones in tables, new ones in memory. It covers the events from the
- * first one on without a gap, but may be behind: after a start or a transfer, after damage, and while the disk is full. It then catches up
- * in the background, and searches read the remaining events themselves. So no answer depends on how far it is.
+ * An LSM tree that maps the names and tags that events were stored with to posting lists. New events go into a memtable, full memtables are
+ * flushed to SSTables, and SSTables of the same level are compacted.
+ *
+ * The index covers a gapless prefix of the events, but may lag after a restart, a state transfer or corruption, and while the disk is full.
+ * It then catches up in the background while searches scan the unindexed events, so results never depend on its progress.
  */
 export class TagIndex {
-  /** Events below this token may have other names than the index says (`index-versions.ts`). */
+  /** The indexed names of events below this token may be stale (see `index-versions.ts`). */
   oldNamesBefore = 0
   #tables: TagTable[] = []
-  /** Full pieces that wait for their tables, oldest first. */
+  /** Full memtables waiting to be flushed, oldest first. */
   #waiting: RecentTags[] = []
   #active: RecentTags
   #unusable: TagTable[] = []
-  /** A start deletes tables beyond the checkpoint, so only those below this token are merged into large ones. */
+  /** The next token as of the last checkpoint. A restart deletes tables beyond it, so only the tables below it are compacted. */
   #durableToken: number
   #isOpen = false
   readonly #files: TableFiles
@@ -76,7 +78,7 @@ export class TagIndex {
     )
   }
 
-  /** Begins to index. Until then the index is empty and costs nothing. */
+  /** Opens the tables and starts indexing. Until then, the index is empty and uses no resources. */
   async open(): Promise<void> {
     this.#tables = await this.#files.openAll()
     this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
@@ -100,14 +102,17 @@ export class TagIndex {
     }
   }
 
-  /** The piece of the index that has this token; undefined when it is not indexed. */
+  /** Returns the memtable or SSTable that covers this token, or undefined if the event is not indexed yet. */
   sourceOf(token: number): PostingSource | undefined {
     if (token >= this.#active.firstToken) return token < this.#active.nextToken ? this.#active : undefined
     const reaches = (source: PostingSource) => token < source.nextToken
     return this.#tables.find(reaches) ?? this.#waiting.find(reaches)
   }
 
-  /** True when memory shows at once that no event from this token on matches. That answers most conditions. False: only a search can tell. */
+  /**
+   * Returns true if the active memtable proves that no event at or after `from` matches, which settles most conditions. Otherwise, a search
+   * is needed.
+   */
   rulesOut(criteria: Criteria, from: number): boolean {
     const active = this.#active
     return (
@@ -132,7 +137,7 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Gives up the pieces that have only deleted events. */
+  /** Drops the memtables and SSTables that cover only deleted events. */
   forgetDeleted(): void {
     const { firstToken } = this.segments
     const isLeft = ({ nextToken }: PostingSource) => nextToken > firstToken
@@ -143,13 +148,13 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Drops a table that cannot be read, and all that follows it. A table that was merged meanwhile is gone already. */
+  /** Drops an unreadable table and everything after it, to be reindexed. Does nothing if the table has already been compacted away. */
   discard({ table, message }: UnusableTableError): void {
     const at = this.#tables.indexOf(table)
     if (at < 0) return
     this.options.log.warn(
       { context: this.options.name, reason: message },
-      'a table of tags is damaged: it is built again from the event files, and searches are slower until then'
+      'a tag index table is corrupt; searches will be slower until it is rebuilt from the event files'
     )
     this.#unusable.push(...this.#tables.splice(at))
     this.#waiting = []
@@ -157,7 +162,7 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Reads all tables, and builds the corrupt ones again. */
+  /** Verifies the checksums of all tables, and rebuilds the corrupt ones. */
   async verify(throttle: BeforeRead): Promise<void> {
     for (const table of [...this.#tables]) {
       await table.verify(throttle).catch((error: unknown) => {
@@ -167,7 +172,7 @@ export class TagIndex {
     }
   }
 
-  /** Forgets the events from this token on, and indexes them again. Resolves when their tables are deleted. */
+  /** Reindexes the events from this token on. Resolves once their old tables are deleted. */
   discardFrom(token: number): Promise<void> {
     const tables = this.#tables.filter(table => table.nextToken > token)
     this.#tables = this.#tables.filter(table => table.nextToken <= token)
@@ -192,7 +197,7 @@ export class TagIndex {
     if (this.#isOpen) for (const task of this.#tasks) task.wake()
   }
 
-  /** False when memory is full. */
+  /** Indexes one event. Returns false if too many memtables are waiting to be flushed. */
   #add(event: Buffer, position: number): boolean {
     if (this.#waiting.length >= WAITING_MAX) return false
     const active = this.#active
@@ -208,7 +213,7 @@ export class TagIndex {
     return this.#unindexed > 0 && this.#waiting.length < WAITING_MAX ? this.#catchUp() : undefined
   }
 
-  /** Also indexes as many events as were appended during its last pause, so that it gains under any load. */
+  /** Indexes one batch plus as many events as were appended during the last pause, so that the lag shrinks under any load. */
   async #catchUp(): Promise<void> {
     const goal = Math.max(0, this.#unindexed - EVENTS_PER_STEP)
     if (this.#catchUpPace.spend((this.#unindexed - goal) * Cost.event)) await this.#catchUpPace.pause()
@@ -226,7 +231,7 @@ export class TagIndex {
     this.#wake()
   }
 
-  /** Unusable tables go first, because the new ones may get their names. */
+  /** Deletes obsolete tables before flushing, because a new table may reuse one of their file names. */
   #nextWrite(): Promise<void> | undefined {
     if (this.#unusable.length > 0) return this.#files.remove(this.#unusable.splice(0))
     return this.#waiting[0] && this.#write(this.#waiting[0])
@@ -257,7 +262,7 @@ export class TagIndex {
     const { fs, directory, freeBytesMin } = this.options
     if ((await fs.freeBytes(directory)) - bytesOf(tables) < freeBytesMin)
       throw new Error(
-        `merging its tables needs ${bytesOf(tables)} bytes on the disk of ${directory}: free some space`
+        `compacting the tag index needs ${bytesOf(tables)} bytes on the disk that holds ${directory}; free up disk space`
       )
     const first = tables[0]!
     const last = tables.at(-1)!
@@ -274,7 +279,7 @@ export class TagIndex {
     else
       this.options.log.warn(
         { context: this.options.name, reason: reasonOf(error) },
-        'the index of tags cannot be kept up to date, so searches get slower; the node tries again'
+        'failed to update the tag index; searches will slow down until a retry succeeds'
       )
   }
 }

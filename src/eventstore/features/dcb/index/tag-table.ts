@@ -6,28 +6,33 @@ import type { PostingSource, Postings } from './postings.js'
 import { BLOCK_BYTES, TableBlock } from './table-block.js'
 import { TermFilter } from './term-filter.js'
 
+/** Block number of the root of an SSTable. */
 export const ROOT_BLOCK = 0
 const BLOCKS_PER_READ = 64
 const BLOCKS_PER_CHECK = 16
 
+/** The events that an SSTable covers (`firstToken` ≤ token < `nextToken`), and its level in the LSM tree. */
 export interface TableRange {
   readonly firstToken: number
   readonly nextToken: number
-  /** How often its content was merged. */
+  /** Number of compactions that the table's content has been through. */
   readonly level: number
 }
 
 export interface TableOptions extends TableRange {
   readonly file: OpenFile
   readonly blocks: number
-  /** The checksums of its blocks begin with this number plus the number of the block. */
+  /** Each block's checksum is seeded with this value plus the block number. */
   readonly seed: number
   readonly cache: ReadCache
-  /** This process wrote it, so it is probably in the page cache. A blocking read then costs a tenth of one through the thread pool. */
+  /**
+   * Whether this process wrote the table, in which case it is probably in the page cache. A blocking read then costs a tenth as much as a
+   * read through the thread pool.
+   */
   readonly isFresh: boolean
 }
 
-/** A table is damaged, or was closed during a read. Nothing is lost, because the event files have all that it held. */
+/** Thrown when a table is corrupt or was closed during a read. No data is lost, because tables can be rebuilt from the event files. */
 export class UnusableTableError extends Error {
   constructor(
     readonly table: TagTable,
@@ -37,7 +42,7 @@ export class UnusableTableError extends Error {
   }
 }
 
-/** The index of a range of events in a file that never changes. All reads fail with UnusableTableError. */
+/** An immutable file that holds the posting lists for a range of events, sorted by term. Failed reads throw `UnusableTableError`. */
 export class TagTable implements PostingSource, TableRange {
   readonly cost = Cost.block
   readonly firstToken: number
@@ -101,7 +106,7 @@ export class TagTable implements PostingSource, TableRange {
       yield term
   }
 
-  /** All leaves in order, without the cache. */
+  /** Yields all leaf blocks in order, bypassing the cache. */
   async *leaves(): AsyncGenerator<TableBlock, undefined> {
     const { blocks, cache } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
@@ -110,7 +115,7 @@ export class TagTable implements PostingSource, TableRange {
     }
   }
 
-  /** Reads every block, without the cache. The filter was verified when the table was opened, and is in memory. */
+  /** Verifies every block, bypassing the cache. The Bloom filter is in memory and was verified when the table was opened. */
   async verify(throttle: BeforeRead): Promise<void> {
     const { blocks } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_CHECK) {
@@ -169,13 +174,12 @@ export class TagTable implements PostingSource, TableRange {
   }
 
   #verified(bytes: Buffer, readBytes: number, first: number): TableBlock[] {
-    if (readBytes < bytes.length) throw new Error('the file is too short')
+    if (readBytes < bytes.length) throw new Error('the file is truncated')
     const blocks: TableBlock[] = []
     for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
       const number = first + blocks.length
       const block = new TableBlock(bytes.subarray(at, at + BLOCK_BYTES))
-      if (!block.isValid(this.options.seed + number))
-        throw new Error(`block ${number} does not match its checksum`)
+      if (!block.isValid(this.options.seed + number)) throw new Error(`checksum mismatch in block ${number}`)
       blocks.push(block)
     }
     return blocks

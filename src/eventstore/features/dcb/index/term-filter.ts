@@ -4,25 +4,27 @@ import { hasAllBits, hashesOf, setBits } from '../../../core/index/bloom-filter.
 import type { Term } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
-/** The filter of an open table stays in memory. A table with more terms than this has none. */
+/** Maximum filter size, since the filters of all open tables stay in memory. A table with more terms than this has no filter. */
 const BYTES_MAX = 1024 * 1024
-/** In the file it follows the last block: `u32 checksum, u32 length`, then the bits. */
+/** On disk, the filter follows the last block: `u32 checksum, u32 length`, then the bits. */
 const HEADER_BYTES = 8
 const LENGTH_AT = 4
 
-/** A Bloom filter of the terms of one table. Most tables have no event of a given entity, and a search skips them without a read. */
+/**
+ * A Bloom filter over the terms of one SSTable. Most tables hold no events for a given entity, so a search can skip them without a read.
+ */
 export class TermFilter {
   #terms = 0
   #lastTerm: Term | undefined
 
-  /** Without bits it answers "maybe" for every term. */
+  /** A filter without bits reports every term as possibly present. */
   private constructor(private bits: Buffer) {}
 
   static forTerms(termsMax: number): TermFilter {
     return new TermFilter(Buffer.alloc(Math.min(termsMax * BYTES_PER_TERM, BYTES_MAX)))
   }
 
-  /** Throws when the bytes are damaged. */
+  /** Reads a filter from a file. Throws if it is corrupt. */
   static async read(file: OpenFile, position: number, seed: number): Promise<TermFilter> {
     const header = Buffer.alloc(HEADER_BYTES)
     await file.read(header, position)
@@ -30,7 +32,7 @@ export class TermFilter {
     const bits = Buffer.alloc(Math.min(length, BYTES_MAX))
     if (length > 0) await file.read(bits, position + HEADER_BYTES)
     const filter = new TermFilter(bits)
-    if (!header.equals(filter.encode(seed)[0]!)) throw new Error('its filter does not match its checksum')
+    if (!header.equals(filter.encode(seed)[0]!)) throw new Error('checksum mismatch in the Bloom filter')
     return filter
   }
 
@@ -38,16 +40,16 @@ export class TermFilter {
     return this.bits.length
   }
 
-  /** The number of terms that it was made for. */
+  /** The number of terms that the filter was sized for. */
   get termsMax(): number {
     return this.bits.length / BYTES_PER_TERM
   }
 
-  /** Equal terms must follow each other. */
+  /** Adds a term. Duplicates must be added consecutively. */
   add(term: Term): void {
     if (term === this.#lastTerm || this.bits.length === 0) return
     this.#lastTerm = term
-    // With fewer than eight bits for a term, it would say "maybe" too often to be worth its memory.
+    // With fewer than eight bits per term, the false positive rate is too high to justify the memory.
     if (++this.#terms > this.bits.length) this.bits = Buffer.alloc(0)
     else setBits(this.bits, hashesOf(term))
   }

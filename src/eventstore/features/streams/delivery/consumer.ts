@@ -2,12 +2,13 @@ import type { Clock, Timer } from '../../../../kernel/index.js'
 import type { Lease, LeaseHolder } from './lease.js'
 import type { ProgressWriter } from './progress-writer.js'
 
+/** The transport to one client of a persistent stream. */
 export interface ConsumerSink {
-  /** Sends one encoded `StreamSignal`. False: events must wait for `resume`. */
+  /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
-  /** False: an event of this size must wait for `resume`, or for a `send` that returns true. */
+  /** Returns whether an event of this size can be sent now. If not, it must wait for `resume` or for a `send` that returns true. */
   hasRoomFor(bytes: number): boolean
-  /** Ends the call with an error, or with OK when it is undefined. */
+  /** Closes the call with an error, or with OK if `error` is undefined. */
   end(error?: unknown): void
 }
 
@@ -21,18 +22,21 @@ interface JoinedStream {
   remove(consumer: Consumer, how: 'finished' | 'lost'): void
 }
 
-/** A lease that ended before its client had let go. The timer holds back an acknowledgement that may still belong to it. */
+/** A lease that expired before its client released it. The timer delays an acknowledgement that may still belong to that lease. */
 interface Doubt {
   readonly overdue: Lease
   timer?: Timer
 }
 
-/** The Java connector acknowledges this position when it has finished with a closed segment. */
+/** The Java connector acknowledges this special position when it has finished processing a closed segment. */
 const PENDING_WORK_DONE = -45
 const DOUBT_MS = 1000
 const TEXT_BYTES_MAX = 1000
 
-/** One call of OpenStream. What it says about a segment that it does not have is ignored, because messages cross. */
+/**
+ * One client of a persistent stream (an OpenStream call). Messages about segments that it does not hold are ignored, because they may have
+ * crossed with a reassignment.
+ */
 export class Consumer implements LeaseHolder {
   readonly clientId: string
   isBlocked = false
@@ -57,7 +61,7 @@ export class Consumer implements LeaseHolder {
   acknowledge(segment: number, position: number): void {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
-      // The client says this once for each lease. So it cannot end both a closing lease and the doubt about an earlier one.
+      // The client sends this once per lease, so it settles either a closing lease or an earlier expired one, but not both.
       if (lease?.closing === undefined) this.#endDoubt(segment)
       else this.delivery.release(lease)
     } else if (lease !== undefined && position <= lease.sentToken && !this.#holdBack(lease, position))
@@ -69,20 +73,20 @@ export class Consumer implements LeaseHolder {
     if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, shortened(error))
   }
 
-  /** The transport accepts messages again. */
+  /** Resumes delivery after backpressure has cleared. */
   resume(): void {
     this.isBlocked = false
     this.delivery.wake()
   }
 
-  /** The client has let go of all segments. Its call ends when its progress is stored. */
+  /** Releases all segments after the client has finished, and closes the call once its progress is stored. */
   async finish(): Promise<void> {
     this.delivery.remove(this, 'finished')
     await this.delivery.progress.flush()
     this.sink.end()
   }
 
-  /** The call broke, so the client may still be at work. */
+  /** Handles a broken call. The client may still be processing events, so its leases are released only after a grace period. */
   lose(): void {
     this.delivery.remove(this, 'lost')
   }
@@ -105,7 +109,7 @@ export class Consumer implements LeaseHolder {
     this.sink.end(error)
   }
 
-  /** The client did not let go of the segment in time. */
+  /** Records that the client did not release a lease in time. */
   doubt(overdue: Lease): void {
     if (overdue.acknowledgedToken === overdue.sentToken) return
     this.#endDoubt(overdue.segment)
@@ -120,8 +124,9 @@ export class Consumer implements LeaseHolder {
   }
 
   /**
-   * Acknowledgements name no generation. A slow handler may send one from before a reset, when its client has the segment anew. "Pending
-   * work done" follows such an acknowledgement at once, so a doubtful one counts only if that does not happen.
+   * Delays an ambiguous acknowledgement, and returns whether it did. Acknowledgements carry no generation, so a slow handler may send one
+   * from before a reset after its client has been given the segment again. A stale one is immediately followed by "pending work done", so
+   * the acknowledgement is accepted only if that does not arrive.
    */
   #holdBack(lease: Lease, position: number): boolean {
     const doubt = this.#doubts.get(lease.segment)
@@ -146,7 +151,7 @@ export class Consumer implements LeaseHolder {
   }
 }
 
-/** A copy, because a slice would keep the whole text in memory. */
+/** Truncates by copying, because a slice would keep the whole string in memory. */
 function shortened(text: string): string {
   return Buffer.from(text.slice(0, TEXT_BYTES_MAX)).toString('utf8', 0, TEXT_BYTES_MAX)
 }

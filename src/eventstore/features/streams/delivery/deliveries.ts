@@ -6,11 +6,14 @@ import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
 import { Delivery, type DeliveryNeeds } from './delivery.js'
 
-/** The streams of a context that have clients. None of this is replicated: it ends with the leadership, and clients come again. */
+/**
+ * Tracks the streams of a context that have clients. This state is not replicated: it is discarded when leadership ends, and clients
+ * reconnect.
+ */
 export class Deliveries implements DeliveryNeeds {
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
   readonly #byId = new Map<string, Delivery>()
-  /** When this node began to lead, and the newest generation at that time. */
+  /** When this node became the leader, and the newest generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
   constructor(
@@ -70,7 +73,7 @@ export class Deliveries implements DeliveryNeeds {
     if (this.#leadership === undefined || store.streamsEnded.aborted) throw notServedHere(store.name)
     const record = this.state.current.records.get(id)
     if (record === undefined) throw unknownStream(store.name, id)
-    // The clients of the former leader count as lost since this one began.
+    // Treat the previous leader's clients as having disconnected when this node became the leader.
     const { sinceMs, generation } = this.#leadership
     const waitMs = sinceMs + this.options.lostClientMs - store.options.clock.monotonicMs()
     const delivery = new Delivery(this, record, record.generation > generation ? 0 : waitMs)

@@ -12,28 +12,28 @@ import { spread } from './spread.js'
 export type DeliveryNeeds = FeedNeeds &
   ProgressWriterNeeds & {
     readonly counts: { opened: number; overdue: number }
-    /** Called when a delivery has ended. */
+    /** Called when a delivery has closed. */
     forget(id: string): void
   }
 
-/** A stream that has clients, on the leader. It gives each segment to one client at a time. */
+/** Delivers one persistent stream to its clients, on the leader. Each segment is leased to at most one client at a time. */
 export class Delivery {
   readonly id: string
   readonly clock: Clock
-  /** By segment. All belong to the same generation. */
+  /** The current leases, by segment. All belong to the same generation. */
   readonly leases = new Map<number, Lease>()
   readonly progress: ProgressWriter
   readonly #consumers = new Set<Consumer>()
-  /** Who should have each segment. */
+  /** The desired owner of each segment. */
   #owners: (Consumer | undefined)[] = []
   #feed: Feed
   #firstWait: Timer | undefined
-  /** Set while the node stops: called when no client has a segment any more. */
+  /** Set during shutdown. Called once all leases have been released. */
   #onWithdrawn: (() => void) | undefined
   #isSettling = false
   #isEnded = false
 
-  /** No segment is opened during `waitMs`. */
+  /** No segment is leased during the first `waitMs`. */
   constructor(
     private readonly needs: DeliveryNeeds,
     record: StreamRecord,
@@ -59,7 +59,7 @@ export class Delivery {
     if (this.clients >= clientsMax)
       throw new ServerError(
         'AXONIQ-1900',
-        `The persistent stream ${quoted(this.id)} may have at most ${clientsMax} clients. Stop one, or raise myelin.streams.clients-max`
+        `The persistent stream ${quoted(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
       )
     const consumer = new Consumer(this, clientId, sink)
     this.#consumers.add(consumer)
@@ -94,7 +94,9 @@ export class Delivery {
     if (this.clients === 0) this.settle()
   }
 
-  /** Brings the leases in line with the clients and the record, once the running code has finished its changes. */
+  /**
+   * Reconciles the leases with the current clients and the stream record. Runs in a microtask, after the caller has finished its changes.
+   */
   settle(): void {
     if (this.#isSettling) return
     this.#isSettling = true
@@ -105,7 +107,7 @@ export class Delivery {
     })
   }
 
-  /** Takes all segments away for good. Resolves when the clients have let go. */
+  /** Revokes all leases and grants no new ones. Resolves once they have all been released. */
   withdraw(): Promise<void> {
     this.settle()
     return new Promise(resolve => {
@@ -113,7 +115,7 @@ export class Delivery {
     })
   }
 
-  /** Ends all calls: with an error, after which clients come back, or with OK. */
+  /** Closes all calls, either with an error, which makes clients reconnect, or with OK. */
   end(error?: ServerError): void {
     this.#isEnded = true
     this.needs.forget(this.id)
@@ -121,7 +123,7 @@ export class Delivery {
     this.#feed.stop()
     this.progress.stop()
     for (const lease of this.leases.values()) {
-      // Without this signal, Axon Framework would go on with the events in its buffer.
+      // Without this signal, Axon Framework would keep processing its buffered events.
       this.#close(lease)
       this.release(lease)
     }
@@ -135,7 +137,7 @@ export class Delivery {
     const isOutdated = this.#feed.record.generation !== record.generation
     for (const lease of this.leases.values())
       if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#close(lease)
-    // A sequence key may now belong to another segment, so all old segments must be free before a new one opens.
+    // A sequence key may now map to a different segment, so all old leases must end before a new one is granted.
     if (isOutdated && this.leases.size > 0) return
     const { unstored } = this.progress
     if (this.#firstWait === undefined) this.#openFree(withProgress(record, unstored))

@@ -21,8 +21,8 @@ const BYTES_PER_ROUND = 256 * 1024
 const ROUNDS_PER_ROTATION = 4
 
 /**
- * Sends the events of one generation of a stream. Each round reads one run for all segments that stand within it. Nothing is queued: a
- * segment without permits stays behind, and its events are read again later.
+ * Sends the events of one generation of a stream. Each round reads one batch and serves all segments positioned within it. Nothing is
+ * queued: a segment without permits falls behind, and its events are read again later.
  */
 export class Feed {
   readonly #hashes: EventHashes
@@ -44,7 +44,7 @@ export class Feed {
     this.#hashes.onUndecided = token =>
       store.options.log.warn(
         { context: store.name, stream: record.id, token },
-        'the filter or the sequencing policy of a persistent stream needs too much time or memory for an event, so the event is delivered unchecked. Simplify their paths and patterns, or raise myelin.search.step-timeout'
+        'the filter or sequencing policy of a persistent stream exceeded its time or memory limit, so the event is delivered without being evaluated; simplify the paths and patterns, or raise myelin.search.step-timeout'
       )
   }
 
@@ -68,7 +68,10 @@ export class Feed {
     } else void this.#serve(lease)
   }
 
-  /** Mostly the last segment, so that it catches up and shares the reads of the others. Some rounds rotate, so that it does not starve them. */
+  /**
+   * Usually picks the segment that is furthest behind, so that it catches up and shares reads with the others. Every fourth round is
+   * round-robin, so that the others do not starve.
+   */
   #choose(): Lease | undefined {
     const lastToken = this.needs.store.lastToken()
     const due = [...this.delivery.leases.values()].filter(
@@ -93,7 +96,7 @@ export class Feed {
     this.wake()
   }
 
-  /** Many streams may have read the same large event. They must not all send it in one turn of the event loop. */
+  /** Queues a send for a later round. Many streams may have read the same large event, and must not all send it in one event loop tick. */
   #inTurn(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
       this.needs.store.options.tail.rounds.add(() => {
@@ -110,11 +113,11 @@ export class Feed {
   #passDeleted(lease: Lease, firstToken: number): void {
     const { segment, nextToken } = lease
     lease.nextToken = firstToken
-    // Token 0 stands for the oldest event that there is.
+    // Token 0 means the oldest available event.
     if (nextToken === 0) return
     this.needs.store.options.log.warn(
       { context: this.needs.store.name, stream: this.record.id, segment, fromToken: nextToken, firstToken },
-      'retention has deleted events before a persistent stream had passed them; it goes on with the oldest event that is left'
+      'retention deleted events before a persistent stream reached them; continuing from the oldest remaining event'
     )
   }
 
@@ -125,7 +128,9 @@ export class Feed {
     return this.#reader.cursor.next(EVENTS_PER_ROUND, BYTES_PER_ROUND)
   }
 
-  /** A client whose transport fills up still gets the rest of the run, so that its segments stay together. */
+  /**
+   * Sends a batch to the leaseholders. A client that hits backpressure still gets the rest of the batch, so that its segments stay aligned.
+   */
   #distribute({ firstToken, events }: EventRun, hashes: readonly number[]): void {
     const { positions, earlier } = this.record
     const takers = positions.map((_, segment) => {

@@ -11,18 +11,18 @@ export interface LeaseHolder {
   doubt(overdue: Lease): void
 }
 
-/** A segment in the hands of one client, from the signal `open` until the client has let go. */
+/** One client's exclusive hold on a segment, from the `open` signal until the client releases it. */
 export class Lease {
   readonly segment: number
   readonly generation: number
   permits = 0
-  /** The next event to look at. */
+  /** Token of the next event to consider. */
   nextToken: number
   sentToken: number
   acknowledgedToken: number
-  /** The highest position that was handed over to be stored. */
+  /** The highest position that has been passed to the progress writer. */
   reportedToken: number
-  /** Set when no more events are sent. It ends the lease, unless the client lets go earlier. */
+  /** Set once the lease is being revoked and no more events are sent. The timer ends the lease unless the client releases it first. */
   closing: Timer | undefined
 
   constructor(
@@ -41,7 +41,7 @@ export class Lease {
     return this.permits > 0 && this.closing === undefined && !this.consumer.isBlocked
   }
 
-  /** No event of the segment up to this token is still to be handled. */
+  /** The token up to which (inclusive) the segment has no unprocessed events. */
   get passedToken(): number {
     return this.acknowledgedToken < this.sentToken ? this.acknowledgedToken : this.nextToken - 1
   }

@@ -12,19 +12,22 @@ export interface ProgressWriterNeeds {
   propose(change: StreamChange): Promise<unknown>
 }
 
+/** The stream whose progress a `ProgressWriter` stores. */
 export interface WrittenStream {
   readonly id: string
   readonly leases: ReadonlyMap<number, Lease>
-  /** Everything that was reported is stored. */
+  /** Called when all reported progress has been stored. */
   progressStored(): void
 }
 
 const RETRY_MS = 1000
 const SKIPPED_INTERVAL_MS = 10_000
 
-/** Stores the progress of one stream. One entry is under way at a time, and all that is reported meanwhile shares the next. */
+/**
+ * Stores the progress of one stream with group commit: one entry is in flight at a time, and reports that arrive meanwhile share the next.
+ */
 export class ProgressWriter {
-  /** One value for each segment of a generation, until it is stored. */
+  /** Progress that is not stored yet, keyed by generation and segment. */
   readonly #unstored = new Map<string, Progress>()
   #writing: Promise<void> | undefined
   readonly #nextWrite: DelayedTask
@@ -60,12 +63,15 @@ export class ProgressWriter {
     this.#plan()
   }
 
-  /** No client acknowledges events that a segment has passed over. So its position follows by itself, some seconds later. */
+  /**
+   * Schedules a position update for idle segments. Clients never acknowledge the events that a segment skips, so the server advances past
+   * them a few seconds later.
+   */
   watchSkipped(): void {
     this.#skippedCheck.schedule(SKIPPED_INTERVAL_MS)
   }
 
-  /** Resolves when all that was reported before is stored, or when an attempt has failed. */
+  /** Resolves once all progress reported so far is stored, or an attempt to store it has failed. */
   async flush(): Promise<void> {
     await this.#writing
     await this.#write()
@@ -108,7 +114,7 @@ export class ProgressWriter {
       if (!this.#hasFailed && !this.#nextWrite.isStopped)
         store.options.log.warn(
           { context: store.name, stream: stream.id, error },
-          'the progress of a persistent stream could not be stored yet; delivery goes on, and the node tries again'
+          'failed to store the progress of a persistent stream; retrying while delivery continues'
         )
       this.#hasFailed = true
     }

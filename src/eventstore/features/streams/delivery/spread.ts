@@ -1,11 +1,14 @@
-/** The owner of each segment, so that no client has two more than another, and as few as possible differ from `owners`. */
+/**
+ * Returns the new owner of each segment. The segment counts of any two clients differ by at most one, and as few segments as possible
+ * change owner.
+ */
 export function spread<Client>(
   owners: readonly (Client | undefined)[],
   clients: readonly Client[]
 ): (Client | undefined)[] {
   const held = new Map<Client | undefined, number>()
   for (const owner of owners) held.set(owner, (held.get(owner) ?? 0) + 1)
-  // The larger shares go to those who have most already.
+  // The larger shares go to the clients that already hold the most segments.
   const ranked = [...clients].sort((a, b) => (held.get(b) ?? 0) - (held.get(a) ?? 0))
   const room = new Map<Client | undefined, number>(
     ranked.map((client, rank) => [client, Math.ceil((owners.length - rank) / clients.length)])
