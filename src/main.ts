@@ -14,9 +14,9 @@ import {
   warnOfReadableData,
   writeBanner
 } from './cli/index.js'
-import { DashboardAddress } from './kernel/dashboard-address.js'
 import type { CommandFile } from './kernel/index.js'
 import type { Kernel } from './kernel/kernel.js'
+import { DashboardAddress } from './kernel/kernel-info.js'
 import { readProduct } from './kernel/product.js'
 
 const print = (text: string) => void process.stdout.write(text)

@@ -5,6 +5,7 @@ export type { Infer } from './api/infer.js'
 export * as Type from './api/type.js'
 export type { CliCommand } from './cli/cli-command.js'
 export { Clock, type Timer } from './kernel/clock.js'
+export type { PropertyType } from './kernel/config/property.js'
 export { Fatal } from './kernel/fatal.js'
 export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel/kernel-info.js'
 export { Logger, type LogMethod } from './kernel/logger.js'
@@ -23,7 +24,6 @@ export {
   type Plugin,
   type PluginContext,
   type PropertyDeclaration,
-  type PropertyType,
   type RegisterContext,
   type ServiceRegistry,
   type Services

@@ -1,4 +1,5 @@
-import { isIPv6, SocketAddress } from 'node:net'
+import { type LookupAddress, lookup } from 'node:dns'
+import { isIPv6, type LookupFunction, SocketAddress } from 'node:net'
 
 const PORT_MAX = 65_535
 const HOST_NAME = /^[\p{L}\p{N}_-]+(\.[\p{L}\p{N}_-]+)*\.?$/u
@@ -47,4 +48,34 @@ function isHost(text: string): boolean {
 /** Converts a property value to the host to listen on. Returns undefined, meaning all interfaces, if the value is empty or unset. */
 export function bindAddress(written: string | undefined): string | undefined {
   return written ? bareHost(written).replace(/\.$/, '') : undefined
+}
+
+/** Returns whether a bind address is reachable only from this machine. */
+export function isLoopback(address: string): boolean {
+  return /^(localhost\.?|127(\.\d+){3}|\[?[0:]*::?0*1\]?)$/i.test(address)
+}
+
+/** Returns whether a bind address means all interfaces. */
+export function isWildcard(address: string): boolean {
+  return /^(|\*|0\.0\.0\.0|\[?[0:]+\]?)$/.test(address)
+}
+
+/**
+ * Resolves a host name, for use as the `lookup` option of a socket. If a name with a trailing dot is not found, retries without the dot,
+ * because glibc does not match such names in /etc/hosts.
+ */
+export const lookupHost: LookupFunction = (host, options, done) => {
+  lookup(host, options, (error, address, family) => {
+    if (error !== null && /.\.$/.test(host)) lookup(host.slice(0, -1), options, done)
+    else done(error, address, family)
+  })
+}
+
+/** Resolves a host to all of its addresses with `lookupHost`. Rejects if there are none. */
+export function lookupAddresses(host: string): Promise<readonly LookupAddress[]> {
+  return new Promise((resolve, reject) => {
+    lookupHost(host, { all: true }, (error, found) =>
+      error ? reject(error) : resolve(found as LookupAddress[])
+    )
+  })
 }

@@ -6,6 +6,8 @@ export {
   canonicalHost,
   formatAddress,
   isSameHost,
+  lookupAddresses,
+  lookupHost,
   parseAddress
 } from './address.js'
 export { BackgroundTask } from './async/background-task.js'
@@ -25,11 +27,11 @@ export { defaultBoolean, defaultNumber } from './config/defaults.js'
 export { ConfigurationReport, type EffectiveProperty, MASK } from './config/effective.js'
 export { parseBoolean, parseDataSize, parseDuration, parseList } from './config/formats.js'
 export { type NodeIdentity, nodeIdentity } from './config/node-identity.js'
+export type { PropertyType } from './config/property.js'
 export type { PropertyName } from './config/property-table.js'
 export { isEndpointAvailable } from './config/security/actuator-access.js'
 export { type Exposure, findExposures } from './config/security/exposures.js'
 export { httpClientAuth, type TlsPort, tlsEnabledBy } from './config/security/tls-settings.js'
-export { DashboardAddress } from './dashboard-address.js'
 export { DurationTimer } from './duration-timer.js'
 export { DurationWindow } from './duration-window.js'
 export { Fatal } from './fatal.js'
@@ -37,14 +39,12 @@ export { formatList } from './format-list.js'
 export type { Kernel, KernelOptions, ServiceInstance } from './kernel.js'
 export { KernelError, type KernelErrorValues, reasonOf } from './kernel-error.js'
 export { KERNEL_ERRORS, type KernelErrorCode, type KernelErrorDescription } from './kernel-error-table.js'
-export { KernelInfo, type KernelPhase, type PluginInfo } from './kernel-info.js'
+export { DashboardAddress, KernelInfo, type KernelPhase, type PluginInfo } from './kernel-info.js'
 export type { CommandFile } from './loader/plugin-commands.js'
 export { Logger, type LogMethod, silentLogger } from './logger.js'
 export type { LogStream } from './logging/index.js'
-export { LEVELS, type Level, parseLevel } from './logging/level.js'
-export type { LoggerLevel } from './logging/level-table.js'
+export { LEVELS, type Level, type LoggerLevel, parseLevel } from './logging/level-table.js'
 export { LoggerControl } from './logging/logger-control.js'
-export { lookupAddresses, lookupHost } from './lookup-host.js'
 export { lruCache } from './lru-cache.js'
 export { ManualClock } from './manual-clock.js'
 export { counter, gauge, rates, type Tags, timer } from './measurements.js'
@@ -63,7 +63,6 @@ export {
   type Plugin,
   type PluginContext,
   type PropertyDeclaration,
-  type PropertyType,
   type RegisterContext,
   type ServiceRegistry,
   type Services

@@ -23,3 +23,11 @@ export interface KernelInfo {
 }
 
 export const KernelInfo = token<KernelInfo>('kernel/KernelInfo@1')
+
+/** The URL of this node's dashboard, which is logged at the end of startup. */
+export interface DashboardAddress {
+  /** Set by the HTTP plugin once it is listening. Undefined on a node without a dashboard. */
+  url?: string
+}
+
+export const DashboardAddress = token<DashboardAddress>('kernel/DashboardAddress@1')

@@ -1,3 +1,4 @@
+import type { PropertyType } from './config/property.js'
 import type { Logger } from './logger.js'
 import type { MapPrefix, Settings } from './settings.js'
 import type { Token } from './token.js'
@@ -45,8 +46,6 @@ export interface PropertyDeclaration<Name extends string = string> {
   readonly doc: string
   readonly sensitive?: boolean
 }
-
-export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
 /** What a plugin's `check` can find out about the other plugins. */
 export interface CheckContext {

@@ -5,7 +5,7 @@ import {
   SNAPSHOT_FILE_PROPERTIES
 } from './properties/event-store.js'
 import { FILE_NAME_PROPERTIES, LOCATION_PROPERTIES } from './properties/files.js'
-import { FRAMEWORK_PROPERTIES } from './properties/framework.js'
+import { FRAMEWORK_PROPERTIES, LOGGING_PROPERTIES, PLUGIN_PROPERTIES } from './properties/framework.js'
 import {
   GRPC_METRICS_PROPERTIES,
   KEEP_ALIVE_PROPERTIES,
@@ -13,7 +13,7 @@ import {
   MESSAGING_PROPERTIES,
   PERFORMANCE_PROPERTIES
 } from './properties/messaging.js'
-import { LOGGING_PROPERTIES, MYELIN_PROPERTIES, PLUGIN_PROPERTIES } from './properties/myelin.js'
+import { MYELIN_PROPERTIES } from './properties/myelin.js'
 import { NODE_PROPERTIES } from './properties/node.js'
 import {
   ACCESS_CONTROL_PROPERTIES,
@@ -22,7 +22,6 @@ import {
   TLS_PROPERTIES
 } from './properties/security.js'
 import { STREAM_PROPERTIES } from './properties/streams.js'
-import { markToCome } from './properties/to-come.js'
 import type { Property } from './property.js'
 
 const DECLARED = [
@@ -40,18 +39,18 @@ const DECLARED = [
   ...MANAGEMENT_PROPERTIES,
   ...FRAMEWORK_PROPERTIES,
   ...PLUGIN_PROPERTIES,
-  ...MYELIN_PROPERTIES,
   ...PERFORMANCE_PROPERTIES,
   ...EVENT_FILE_PROPERTIES,
   ...SNAPSHOT_FILE_PROPERTIES,
   ...FILE_NAME_PROPERTIES,
   ...GRPC_METRICS_PROPERTIES,
   ...LDAP_PROPERTIES,
-  ...OAUTH_PROPERTIES
+  ...OAUTH_PROPERTIES,
+  ...MYELIN_PROPERTIES
 ]
 
 /** The canonical names of the built-in properties. */
 export type PropertyName = (typeof DECLARED)[number]['name']
 
 /** Every built-in property. Third-party plugins declare theirs in `config`. */
-export const PROPERTY_TABLE: readonly Property[] = DECLARED.map(markToCome)
+export const PROPERTY_TABLE: readonly Property[] = DECLARED

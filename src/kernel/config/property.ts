@@ -1,5 +1,7 @@
-import type { PropertyType } from '../plugin.js'
+/** The types that a plugin can declare a property with. */
+export type PropertyType = 'string' | 'boolean' | 'int' | 'float' | 'duration' | 'dataSize' | 'list' | 'path'
 
+/** All property types, including those that only built-in properties use. */
 export type ValueType = PropertyType | 'switch' | 'choice' | 'durationList'
 
 export type DurationUnit = 'ms' | 's' | 'h'

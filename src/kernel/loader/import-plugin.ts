@@ -1,6 +1,6 @@
 import { pathToFileURL } from 'node:url'
 import { KernelError, reasonOf } from '../kernel-error.js'
-import type { LocatedPlugin } from './located-plugin.js'
+import type { LocatedPlugin } from './locate-plugin.js'
 
 /** Imports a plugin's entry file and returns its default export, or `module.exports` for a CommonJS file. */
 export async function importPlugin(located: LocatedPlugin): Promise<unknown> {

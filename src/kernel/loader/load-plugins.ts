@@ -2,10 +2,15 @@ import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
 import type { Product } from '../product.js'
 import { importPlugin } from './import-plugin.js'
-import { locatePlugin, type PluginSearchPaths } from './locate-plugin.js'
-import type { LoadedPlugin, LocatedPlugin } from './located-plugin.js'
+import { type LocatedPlugin, locatePlugin, type PluginSearchPaths } from './locate-plugin.js'
 import { checkManifest } from './manifest-check.js'
 import { checkPeers, checkVersion } from './peer-check.js'
+
+/** A plugin that has been imported and whose manifest is valid. */
+export interface LoadedPlugin {
+  readonly plugin: Plugin
+  readonly origin: string
+}
 
 /** Receives the time it took to load each plugin. */
 export type PluginLoadListener = (plugin: string, elapsedMs: number) => void

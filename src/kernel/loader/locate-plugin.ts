@@ -1,8 +1,18 @@
 import { existsSync, statSync } from 'node:fs'
 import { dirname, isAbsolute, join, resolve } from 'node:path'
 import { KernelError } from '../kernel-error.js'
-import type { LocatedPlugin } from './located-plugin.js'
 import { readPackageFile } from './package-file.js'
+
+/** A plugin that was found but not yet loaded. */
+export interface LocatedPlugin {
+  /** The entry in `myelin.plugins`. */
+  readonly specifier: string
+  readonly origin: string
+  readonly directory: string
+  /** The file to import. */
+  readonly file: string
+  readonly isBuiltIn: boolean
+}
 
 /** The directories in which plugins are searched for. */
 export interface PluginSearchPaths {

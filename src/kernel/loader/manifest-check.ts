@@ -1,7 +1,7 @@
 import validRange from 'semver/ranges/valid.js'
 import { KernelError } from '../kernel-error.js'
 import type { Plugin } from '../plugin.js'
-import type { LocatedPlugin } from './located-plugin.js'
+import type { LocatedPlugin } from './locate-plugin.js'
 
 type Check = (value: unknown) => string | undefined
 

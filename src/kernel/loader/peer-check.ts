@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import satisfies from 'semver/functions/satisfies.js'
 import { KernelError } from '../kernel-error.js'
 import type { Product } from '../product.js'
-import type { LocatedPlugin } from './located-plugin.js'
+import type { LocatedPlugin } from './locate-plugin.js'
 import { exposeMyelinPackage, MYELIN_PACKAGE_NAME } from './myelin-package.js'
 import { readPackageFile } from './package-file.js'
 

@@ -1,8 +1,7 @@
 import type { Logger as PinoLogger } from 'pino'
 import type { Logger, LogMethod } from '../logger.js'
 import { sanitizeFields, sanitizeText } from './fields.js'
-import { type Level, rankOf } from './level.js'
-import type { LevelTable } from './level-table.js'
+import { type Level, type LevelTable, rankOf } from './level-table.js'
 
 export interface LoggerCore {
   readonly levels: LevelTable

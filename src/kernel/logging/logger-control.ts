@@ -1,7 +1,6 @@
 import type { Logger } from '../logger.js'
 import { token } from '../token.js'
-import type { Level } from './level.js'
-import type { LoggerLevel } from './level-table.js'
+import type { Level, LoggerLevel } from './level-table.js'
 
 /** Lets operators change log levels and read logging statistics at runtime. */
 export interface LoggerControl {

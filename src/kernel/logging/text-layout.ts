@@ -1,5 +1,5 @@
 import { sanitizeText } from './fields.js'
-import type { Level } from './level.js'
+import type { Level } from './level-table.js'
 
 /** A record as pino writes it. */
 export interface LogRecord {

@@ -1,6 +1,7 @@
 import { dataSize, duration, flag, group, int, list, text } from '../property.js'
 
 const THREADS = { noEffect: 'Myelin does not use dedicated threads for messages between nodes.' }
+const UNUSED = { noEffect: 'Myelin does not use this setting.' }
 
 export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   text(
@@ -24,14 +25,16 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   duration(
     '.cluster.connection-check-delay',
     1000,
-    'Delay after startup before the first check of the connections to other nodes.'
+    'Delay after startup before the first check of the connections to other nodes.',
+    UNUSED
   ),
   duration(
     '.cluster.connection-check-interval',
     1000,
-    'Interval between checks of the connections to other nodes.'
+    'Interval between checks of the connections to other nodes.',
+    UNUSED
   ),
-  duration('.cluster.connection-wait-time', 3000, 'Timeout for connecting to another node.'),
+  duration('.cluster.connection-wait-time', 3000, 'Timeout for connecting to another node.', UNUSED),
   duration(
     '.cluster.metrics-distribute-delay',
     1000,
@@ -65,17 +68,20 @@ export const CLUSTER_PROPERTIES = group('Cluster', 'axoniq.axonserver', [
   duration(
     '.enterprise.context-configuration-sync-rate',
     3_600_000,
-    'Interval between checks for pending replication group changes.'
+    'Interval between checks for pending replication group changes.',
+    UNUSED
   ),
   duration(
     '.context-validation.rate',
     5000,
-    'Interval between checks of whether contexts are ready for clients.'
+    'Interval between checks of whether contexts are ready for clients.',
+    UNUSED
   ),
   duration(
     '.context-validation.initial-delay',
     5000,
-    'Delay after startup before the first check of whether contexts are ready for clients.'
+    'Delay after startup before the first check of whether contexts are ready for clients.',
+    UNUSED
   ),
   ...flowControl('command'),
   ...flowControl('query')

@@ -111,7 +111,7 @@ function storeProperties<Kind extends 'event' | 'snapshot', More extends Propert
   const synced = { noEffect: 'Data is always fsynced before it is acknowledged.' }
   const tiers = { noEffect: 'Snapshots have only one storage tier.' }
   const searched = { noEffect: 'The whole index is always searched.' }
-  return group(`${kind === 'event' ? 'Event' : 'Snapshot'} files`, `axoniq.axonserver.${kind}`, [
+  return group('Event store', `axoniq.axonserver.${kind}`, [
     ...more,
     float('.bloom-index-fpp', 0.03, `False positive probability of the Bloom filters for ${kind}s.`, index),
     duration('.force-interval', 1000, `Interval between fsyncs of ${kind} segments.`, synced),

@@ -1,6 +1,6 @@
-import { choice, duration, flag, group, int, list, text } from '../property.js'
+import { choice, dataSize, duration, flag, group, int, list, path, text } from '../property.js'
 
-export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring', [
+export const FRAMEWORK_PROPERTIES = group('HTTP server and Spring settings', 'spring', [
   text('.application.name', 'Axon Server', 'Default value of `info.app.name`.'),
   text('.datasource.url', null, 'JDBC URL of the control database.', {
     noEffect: 'There is no relational control database.',
@@ -82,4 +82,60 @@ export const FRAMEWORK_PROPERTIES = group('HTTP server and framework', 'spring',
     'none',
     'Whether to trust `X-Forwarded-*` headers from proxies on a private network. `native` and `framework` are equivalent.'
   )
+])
+
+const NO_UPLOADS = { noEffect: 'Myelin does not support uploading plugins.' }
+
+export const PLUGIN_PROPERTIES = group('Plugins', 'axoniq.axonserver', [
+  flag(
+    '.plugins-enabled',
+    true,
+    'Value reported as `pluginsEnabled` by `/v1/public/me`. Myelin does not support uploading plugins at runtime.'
+  ),
+  path('.plugin-package-directory', 'plugins/bundles', 'Directory for uploaded plugins.', NO_UPLOADS),
+  path('.plugin-cache-directory', 'plugins/cache', 'Cache directory for plugins.', {
+    noEffect: 'Myelin has no plugin cache.'
+  }),
+  choice('.plugin-clean-policy', ['none', 'onFirstInit'], 'onFirstInit', 'When to clear the plugin cache.', {
+    noEffect: 'Myelin has no plugin cache.'
+  }),
+  dataSize('spring.servlet.multipart.max-file-size', '25MB', 'Maximum size of an uploaded file.', {
+    min: 0,
+    ...NO_UPLOADS
+  }),
+  dataSize('spring.servlet.multipart.max-request-size', '25MB', 'Maximum size of an upload request.', {
+    min: 0,
+    ...NO_UPLOADS
+  })
+])
+
+const PATTERN = { noEffect: 'The line layout is fixed; set logging.format=json for structured output.' }
+
+export const LOGGING_PROPERTIES = group('Logging', 'logging', [
+  choice(
+    '.level.<logger>',
+    ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'],
+    null,
+    'Minimum level to log for a logger and its descendants. Use `root` for all loggers.',
+    { defaultText: '`WARN` for `root`, `INFO` for `io.axoniq.axonserver` and `AUDIT`' }
+  ),
+  path('.file.name', null, 'Log file to write in addition to standard output. It is rotated by size.', {
+    aliases: ['.file']
+  }),
+  path('.file.path', null, 'Directory in which to write `spring.log` if `logging.file.name` is not set.', {
+    aliases: ['.path']
+  }),
+  dataSize('.file.max-size', '10MB', 'Size at which the log file is rotated.', {
+    min: 1,
+    aliases: ['.logback.rollingpolicy.max-file-size']
+  }),
+  int('.file.max-history', 7, 'Number of rotated log files to retain.', {
+    min: 0,
+    max: 1000,
+    aliases: ['.logback.rollingpolicy.max-history']
+  }),
+  path('.config', null, 'Logback configuration file. Myelin reads only the log file names from it.'),
+  text('.pattern.console', null, 'Layout of log lines on standard output.', PATTERN),
+  text('.pattern.file', null, 'Layout of log lines in the log file.', PATTERN),
+  choice('.format', ['text', 'json'], 'text', 'Log format: human-readable text, or one JSON object per line.')
 ])

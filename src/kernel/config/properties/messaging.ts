@@ -136,7 +136,9 @@ export const KEEP_ALIVE_PROPERTIES = group('Keep-alive', 'axoniq.axonserver', [
   )
 ])
 
-export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axonserver', [
+const DASHBOARD = { noEffect: 'The dashboard is updated once per second.' }
+
+export const PERFORMANCE_PROPERTIES = group('Metrics', 'axoniq.axonserver', [
   int('.executor-thread-count', 4, 'Number of threads that handle calls from clients.', THREADS),
   int('.cluster-executor-thread-count', 4, 'Number of threads that handle calls from other nodes.', THREADS),
   int('.command-threads', 1, 'Number of threads that send commands to a client.', {
@@ -159,11 +161,15 @@ export const PERFORMANCE_PROPERTIES = group('Threads and metrics', 'axoniq.axons
   int('.grpc-buffered-messages', 500, 'Number of messages that a gRPC stream buffers.', {
     noEffect: 'Stream buffers are limited by size in bytes; see myelin.grpc.stream-buffer-bytes.'
   }),
-  duration('.websocket-update.rate', 1000, 'Interval between updates to the dashboard.', { min: 1 }),
+  duration('.websocket-update.rate', 1000, 'Interval between updates to the dashboard.', {
+    min: 1,
+    ...DASHBOARD
+  }),
   duration(
     '.websocket-update.initial-delay',
     10_000,
-    'Delay after startup before the first update to the dashboard.'
+    'Delay after startup before the first update to the dashboard.',
+    DASHBOARD
   ),
   duration(
     '.metrics-interval',
@@ -200,7 +206,7 @@ export const GRPC_METRICS_PROPERTIES = group('gRPC metrics', 'axoniq.axonserver.
 
 const ENDPOINT_ACCESS = ['none', 'read-only', 'unrestricted']
 
-export const MANAGEMENT_PROPERTIES = group('Management', 'management', [
+export const MANAGEMENT_PROPERTIES = group('Actuator', 'management', [
   list(
     '.endpoints.web.exposure.include',
     'metrics,info,health,loggers,prometheus,env',

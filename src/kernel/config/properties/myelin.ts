@@ -1,57 +1,5 @@
 import { choice, dataSize, duration, flag, group, int, list, path, text } from '../property.js'
 
-export const PLUGIN_PROPERTIES = group('Plugins and uploads', 'axoniq.axonserver', [
-  flag(
-    '.plugins-enabled',
-    true,
-    'Value reported as `pluginsEnabled` by `/v1/public/me`. Myelin does not support uploading plugins at runtime.'
-  ),
-  path('.plugin-package-directory', 'plugins/bundles', 'Directory for uploaded plugins.'),
-  path('.plugin-cache-directory', 'plugins/cache', 'Cache directory for plugins.', {
-    noEffect: 'Myelin has no plugin cache.'
-  }),
-  choice('.plugin-clean-policy', ['none', 'onFirstInit'], 'onFirstInit', 'When to clear the plugin cache.', {
-    noEffect: 'Myelin has no plugin cache.'
-  }),
-  dataSize('spring.servlet.multipart.max-file-size', '25MB', 'Maximum size of an uploaded file.', {
-    min: 0
-  }),
-  dataSize('spring.servlet.multipart.max-request-size', '25MB', 'Maximum size of an upload request.', {
-    min: 0
-  })
-])
-
-const PATTERN = { noEffect: 'The line layout is fixed; set logging.format=json for structured output.' }
-
-export const LOGGING_PROPERTIES = group('Logging', 'logging', [
-  choice(
-    '.level.<logger>',
-    ['TRACE', 'DEBUG', 'INFO', 'WARN', 'ERROR', 'FATAL', 'OFF'],
-    null,
-    'Minimum level to log for a logger and its descendants. Use `root` for all loggers.',
-    { defaultText: '`WARN` for `root`, `INFO` for `io.axoniq.axonserver` and `AUDIT`' }
-  ),
-  path('.file.name', null, 'Log file to write in addition to standard output. It is rotated by size.', {
-    aliases: ['.file']
-  }),
-  path('.file.path', null, 'Directory in which to write `spring.log` if `logging.file.name` is not set.', {
-    aliases: ['.path']
-  }),
-  dataSize('.file.max-size', '10MB', 'Size at which the log file is rotated.', {
-    min: 1,
-    aliases: ['.logback.rollingpolicy.max-file-size']
-  }),
-  int('.file.max-history', 7, 'Number of rotated log files to retain.', {
-    min: 0,
-    max: 1000,
-    aliases: ['.logback.rollingpolicy.max-history']
-  }),
-  path('.config', null, 'Logback configuration file. Myelin reads only the log file names from it.'),
-  text('.pattern.console', null, 'Layout of log lines on standard output.', PATTERN),
-  text('.pattern.file', null, 'Layout of log lines in the log file.', PATTERN),
-  choice('.format', ['text', 'json'], 'text', 'Log format: human-readable text, or one JSON object per line.')
-])
-
 /** The built-in plugins that are loaded by default. */
 export const DEFAULT_PLUGINS: readonly string[] = [
   'grpc',
@@ -71,288 +19,316 @@ export const DEFAULT_PLUGINS: readonly string[] = [
   'dashboard'
 ]
 
-export const MYELIN_PROPERTIES = group('Myelin', 'myelin', [
-  list(
-    '.plugins',
-    DEFAULT_PLUGINS.join(', '),
-    'Plugins to load. `+./mine.js` adds a plugin to the default list and `-rocksdb` removes one. A list without any `+` or `-` replaces the default list.'
-  ),
-  list('.plugin-path', null, 'Additional directories to search for plugin packages.'),
-  text(
-    '.accesscontrol.previous-internal-token',
-    null,
-    'The previous `internal-token`, which is still accepted while you rotate the token across the nodes. See [Security](security.md).',
-    { sensitive: true }
-  ),
-  list(
-    '.http.allowed-hosts',
-    null,
-    'Additional host names that browsers may use to reach this node over plain HTTP while access control is disabled, such as the name of a proxy. `*.example.com` allows a whole domain, and `*` allows any name. See [Proxies](proxies.md).'
-  ),
-  flag(
-    '.audit.messages',
-    false,
-    'Log the sender, name and ID of every event, snapshot, command and query to the `AUDIT.messages` logger. This reduces throughput.'
-  ),
-  text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.'),
-  flag('.config.strict', false, 'Refuse to start if the configuration causes any warning.'),
-  duration(
-    '.tls.check-interval',
-    '1m',
-    'Interval between checks for changed certificate files. `0` disables reloading.',
-    {
+/** The properties that Axon Server does not have. */
+export const MYELIN_PROPERTIES = [
+  ...group('Plugins', 'myelin', [
+    list(
+      '.plugins',
+      DEFAULT_PLUGINS.join(', '),
+      'Plugins to load. `+./mine.js` adds a plugin to the default list and `-rocksdb` removes one. A list without any `+` or `-` replaces the default list.'
+    ),
+    list('.plugin-path', null, 'Additional directories to search for plugin packages.'),
+    text('.services.<service>', null, 'Plugin to use for a service that several plugins provide.')
+  ]),
+  ...group('Node', 'myelin', [
+    flag('.config.strict', false, 'Refuse to start if the configuration causes any warning.'),
+    text('.grpc.bind-address', null, 'Address that the client port binds to.', {
+      defaultText: 'all interfaces'
+    }),
+    text('.cluster.bind-address', null, 'Address that the internal port binds to.', {
+      defaultText: 'all interfaces'
+    })
+  ]),
+  ...group('Access control', 'myelin', [
+    text(
+      '.accesscontrol.previous-internal-token',
+      null,
+      'The previous `internal-token`, which is still accepted while you rotate the token across the nodes. See [Security](security.md).',
+      { sensitive: true }
+    ),
+    list(
+      '.http.allowed-hosts',
+      null,
+      'Additional host names that browsers may use to reach this node over plain HTTP while access control is disabled, such as the name of a proxy. `*.example.com` allows a whole domain, and `*` allows any name. See [Proxies](proxies.md).'
+    )
+  ]),
+  ...group('TLS', 'myelin', [
+    duration(
+      '.tls.check-interval',
+      '1m',
+      'Interval between checks for changed certificate files. `0` disables reloading.',
+      {
+        min: 0
+      }
+    )
+  ]),
+  ...group('Logging', 'myelin', [
+    flag(
+      '.audit.messages',
+      false,
+      'Log the sender, name and ID of every event, snapshot, command and query to the `AUDIT.messages` logger. This reduces throughput.'
+    )
+  ]),
+  ...group('Cluster', 'myelin', [
+    text(
+      '.cluster.continue-alone',
+      null,
+      'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. This node then continues that cluster as its only member. See [Operations](operations.md).'
+    ),
+    list(
+      '.autocluster.peers',
+      null,
+      'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it is not in one. This prevents split brain. See [Operations](operations.md).'
+    )
+  ]),
+  ...group('Replication', 'myelin', [
+    duration(
+      '.raft.commit-notice-delay',
+      '2ms',
+      'How long a leader waits to piggyback a new commit index on the next append. If there is no append in that time, it notifies the followers in a separate message.',
+      { min: 0 }
+    ),
+    duration(
+      '.raft.leader-balance-interval',
+      '10s',
+      'Interval at which a node rebalances leadership. If it leads more than two replication groups above its fair share, it transfers a quarter of the excess. `0` disables rebalancing.',
+      { min: 0 }
+    ),
+    dataSize(
+      '.raft.peer-queue-bytes-max',
+      '8MB',
+      'Maximum size of the Raft messages queued for one peer. Further messages are dropped and retransmitted later.',
+      {
+        min: 1
+      }
+    ),
+    dataSize('.raft.message-bytes-max', '256MB', 'Maximum size of a message from another node.', {
+      min: 1
+    })
+  ]),
+  ...group('Messaging', 'myelin', [
+    dataSize(
+      '.messaging.held-bytes-max',
+      '256MB',
+      'Memory limit for commands in progress. Queries and subscription queries each have a separate limit of the same size. The last quarter is reserved for small messages.',
+      { min: 1 }
+    ),
+    choice(
+      '.grpc.transport',
+      ['own', 'grpc-js'],
+      'own',
+      "HTTP/2 and gRPC implementation for client connections: Myelin's built-in one (`own`) or the `@grpc/grpc-js` library."
+    ),
+    dataSize(
+      '.grpc.stream-buffer-bytes',
+      '256KB',
+      'Maximum amount of unsent data buffered per stream before backpressure is applied to the sender.',
+      {
+        min: 1
+      }
+    ),
+    int(
+      '.grpc.max-connections',
+      20_000,
+      'Maximum number of open client connections, subject to the open file limit. See [Security](security.md).',
+      { min: 1 }
+    ),
+    duration(
+      '.grpc.drain-timeout',
+      '5s',
+      'How long a graceful shutdown waits for calls in progress to finish.',
+      {
+        max: 9 * 60_000
+      }
+    )
+  ]),
+  ...group('Event store', 'myelin', [
+    int('.dcb.max-tags-per-event', 1000, 'Maximum number of tags per event in a DCB context.', { min: 1 }),
+    int('.dcb.max-tags-per-transaction', 200_000, 'Maximum total number of tags in one append.', { min: 1 }),
+    dataSize('.dcb.max-tag-size', '64KB', 'Maximum combined size of the key and value of a tag.', {
+      min: 1
+    }),
+    int(
+      '.dcb.max-criteria-terms',
+      10_000,
+      'Maximum number of tags and event names in the criteria of one call.',
+      { min: 1 }
+    ),
+    dataSize('.event.max-transaction-size', '16MB', 'Maximum total size of the events in one append.', {
+      min: 1
+    }),
+    duration(
+      '.event.secondary-timeout',
+      '30s',
+      'How long a read of offloaded or corrupt events waits for another node to supply them.',
+      { min: 0 }
+    ),
+    dataSize('.event.read-cache-size', '32MB', 'Size of the cache for data read from event segments.', {
       min: 0
-    }
-  ),
-  int('.dcb.max-tags-per-event', 1000, 'Maximum number of tags per event in a DCB context.', { min: 1 }),
-  int('.dcb.max-tags-per-transaction', 200_000, 'Maximum total number of tags in one append.', { min: 1 }),
-  dataSize('.dcb.max-tag-size', '64KB', 'Maximum combined size of the key and value of a tag.', {
-    min: 1
-  }),
-  int(
-    '.dcb.max-criteria-terms',
-    10_000,
-    'Maximum number of tags and event names in the criteria of one call.',
-    { min: 1 }
-  ),
-  dataSize('.event.max-transaction-size', '16MB', 'Maximum total size of the events in one append.', {
-    min: 1
-  }),
-  duration(
-    '.event.secondary-timeout',
-    '30s',
-    'How long a read of offloaded or corrupt events waits for another node to supply them.',
-    { min: 0 }
-  ),
-  duration(
-    '.scrub.interval',
-    '7d',
-    'Target duration of one background scrub of all data on the node. The scrub reads at least 1MB per second.',
-    { min: 1000 }
-  ),
-  dataSize(
-    '.scrub.rate-max',
-    '32MB',
-    'Maximum number of bytes per second that a scrub reads. `myelin scrub` runs at this rate.',
-    { min: 65536 }
-  ),
-  dataSize('.event.read-cache-size', '32MB', 'Size of the cache for data read from event segments.', {
-    min: 0
-  }),
-  dataSize(
-    '.event.index-cache-size',
-    '32MB',
-    'Size of the cache for the locations of older aggregate events, shared by all contexts. `0` disables the cache.',
-    { min: 0 }
-  ),
-  dataSize(
-    '.event.aggregate-filter-size',
-    '64MB',
-    'Maximum memory for the Bloom filters that detect new aggregates, shared by all contexts. Each aggregate takes 2 to 4 bytes. `0` disables the filters.',
-    { min: 0 }
-  ),
-  dataSize(
-    '.event.tail-cache-size',
-    '4MB',
-    'Size of the cache for the newest events of each context. All contexts together use at most 16 times this amount.',
-    { min: 0 }
-  ),
-  flag(
-    '.event.take-over-unknown',
-    false,
-    'Let a context adopt event files in its directory that neither the state store nor the journal has a record of. See [Recovery](recovery.md).'
-  ),
-  int(
-    '.search.concurrent-max',
-    8,
-    'Maximum number of concurrent searches on a node. Each search runs in its own process.',
-    {
-      min: 0
-    }
-  ),
-  int(
-    '.search.concurrent-per-caller-max',
-    4,
-    'Maximum number of concurrent searches on a node per user or application. Applies only with access control.',
-    { min: 1 }
-  ),
-  dataSize('.search.memory-max', '256MB', 'Maximum heap size of a search process.', {
-    min: 32 * 1024 * 1024
-  }),
-  int(
-    '.search.rows-max',
-    100_000,
-    'Maximum number of groups in a search, and the highest limit that a query may specify.',
-    {
-      min: 1
-    }
-  ),
-  int(
-    '.search.waiting-rows-max',
-    10_000,
-    'Maximum number of rows buffered for the client of a search. At the limit, the search pauses, and fails if the client stops reading.',
-    { min: 1 }
-  ),
-  dataSize(
-    '.search.row-size-max',
-    '2MB',
-    'Maximum size of a result row. In a larger row, the longest strings are truncated.',
-    { min: 1024 }
-  ),
-  duration(
-    '.search.step-timeout',
-    10_000,
-    'A search fails if processing 64KB of events, or a single larger event, takes longer than this.',
-    { min: 1, max: 2_147_483_647 }
-  ),
-  dataSize(
-    '.event.unwritten-bytes-max',
-    '64MB',
-    'Maximum size of applied events buffered in memory before they are written to their segments. At the limit, appends wait (backpressure), or are rejected if the disk is full.',
-    {
-      min: 1
-    }
-  ),
-  path(
-    '.journal.directory',
-    null,
-    'Directory for the journal, the write-ahead log that all replication groups share.',
-    {
-      inherits: 'axoniq.axonserver.replication.log-storage-folder'
-    }
-  ),
-  dataSize('.journal.segment-size', '64MB', 'Size of a journal segment file.', {
-    min: 1,
-    max: 2_147_483_647
-  }),
-  dataSize(
-    '.journal.batch-bytes-max',
-    '4MB',
-    'Maximum amount of data that the journal combines into one write (group commit).',
-    { min: 1 }
-  ),
-  dataSize('.journal.queue-bytes-max', '256MB', 'Maximum amount of data queued for writing to the journal.', {
-    min: 1
-  }),
-  duration(
-    '.journal.quick-sync-limit',
-    '1ms',
-    'Small writes are fsynced on the main thread, which lowers latency, as long as an fsync takes no longer than this. `0` means always use the thread pool.',
-    { min: 0 }
-  ),
-  dataSize(
-    '.journal.reserve-size',
-    '16MB',
-    'Disk space that the journal reserves so that it can finish writes in progress when the disk fills up.',
-    { min: 0 }
-  ),
-  duration(
-    '.raft.commit-notice-delay',
-    '2ms',
-    'How long a leader waits to piggyback a new commit index on the next append. If there is no append in that time, it notifies the followers in a separate message.',
-    { min: 0 }
-  ),
-  duration(
-    '.raft.leader-balance-interval',
-    '10s',
-    'Interval at which a node rebalances leadership. If it leads more than two replication groups above its fair share, it transfers a quarter of the excess. `0` disables rebalancing.',
-    { min: 0 }
-  ),
-  text(
-    '.cluster.continue-alone',
-    null,
-    'Quorum-loss recovery: the name of a cluster that has permanently lost a majority of its nodes. This node then continues that cluster as its only member. See [Operations](operations.md).'
-  ),
-  list(
-    '.autocluster.peers',
-    null,
-    'Internal addresses (`host` or `host:port`) of all nodes in the cluster. If the `autocluster.first` node starts without data, it bootstraps a cluster only after every peer whose name resolves has confirmed that it is not in one. This prevents split brain. See [Operations](operations.md).'
-  ),
-  dataSize(
-    '.raft.peer-queue-bytes-max',
-    '8MB',
-    'Maximum size of the Raft messages queued for one peer. Further messages are dropped and retransmitted later.',
-    {
-      min: 1
-    }
-  ),
-  dataSize('.raft.message-bytes-max', '256MB', 'Maximum size of a message from another node.', {
-    min: 1
-  }),
-  duration(
-    '.checkpoint.interval',
-    '5s',
-    'Interval between checkpoints, which write in-memory changes to the state store.',
-    {
-      min: 1
-    }
-  ),
-  dataSize(
-    '.checkpoint.replay-bytes-max',
-    '64MB',
-    'Maximum amount of journal data to replay at startup. Exceeding it triggers an early checkpoint.',
-    {
-      min: 1
-    }
-  ),
-  dataSize(
-    '.storage.free-bytes-min',
-    '64MB',
-    'Minimum free disk space. New events are rejected while a disk has less than this.',
-    {
-      min: 0
-    }
-  ),
-  int(
-    '.backup.time-percent',
-    4,
-    'Percentage of time that a backup may use while the node is busy. On an idle node, backups are barely throttled.',
-    { min: 1, max: 100 }
-  ),
-  choice(
-    '.storage.engine',
-    ['auto', 'rocksdb', 'harperfast', 'classic-level'],
-    'auto',
-    'Storage engine for the state store. `auto` selects the first one that works on this machine.'
-  ),
-  dataSize(
-    '.messaging.held-bytes-max',
-    '256MB',
-    'Memory limit for commands in progress. Queries and subscription queries each have a separate limit of the same size. The last quarter is reserved for small messages.',
-    { min: 1 }
-  ),
-  choice(
-    '.grpc.transport',
-    ['own', 'grpc-js'],
-    'own',
-    "HTTP/2 and gRPC implementation for client connections: Myelin's built-in one (`own`) or the `@grpc/grpc-js` library."
-  ),
-  dataSize(
-    '.grpc.stream-buffer-bytes',
-    '256KB',
-    'Maximum amount of unsent data buffered per stream before backpressure is applied to the sender.',
-    {
-      min: 1
-    }
-  ),
-  int(
-    '.grpc.max-connections',
-    20_000,
-    'Maximum number of open client connections, subject to the open file limit. See [Security](security.md).',
-    { min: 1 }
-  ),
-  text('.grpc.bind-address', null, 'Address that the client port binds to.', {
-    defaultText: 'all interfaces'
-  }),
-  text('.cluster.bind-address', null, 'Address that the internal port binds to.', {
-    defaultText: 'all interfaces'
-  }),
-  duration(
-    '.grpc.drain-timeout',
-    '5s',
-    'How long a graceful shutdown waits for calls in progress to finish.',
-    {
-      max: 9 * 60_000
-    }
-  )
-])
+    }),
+    dataSize(
+      '.event.index-cache-size',
+      '32MB',
+      'Size of the cache for the locations of older aggregate events, shared by all contexts. `0` disables the cache.',
+      { min: 0 }
+    ),
+    dataSize(
+      '.event.aggregate-filter-size',
+      '64MB',
+      'Maximum memory for the Bloom filters that detect new aggregates, shared by all contexts. Each aggregate takes 2 to 4 bytes. `0` disables the filters.',
+      { min: 0 }
+    ),
+    dataSize(
+      '.event.tail-cache-size',
+      '4MB',
+      'Size of the cache for the newest events of each context. All contexts together use at most 16 times this amount.',
+      { min: 0 }
+    ),
+    flag(
+      '.event.take-over-unknown',
+      false,
+      'Let a context adopt event files in its directory that neither the state store nor the journal has a record of. See [Recovery](recovery.md).'
+    ),
+    dataSize(
+      '.event.unwritten-bytes-max',
+      '64MB',
+      'Maximum size of applied events buffered in memory before they are written to their segments. At the limit, appends wait (backpressure), or are rejected if the disk is full.',
+      {
+        min: 1
+      }
+    )
+  ]),
+  ...group('Search', 'myelin', [
+    int(
+      '.search.concurrent-max',
+      8,
+      'Maximum number of concurrent searches on a node. Each search runs in its own process.',
+      {
+        min: 0
+      }
+    ),
+    int(
+      '.search.concurrent-per-caller-max',
+      4,
+      'Maximum number of concurrent searches on a node per user or application. Applies only with access control.',
+      { min: 1 }
+    ),
+    dataSize('.search.memory-max', '256MB', 'Maximum heap size of a search process.', {
+      min: 32 * 1024 * 1024
+    }),
+    int(
+      '.search.rows-max',
+      100_000,
+      'Maximum number of groups in a search, and the highest limit that a query may specify.',
+      {
+        min: 1
+      }
+    ),
+    int(
+      '.search.waiting-rows-max',
+      10_000,
+      'Maximum number of rows buffered for the client of a search. At the limit, the search pauses, and fails if the client stops reading.',
+      { min: 1 }
+    ),
+    dataSize(
+      '.search.row-size-max',
+      '2MB',
+      'Maximum size of a result row. In a larger row, the longest strings are truncated.',
+      { min: 1024 }
+    ),
+    duration(
+      '.search.step-timeout',
+      10_000,
+      'A search fails if processing 64KB of events, or a single larger event, takes longer than this.',
+      { min: 1, max: 2_147_483_647 }
+    )
+  ]),
+  ...group('Storage', 'myelin', [
+    duration(
+      '.scrub.interval',
+      '7d',
+      'Target duration of one background scrub of all data on the node. The scrub reads at least 1MB per second.',
+      { min: 1000 }
+    ),
+    dataSize(
+      '.scrub.rate-max',
+      '32MB',
+      'Maximum number of bytes per second that a scrub reads. `myelin scrub` runs at this rate.',
+      { min: 65536 }
+    ),
+    path(
+      '.journal.directory',
+      null,
+      'Directory for the journal, the write-ahead log that all replication groups share.',
+      {
+        inherits: 'axoniq.axonserver.replication.log-storage-folder'
+      }
+    ),
+    dataSize('.journal.segment-size', '64MB', 'Size of a journal segment file.', {
+      min: 1,
+      max: 2_147_483_647
+    }),
+    dataSize(
+      '.journal.batch-bytes-max',
+      '4MB',
+      'Maximum amount of data that the journal combines into one write (group commit).',
+      { min: 1 }
+    ),
+    dataSize(
+      '.journal.queue-bytes-max',
+      '256MB',
+      'Maximum amount of data queued for writing to the journal.',
+      {
+        min: 1
+      }
+    ),
+    duration(
+      '.journal.quick-sync-limit',
+      '1ms',
+      'Small writes are fsynced on the main thread, which lowers latency, as long as an fsync takes no longer than this. `0` means always use the thread pool.',
+      { min: 0 }
+    ),
+    dataSize(
+      '.journal.reserve-size',
+      '16MB',
+      'Disk space that the journal reserves so that it can finish writes in progress when the disk fills up.',
+      { min: 0 }
+    ),
+    duration(
+      '.checkpoint.interval',
+      '5s',
+      'Interval between checkpoints, which write in-memory changes to the state store.',
+      {
+        min: 1
+      }
+    ),
+    dataSize(
+      '.checkpoint.replay-bytes-max',
+      '64MB',
+      'Maximum amount of journal data to replay at startup. Exceeding it triggers an early checkpoint.',
+      {
+        min: 1
+      }
+    ),
+    dataSize(
+      '.storage.free-bytes-min',
+      '64MB',
+      'Minimum free disk space. New events are rejected while a disk has less than this.',
+      {
+        min: 0
+      }
+    ),
+    int(
+      '.backup.time-percent',
+      4,
+      'Percentage of time that a backup may use while the node is busy. On an idle node, backups are barely throttled.',
+      { min: 1, max: 100 }
+    ),
+    choice(
+      '.storage.engine',
+      ['auto', 'rocksdb', 'harperfast', 'classic-level'],
+      'auto',
+      'Storage engine for the state store. `auto` selects the first one that works on this machine.'
+    )
+  ])
+]

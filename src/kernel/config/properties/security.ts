@@ -121,7 +121,9 @@ export const ACCESS_CONTROL_PROPERTIES = group('Access control', 'axoniq.axonser
   path('.systemtokenfile', null, 'File that contains the system token.', {
     defaultText: '`.token` in `axoniq.axonserver.accesscontrol.token-dir`, generated on first startup'
   }),
-  flag('.same-origin', false, 'Allow pages of the same origin to show the dashboard in a frame.')
+  flag('.same-origin', false, 'Allow pages of the same origin to show the dashboard in a frame.', {
+    noEffect: 'The dashboard can never be shown in a frame.'
+  })
 ])
 
 const LDAP = { noEffect: 'Myelin manages users itself and does not support LDAP.' }

@@ -1,5 +1,5 @@
+import { isLoopback } from '../../address.js'
 import type { Settings } from '../../settings.js'
-import { isLoopback } from './addresses.js'
 import { httpClientAuth, tlsEnabledBy } from './tls-settings.js'
 
 /** A way to bypass a protection that the configuration enables. The strings have no trailing period. */

@@ -1,15 +1,17 @@
-import { isWildcard } from './addresses.js'
+import { isWildcard } from '../../address.js'
 import {
   type ActiveProtections,
+  ENABLE_ACCESS_CONTROL,
   isDisabledValue,
   type RuleOutcome,
   refuse,
   type SecurityRule,
   type Setting,
+  unsupportedEncryption,
+  unsupportedLogin,
   warn
 } from './rule.js'
 import { ENABLE_GRPC_TLS, ENABLE_HTTPS, excludesTls12 } from './tls-settings.js'
-import { ENABLE_ACCESS_CONTROL, unsupportedEncryption, unsupportedLogin } from './unsupported-features.js'
 
 /** Rules for known properties that have no effect, either at all or unless another property is set. */
 export const KNOWN_RULES: readonly SecurityRule[] = [

@@ -1,10 +1,10 @@
+import { isWildcard } from '../../address.js'
 import type { Settings } from '../../settings.js'
 import { normalizeEnvironmentName } from '../key.js'
 import type { PropertyName } from '../property-table.js'
 import type { ResolvedValues } from '../resolved-values.js'
 import type { MatchedEntry, RawEntry, Source } from '../sources/source.js'
 import { nearestName } from '../suggestion.js'
-import { isWildcard } from './addresses.js'
 import { findExposures } from './exposures.js'
 import { KNOWN_RULES } from './known-rules.js'
 import {

@@ -1,6 +1,6 @@
+import { isWildcard } from '../../address.js'
 import { nearestName } from '../suggestion.js'
 import { isEndpointAvailable } from './actuator-access.js'
-import { isWildcard } from './addresses.js'
 import {
   type ActiveProtections,
   isDisabledValue,
@@ -8,10 +8,11 @@ import {
   refuse,
   type SecurityRule,
   type Setting,
+  unsupportedEncryption,
+  unsupportedLogin,
   warn
 } from './rule.js'
 import { ENABLE_HTTPS, excludesTls12, httpClientAuth } from './tls-settings.js'
-import { unsupportedEncryption, unsupportedLogin } from './unsupported-features.js'
 
 /** The prefixes of Myelin's own properties and of Spring's gRPC servers. */
 const OWN = '(axoniq(?!console|platform)|axonserver|myelin|(spring)?grpcserver)'
