@@ -8,9 +8,8 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { changeMethod, clusterWide } from './admin-methods.js'
+import { changeMethod, clusterWide, toGroupOverview } from './admin-protocol.js'
 import { ContextUpdates } from './context-updates.js'
-import { toGroupOverview } from './group-messages.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ContextAdminService'
 

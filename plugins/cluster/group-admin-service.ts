@@ -10,8 +10,7 @@ import {
 } from '../../src/wire/generated/admin.js'
 import { type GrpcService, listMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, type Operation, ServerError } from '../../src/wire/index.js'
-import { changeMethod, clusterWide } from './admin-methods.js'
-import { roleName, toGroupOverview } from './group-messages.js'
+import { changeMethod, clusterWide, roleName, toGroupOverview } from './admin-protocol.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ReplicationGroupAdminService'
 

@@ -5,7 +5,6 @@ import {
   pollContexts
 } from '../../src/cluster/index.js'
 import type { Clock, Logger, Timer } from '../../src/kernel/index.js'
-import { abbreviateNames } from './shortened.js'
 
 const POLL_MS = 1000
 /** Problems that last less than this are not logged. The thresholds exceed a normal election and a normal node restart, respectively. */
@@ -101,4 +100,12 @@ function isBroken({ severity }: Finding): boolean {
 
 function keyOf({ kind, nodes }: Finding): string {
   return JSON.stringify([kind, nodes])
+}
+
+const NAMES_MAX = 10
+
+/** Joins up to ten names for a log line, followed by the number of omitted ones. */
+export function abbreviateNames(names: readonly string[]): string {
+  const shown = names.slice(0, NAMES_MAX).join(', ')
+  return names.length > NAMES_MAX ? `${shown} and ${names.length - NAMES_MAX} more` : shown
 }

@@ -10,6 +10,7 @@ import {
   clientNodes,
   FormationStatus,
   MarkerFiles,
+  type NodeDescription,
   RecoveryFile
 } from '../../src/cluster/index.js'
 import { ConsensusToken } from '../../src/consensus/index.js'
@@ -32,17 +33,12 @@ import { FileSystem, LogStorage } from '../../src/storage/index.js'
 import { ContextGate, GrpcService, RouteResolver, waitForLeaderMs } from '../../src/wire/grpc/index.js'
 import { HttpEndpoint, type HttpRoute, HttpRoutes, tlsEnabledBy } from '../../src/wire/index.js'
 import { clusterHealth } from './cluster-health.js'
-import { clusterMetrics } from './cluster-metrics.js'
-import { configurationFindings } from './configuration-findings.js'
+import { clusterMetrics, quarantineMetrics } from './cluster-metrics.js'
 import { contextAdminService } from './context-admin-service.js'
-import { warnOnEvenPrimaries } from './even-primaries.js'
 import { startFormation } from './formation.js'
 import { groupAdminService } from './group-admin-service.js'
 import { HealthLog } from './health-log.js'
 import { licenseService } from './license-service.js'
-import { nodeDescription } from './node-description.js'
-import { warnOnOpenFileLimit } from './open-files.js'
-import { quarantineMetrics } from './quarantine-metrics.js'
 import { raftHealth } from './raft-health.js'
 import { retentionHealth, retentionMetrics } from './retention-status.js'
 import { accountRoutes } from './routes/account-routes.js'
@@ -56,6 +52,7 @@ import { recoveryRoutes } from './routes/recovery-routes.js'
 import { scrubRoutes } from './routes/scrub-routes.js'
 import { type StatusSources, statusRoute, statusService } from './routes/status-route.js'
 import { scrubMetrics } from './scrub-metrics.js'
+import { configurationFindings, warnOnEvenPrimaries, warnOnOpenFileLimit } from './warnings.js'
 
 const PREFIX = 'axoniq.axonserver'
 const ClusterToken = token<Cluster>('cluster/Cluster@1')
@@ -222,4 +219,26 @@ function defaultRetentionMs(settings: Settings): number {
 function readRecoveryFile(settings: Settings): RecoveryFile | undefined {
   const path = settings.string(`${PREFIX}.recoveryfile`)
   return path && existsSync(path) ? new RecoveryFile(path, readFileSync(path, 'utf8')) : undefined
+}
+
+/**
+ * Returns a function that describes this node to peers and clients. Dynamically assigned ports and the disk identity are known only after
+ * startup.
+ */
+function nodeDescription(services: Services, settings: Settings): () => NodeDescription {
+  const tags = Object.fromEntries(settings.map('axoniq.axonserver.tags'))
+  return () => {
+    const { name, hostName, grpcPort, httpPort, internalHostName, grpcInternalPort } =
+      services.get(MessagingToken).node
+    return {
+      name,
+      host: hostName,
+      grpcPort,
+      httpPort,
+      internalHost: internalHostName,
+      internalPort: grpcInternalPort,
+      tags,
+      disk: services.get(LogStorage).identity ?? 0
+    }
+  }
 }

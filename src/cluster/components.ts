@@ -1,6 +1,6 @@
+import { type EventStore, transformationFeature } from '../eventstore/index.js'
 import { RpcClient } from '../peers/index.js'
 import type { ClusterOptions } from './cluster-options.js'
-import { failingTransformations } from './health/failing-transformations.js'
 import { ReplicationMonitor } from './health/replication-monitor.js'
 import { BootstrapGuard } from './membership/bootstrap-guard.js'
 import { Joiner } from './membership/joiner.js'
@@ -9,9 +9,9 @@ import { MembershipReconciler } from './membership/reconciler.js'
 import { Rejoiner } from './membership/rejoiner.js'
 import { Relocation } from './membership/relocation.js'
 import { Topology } from './membership/topology.js'
-import { memberIdAt } from './metadata/admin-checkpoint.js'
 import { AdminGroup } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
+import { memberIdAt } from './metadata/positions.js'
 import type { RecoveryDecision } from './metadata/records.js'
 import { CHANGE_SCHEMA } from './metadata/schema.js'
 import { clusterService } from './peer-service.js'
@@ -233,4 +233,12 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
     storeSelector,
     topology
   }
+}
+
+/** Returns the contexts in which a transformation keeps failing on this node, or has been blocked for a long time. */
+export function failingTransformations(eventStore: Pick<EventStore, 'stores'>): ContextFailure[] {
+  return eventStore.stores().flatMap(store => {
+    const reason = store.feature(transformationFeature).progress.stall
+    return reason === undefined ? [] : [{ context: store.name, work: 'transformation', reason }]
+  })
 }

@@ -2,7 +2,7 @@ import type { GroupPosition, OpenedGroup } from '../consensus/index.js'
 import { ServerError } from '../wire/index.js'
 import type { ClusterOptions } from './cluster-options.js'
 import type { Components } from './components.js'
-import { clusterIdAt } from './metadata/admin-checkpoint.js'
+import { clusterIdAt } from './metadata/admin-group.js'
 import { ADMIN_GROUP } from './metadata/names.js'
 import {
   assignNewClusterId,

@@ -2,8 +2,7 @@ import { formatRanges, joinRanges, subtractRanges } from '../../eventstore/index
 import { formatList } from '../../kernel/index.js'
 import type { TokenRange } from '../../storage/index.js'
 import type { ClusterFacts, ContextFacts, MemberFacts } from './facts.js'
-import { nodeUrl } from './node-url.js'
-import type { Finding } from './report.js'
+import { type FindingText, nodeUrl } from './phrases.js'
 
 /** How many intact replicas remain of a context's corrupt events. */
 export interface IntactReplicaCount {
@@ -44,10 +43,7 @@ export function countIntactReplicas({ members }: ContextFacts): IntactReplicaCou
 }
 
 /** Describes a `corruptEvents` or `eventsUnreadable` finding, which always concerns a single context. */
-export function describeCorruption(
-  name: string,
-  facts: ClusterFacts
-): Pick<Finding, 'title' | 'meaning' | 'remedy'> {
+export function describeCorruption(name: string, facts: ClusterFacts): FindingText {
   const context = facts.contexts.find(({ context }) => context === name)!
   const { nodes, intact, ranges, desired } = countIntactReplicas(context)!
   const events = `${ranges.length === 1 && ranges[0]![1] - ranges[0]![0] === 1 ? 'Event' : 'Events'} ${formatRanges(ranges)} of ${name}`

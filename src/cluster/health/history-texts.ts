@@ -1,13 +1,9 @@
 import type { LogHead } from '../../consensus/index.js'
 import { formatList } from '../../kernel/index.js'
-import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { ClusterFacts, ContextFacts, ForkFacts } from './facts.js'
 import { type ForkSide, findForkSides } from './fork-sides.js'
-import { nodeUrl } from './node-url.js'
+import { describeBlocked, type FindingText, nodeUrl } from './phrases.js'
 import { areWritesBlocked } from './problems.js'
-import type { Finding } from './report.js'
-
-type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
 
 /** The node and contexts that a finding about diverging histories concerns. */
 export interface HistoryFindingSubject {
@@ -22,7 +18,7 @@ const FORKED_HISTORY = 'see "A forked history" in docs/recovery.md'
 const HEADS_MAX = 3
 
 /** Describes a `historyForked` finding: contexts in which the same members have conflicting histories. */
-export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts): Texts {
+export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts): FindingText {
   const contexts = named(subject.contexts, facts)
   const { forks, outdated, own, other } = findForkSides(contexts[0]!)!
   if (outdated.length > 0) {
@@ -64,14 +60,10 @@ export function describeFork(subject: HistoryFindingSubject, facts: ClusterFacts
 }
 
 function forkTitle(contexts: readonly ContextFacts[], predicate: string): string {
-  const namesOf = (some: readonly ContextFacts[]) => formatList(some.map(({ context }) => context))
-  const down = contexts.filter(areWritesBlocked)
-  const stores = down.filter(({ context }) => context !== ADMIN_CONTEXT)
-  const history = `history of ${namesOf(contexts)} ${predicate}`
-  if (down.length === 0) return `The ${history}`
-  return stores.length === 0
-    ? `Changes to nodes, contexts and users are blocked: the ${history}`
-    : `Appends to ${namesOf(stores)} are blocked: the ${history}`
+  const namesOf = (some: readonly ContextFacts[]) => some.map(({ context }) => context)
+  const blocked = namesOf(contexts.filter(areWritesBlocked))
+  const history = `history of ${formatList(namesOf(contexts))} ${predicate}`
+  return blocked.length === 0 ? `The ${history}` : `${describeBlocked(blocked)}: the ${history}`
 }
 
 /** Describes the steps that leave all members with the history of `winner`. */
@@ -113,7 +105,10 @@ function needsAnyOf(nodes: readonly string[], { members, primaries }: ContextFac
 }
 
 /** Describes a `replicaRolledBack` finding: a node has lost entries that it had acknowledged, but the group still has them. */
-export function describeRollback({ node, contexts }: HistoryFindingSubject, facts: ClusterFacts): Texts {
+export function describeRollback(
+  { node, contexts }: HistoryFindingSubject,
+  facts: ClusterFacts
+): FindingText {
   return {
     title: `${node} has lost entries of ${formatList(contexts)} that it had acknowledged`,
     meaning: `It was restored from an older copy, so it may also have lost its votes. ${describeHeads(forksOf(node, contexts, facts))}. The affected replicas on ${node} have stopped`,
@@ -125,7 +120,7 @@ export function describeRollback({ node, contexts }: HistoryFindingSubject, fact
 export function describeStateDivergence(
   { node, contexts }: HistoryFindingSubject,
   facts: ClusterFacts
-): Texts {
+): FindingText {
   const positions = named(contexts, facts)
     .slice(0, HEADS_MAX)
     .map(({ context, leader, differingStates }) => {

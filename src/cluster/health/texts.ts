@@ -9,7 +9,7 @@ import {
   describeStateDivergence,
   type HistoryFindingSubject
 } from './history-texts.js'
-import { nodeUrl } from './node-url.js'
+import { blockedOperations, describeBlocked, type FindingText, nodeUrl } from './phrases.js'
 import { hasLostQuorum, isCorruption } from './problems.js'
 import type { Finding, FindingKind } from './report.js'
 
@@ -25,10 +25,8 @@ export interface FindingSubject extends Pick<Finding, 'kind' | 'severity' | 'con
   readonly isWorse: boolean
 }
 
-type Texts = Pick<Finding, 'title' | 'meaning' | 'remedy'>
-
 const HISTORY_FINDINGS: Partial<
-  Record<FindingKind, (subject: HistoryFindingSubject, facts: ClusterFacts) => Texts>
+  Record<FindingKind, (subject: HistoryFindingSubject, facts: ClusterFacts) => FindingText>
 > = {
   historyForked: describeFork,
   replicaRolledBack: describeRollback,
@@ -36,7 +34,7 @@ const HISTORY_FINDINGS: Partial<
 }
 
 /** Returns the title, meaning and remedy of a finding. */
-export function describeFinding(subject: FindingSubject, facts: ClusterFacts): Texts {
+export function describeFinding(subject: FindingSubject, facts: ClusterFacts): FindingText {
   if (subject.kind === 'notJoined') {
     return {
       title: `${facts.node} has not joined its cluster yet`,
@@ -68,7 +66,7 @@ export function describeFinding(subject: FindingSubject, facts: ClusterFacts): T
   return subject.severity === 'broken' ? describeOutage(subject, facts) : describeDegradation(subject, facts)
 }
 
-function describeSplitBrain({ node, split }: ClusterFacts): Texts {
+function describeSplitBrain({ node, split }: ClusterFacts): FindingText {
   const { rivals, strays, suspendedCluster } = split!
   const others = rivals.length > 0 ? formatList(rivals) : 'other nodes'
   const effect =
@@ -96,7 +94,7 @@ const FAILING_WORK = {
 /**
  * Describes a `changeFailing` finding. Only the first reason for each kind of work is shown, because such failures usually share a cause.
  */
-function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterFacts): Texts {
+function describeFailingWork({ contexts, nodes }: FindingSubject, facts: ClusterFacts): FindingText {
   const { failing = [] } = facts.nodes.find(({ name }) => name === nodes[0])!
   const firsts = failing
     .flatMap(({ work, ...change }) =>
@@ -116,7 +114,7 @@ function describeFailingWork({ contexts, nodes }: FindingSubject, facts: Cluster
 function describeStorageFailure(
   { contexts, nodes: [node], severity }: FindingSubject,
   facts: ClusterFacts
-): Texts {
+): FindingText {
   const { failing = [] } = facts.nodes.find(({ name }) => name === node)!
   const { reason } = failing.find(({ context, work }) => work === 'storage' && contexts.includes(context))!
   const effect =
@@ -130,7 +128,10 @@ function describeStorageFailure(
   }
 }
 
-function describePendingStore({ contexts, nodes, severity }: FindingSubject, facts: ClusterFacts): Texts {
+function describePendingStore(
+  { contexts, nodes, severity }: FindingSubject,
+  facts: ClusterFacts
+): FindingText {
   const stores = facts.contexts
     .filter(({ context }) => contexts.includes(context))
     .flatMap(({ members }) => members.find(({ node }) => node === nodes[0])?.held ?? [])
@@ -146,11 +147,10 @@ function describePendingStore({ contexts, nodes, severity }: FindingSubject, fac
   }
 }
 
-function describeOutage(subject: FindingSubject, facts: ClusterFacts): Texts {
+function describeOutage(subject: FindingSubject, facts: ClusterFacts): FindingText {
   const { kind, contexts } = subject
   const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
-  const text = blockedOperations(contexts)
-  const title = `${text[0]!.toUpperCase()}${text.slice(1)} are blocked`
+  const title = describeBlocked(contexts)
   const isAlsoAdmin = stores.length > 0 && stores.length < contexts.length
   const also = isAlsoAdmin ? '. Changes to nodes, contexts and users are also blocked' : ''
   const { why, remedy } = kind === 'copiesLost' ? lostReplicas(subject, facts) : outageCause(subject, facts)
@@ -279,7 +279,7 @@ function whyClosed(node: string, contexts: readonly string[], facts: ClusterFact
 function describeDegradation(
   { kind, contexts, nodes, atRisk, isWorse }: FindingSubject,
   facts: ClusterFacts
-): Texts {
+): FindingText {
   const node = nodes[0]!
   const tiered = kind === 'copyLate' ? [] : contexts.filter(context => isSecondary(node, context, facts))
   const risk = isWorse
@@ -362,14 +362,6 @@ function isSecondary(node: string, context: string, facts: ClusterFacts): boolea
 function describeRisk(atRisk: readonly string[]): string {
   if (atRisk.length === 0) return 'Service is not affected'
   return `Service is not affected, but one more node failure would block ${blockedOperations(atRisk)}`
-}
-
-/**
- * Names the operations that depend on these contexts. `_admin` stores no events, so it is described by what cannot be changed without it.
- */
-function blockedOperations(contexts: readonly string[]): string {
-  const stores = contexts.filter(name => name !== ADMIN_CONTEXT)
-  return stores.length === 0 ? 'changes to nodes, contexts and users' : `appends to ${formatList(stores)}`
 }
 
 function emptyNodeRemedy(node: string, when: string, facts: ClusterFacts): string {

@@ -1,4 +1,12 @@
-import { type Clock, formatAddress, isSameHost, type Logger, reasonOf, sleep } from '../../kernel/index.js'
+import {
+  type Clock,
+  formatAddress,
+  isSameHost,
+  type Logger,
+  reasonOf,
+  sleep,
+  token
+} from '../../kernel/index.js'
 import type { PeerAddress } from '../../peers/index.js'
 import { ADMIN_CONTEXT } from '../metadata/names.js'
 import type { BootstrapGuard, BootstrapPolicy } from './bootstrap-guard.js'
@@ -93,3 +101,13 @@ async function retryUntilJoined(
   }
   onWaiting(undefined)
 }
+
+/** The status of automatic cluster formation on this node, for health reports. */
+export interface FormationStatus {
+  /** Why the node has not joined yet. Undefined if it is in a cluster, or is waiting for an operator command. */
+  reason?: string | undefined
+  /** Explains why the configured cluster template was not applied. */
+  unusedTemplate?: string | undefined
+}
+
+export const FormationStatus = token<FormationStatus>('cluster/ClusterWait@1')

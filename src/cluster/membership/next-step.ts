@@ -99,13 +99,8 @@ function removalOfDead(
   desired: readonly Member[],
   view: LeaderView
 ): MemberChange[] | undefined {
-  const { membership } = view
   const removed = dead.find(member => mayLeave(member, desired, view))
-  if (removed === undefined) return undefined
-  const successor = desired.find(
-    ({ node, id }) => node === removed.node && roleOf(membership, { id }) === undefined
-  )
-  return [{ kind: 'remove', id: removed.id }, ...(successor === undefined ? [] : [addition(successor)])]
+  return removed && removal(removed, desired, view.membership)
 }
 
 /** Adds the missing members. A node has at most one member per group, so a new member waits until its predecessor has been removed. */
@@ -154,10 +149,15 @@ function departure(
   const isResponding = next.id === self || view.peers.some(({ id, isActive }) => id === next.id && isActive)
   if (demoted.includes(next))
     return [{ kind: 'role', id: next.id, role: isResponding ? next.role : 'PASSIVE_BACKUP' }]
+  return removal(next, desired, membership)
+}
+
+/** Removes a member. If its node is desired under a new id, the same change adds that member. */
+function removal(member: Member, desired: readonly Member[], membership: Membership): MemberChange[] {
   const successor = desired.find(
-    ({ node, id }) => node === next.node && roleOf(membership, { id }) === undefined
+    ({ node, id }) => node === member.node && roleOf(membership, { id }) === undefined
   )
-  return [{ kind: 'remove', id: next.id }, ...(successor === undefined ? [] : [addition(successor)])]
+  return [{ kind: 'remove', id: member.id }, ...(successor === undefined ? [] : [addition(successor)])]
 }
 
 /** Adds a member. A future primary or active backup starts as PASSIVE_BACKUP, and is promoted once it has caught up. */

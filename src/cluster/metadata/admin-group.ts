@@ -345,3 +345,9 @@ export class AdminGroup {
     this.#membershipState = payload.here
   }
 }
+
+/** Returns the id of the cluster that a node belonged to, or was joining, at a checkpoint of `_admin`. */
+export function clusterIdAt(checkpoint: GroupCheckpoint | undefined): string | undefined {
+  const { cluster, here } = (checkpoint?.payload ?? {}) as Payload
+  return cluster ?? (here?.kind === 'joining' ? here.cluster : undefined)
+}

@@ -125,3 +125,6 @@ export type MetadataChange =
       readonly kind: 'settled'
       readonly revisions: readonly (readonly [contextId: number, revision: number])[]
     }
+
+/** The variant of `MetadataChange` with the given `kind`. */
+export type ChangeOfKind<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>

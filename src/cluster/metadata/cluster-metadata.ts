@@ -1,7 +1,7 @@
 import { type AccessState, applyAccessChange, EMPTY_ACCESS_STATE } from '../../access/index.js'
 import type { Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { MetadataChange } from './change.js'
+import type { ChangeOfKind, MetadataChange } from './change.js'
 import {
   balanceProcessor,
   convertContext,
@@ -10,7 +10,6 @@ import {
   purgeContext,
   updateContext
 } from './context-changes.js'
-import { findByName } from './find-by-name.js'
 import { createGroup, deleteGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT, ADMIN_GROUP } from './names.js'
 import {
@@ -249,7 +248,7 @@ function applyChange(state: MetadataState, change: MetadataChange): MetadataStat
 
 function withInitialContexts(
   state: MetadataState,
-  { contexts = [], dcbContexts = [] }: Extract<MetadataChange, { kind: 'initialise' }>
+  { contexts = [], dcbContexts = [] }: ChangeOfKind<'initialise'>
 ): MetadataState {
   return contexts.reduce(
     (before, name) =>
@@ -285,10 +284,26 @@ function upgradeLegacyState(restored: Partial<MetadataState>): MetadataState {
   }
 }
 
-const indexes = new WeakMap<readonly ContextRecord[], ReadonlyMap<number, ContextRecord>>()
+const idIndexes = new WeakMap<readonly ContextRecord[], ReadonlyMap<number, ContextRecord>>()
 
 function indexById(contexts: readonly ContextRecord[]): ReadonlyMap<number, ContextRecord> {
-  if (!indexes.has(contexts))
-    indexes.set(contexts, new Map(contexts.map(record => [record.contextId, record])))
-  return indexes.get(contexts)!
+  if (!idIndexes.has(contexts))
+    idIndexes.set(contexts, new Map(contexts.map(record => [record.contextId, record])))
+  return idIndexes.get(contexts)!
+}
+
+interface Named {
+  readonly name: string
+}
+
+const nameIndexes = new WeakMap<readonly Named[], ReadonlyMap<string, Named>>()
+
+/** Looks up a record by name in an immutable list. The first call builds an index, so later calls take constant time. */
+function findByName<T extends Named>(records: readonly T[], name: string): T | undefined {
+  let index = nameIndexes.get(records)
+  if (index === undefined) {
+    index = new Map(records.map(record => [record.name, record]))
+    nameIndexes.set(records, index)
+  }
+  return index.get(name) as T | undefined
 }

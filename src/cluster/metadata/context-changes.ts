@@ -1,20 +1,17 @@
 import { withoutContext } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { MetadataChange } from './change.js'
-import { directoryName, nextGeneration } from './context-directory.js'
+import type { ChangeOfKind } from './change.js'
 import { checkNotInternal, createGroup } from './group-changes.js'
-import { ADMIN_CONTEXT, checkName } from './names.js'
+import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { withInitialStore, withoutPreserved, withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, MetadataState } from './records.js'
-
-type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
 
 /** Limits on automatically balanced processors. Clients control these entries, and every node holds them in memory. */
 const BALANCED_MAX = 1000
 const PROCESSOR_CHARACTERS_MAX = 1000
 
 /** Creates a context, and its replication group if needed. Throws AXONIQ-1304 if the context already exists. */
-export function createContext(state: MetadataState, change: Change<'createContext'>): MetadataState {
+export function createContext(state: MetadataState, change: ChangeOfKind<'createContext'>): MetadataState {
   const { name, replicationGroup, follows, firstStore, atMs = 0 } = change
   if (!state.initialised)
     throw new ServerError(
@@ -32,7 +29,7 @@ export function createContext(state: MetadataState, change: Change<'createContex
 /** Sets the given properties of a context, and leaves the others unchanged. */
 export function updateContext(
   state: MetadataState,
-  { name, metaData }: Change<'updateContext'>
+  { name, metaData }: ChangeOfKind<'updateContext'>
 ): MetadataState {
   const record = findContext(state, name)
   const updated = { ...record, metaData: { ...record.metaData, ...metaData } }
@@ -40,7 +37,10 @@ export function updateContext(
 }
 
 /** Converts a context to a DCB context. This is irreversible. */
-export function convertContext(state: MetadataState, { name }: Change<'convertContext'>): MetadataState {
+export function convertContext(
+  state: MetadataState,
+  { name }: ChangeOfKind<'convertContext'>
+): MetadataState {
   const record = findContext(state, name)
   return {
     ...state,
@@ -49,7 +49,10 @@ export function convertContext(state: MetadataState, { name }: Change<'convertCo
 }
 
 /** Turns automatic load balancing on or off for an event processor. */
-export function balanceProcessor(state: MetadataState, change: Change<'balanceProcessor'>): MetadataState {
+export function balanceProcessor(
+  state: MetadataState,
+  change: ChangeOfKind<'balanceProcessor'>
+): MetadataState {
   const { name, tokenStoreIdentifier, isBalanced } = change
   const record = findContext(state, change.context)
   if (name.length + tokenStoreIdentifier.length > PROCESSOR_CHARACTERS_MAX)
@@ -71,7 +74,7 @@ export function balanceProcessor(state: MetadataState, change: Change<'balancePr
 /** Deletes a context and the roles granted in it. An implicitly created replication group is deleted with its last context. */
 export function deleteContext(
   state: MetadataState,
-  { name, preserve }: Change<'deleteContext'>
+  { name, preserve }: ChangeOfKind<'deleteContext'>
 ): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
@@ -84,7 +87,7 @@ export function deleteContext(
 }
 
 /** Replaces a context with a new, empty one of the same name. */
-export function purgeContext(state: MetadataState, { name }: Change<'purgeContext'>): MetadataState {
+export function purgeContext(state: MetadataState, { name }: ChangeOfKind<'purgeContext'>): MetadataState {
   const removed = findContext(state, name)
   const contexts = state.contexts.filter(context => context !== removed)
   return addContext({ ...withTombstones(state, [removed]), contexts }, removed)
@@ -100,7 +103,7 @@ function findContext(state: MetadataState, name: string): ContextRecord {
 /** Creates the context's replication group if it does not exist. Otherwise `roles` is ignored, because scripts send it either way. */
 function withGroupFor(
   state: MetadataState,
-  { replicationGroup: name, roles = [], atMs = 0 }: Change<'createContext'>
+  { replicationGroup: name, roles = [], atMs = 0 }: ChangeOfKind<'createContext'>
 ): MetadataState {
   if (state.groups.some(group => group.name === name)) return state
   if (state.nodes.length === 0) {

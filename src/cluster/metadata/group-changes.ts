@@ -1,6 +1,6 @@
 import { withoutContext } from '../../access/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { MetadataChange } from './change.js'
+import type { ChangeOfKind } from './change.js'
 import {
   checkNode,
   checkNotLastPrimary,
@@ -16,12 +16,10 @@ import { ADMIN_CONTEXT, checkName } from './names.js'
 import { withTombstones } from './preserved-contexts.js'
 import type { ContextRecord, GroupRecord, MetadataState } from './records.js'
 
-type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
-
 /** Creates a replication group and assigns ids to its members. Throws AXONIQ-1305 if the group already exists. */
 export function createGroup(
   state: MetadataState,
-  { name, roles, atMs }: Omit<Change<'createGroup'>, 'kind'>,
+  { name, roles, atMs }: Omit<ChangeOfKind<'createGroup'>, 'kind'>,
   isImplicit = false
 ): MetadataState {
   checkName(name)
@@ -35,7 +33,10 @@ export function createGroup(
 }
 
 /** Deletes a replication group, its contexts, and the roles granted in them. */
-export function deleteGroup(state: MetadataState, { name, preserve }: Change<'deleteGroup'>): MetadataState {
+export function deleteGroup(
+  state: MetadataState,
+  { name, preserve }: ChangeOfKind<'deleteGroup'>
+): MetadataState {
   checkNotInternal(name)
   const group = findGroup(state, name)
   const isInGroup = ({ replicationGroup }: ContextRecord) => replicationGroup === name
@@ -54,7 +55,7 @@ export function deleteGroup(state: MetadataState, { name, preserve }: Change<'de
 /** Adds a node to a replication group, or changes its role. Throws AXONIQ-2310 if that would demote the last primary. */
 export function setMember(
   state: MetadataState,
-  { group: name, node, role: desired, atMs }: Change<'setMember'>
+  { group: name, node, role: desired, atMs }: ChangeOfKind<'setMember'>
 ): MetadataState {
   const group = findGroup(state, name)
   const role = checkRole(desired)
@@ -79,7 +80,7 @@ export function setMember(
 /** Removes a node from a replication group. Throws AXONIQ-2307 if it is not a member, and AXONIQ-2310 if it is the last primary. */
 export function removeMember(
   state: MetadataState,
-  { group: name, node, atMs, preserve }: Change<'removeMember'>
+  { group: name, node, atMs, preserve }: ChangeOfKind<'removeMember'>
 ): MetadataState {
   const group = findGroup(state, name)
   checkNode(state, node)

@@ -1,8 +1,7 @@
 import type { GroupRole, Member } from '../../consensus/index.js'
 import { ServerError } from '../../wire/index.js'
 import { ADMIN_CONTEXT } from './names.js'
-import type { NodeAndRole } from './records.js'
-import { type GroupRecord, type MetadataState, storesEvents } from './records.js'
+import { type GroupRecord, type MetadataState, type NodeAndRole, storesEvents } from './records.js'
 
 const ROLES: readonly string[] = ['PRIMARY', 'MESSAGING_ONLY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY']
 const PRIORITY = 0

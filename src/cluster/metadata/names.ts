@@ -17,3 +17,29 @@ export function checkName(name: string): void {
     `"${name.slice(0, NAME_LENGTH_MAX)}" is not a valid name for a context or replication group. A name must start with a letter, contain only letters, digits, "-" and "_", and be at most ${NAME_LENGTH_MAX} characters long`
   )
 }
+
+/** Names that Windows reserves for devices, with or without an extension. */
+const DEVICE = /^(con|prn|aux|nul|com\d|lpt\d)$/i
+
+/**
+ * Returns the generation of the next context with this name, starting at 1. Names are compared case-insensitively, because the data may be
+ * on, or later be moved to, a case-insensitive file system.
+ */
+export function nextGeneration(generations: Readonly<Record<string, number>>, name: string): number {
+  let highest = 0
+  for (const [known, generation] of Object.entries(generations)) {
+    if (known.toLowerCase() !== name.toLowerCase()) continue
+    // Release 0.1.0 stored an invalid count for names inherited from `Object.prototype`, such as "constructor".
+    highest = Math.max(highest, Number.isSafeInteger(generation) ? generation : 1)
+  }
+  return highest + 1
+}
+
+/**
+ * Returns the name of a context's directory in the event storage, which is the same on all nodes. If other files on a node already use that
+ * name, the node's event store picks a different one.
+ */
+export function directoryName(name: string, generation: number): string {
+  const base = DEVICE.test(name) ? `context.${name}` : name
+  return generation === 1 ? base : `${base}.${generation}`
+}

@@ -1,7 +1,7 @@
 import { withoutContext } from '../../access/index.js'
 import { formatAddress, isSameHost } from '../../kernel/index.js'
 import { ServerError } from '../../wire/index.js'
-import type { MetadataChange } from './change.js'
+import type { ChangeOfKind } from './change.js'
 import {
   checkNode,
   checkNotLastPrimary,
@@ -24,16 +24,17 @@ import { asRecovered, withRecovery } from './recovery-changes.js'
 
 const PORT_MAX = 65_535
 
-type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
-
 /** Marks the cluster as initialised, and records its id and first node if the change includes them. */
-export function initialise(state: MetadataState, { cluster, node }: Change<'initialise'>): MetadataState {
+export function initialise(
+  state: MetadataState,
+  { cluster, node }: ChangeOfKind<'initialise'>
+): MetadataState {
   const initialised = { ...state, initialised: true }
   return cluster === undefined || node === undefined ? initialised : adopt(initialised, cluster, node)
 }
 
 /** Records the cluster id and the only node, unless the metadata already has node records. */
-export function adoptNode(state: MetadataState, { cluster, node }: Change<'adoptNode'>): MetadataState {
+export function adoptNode(state: MetadataState, { cluster, node }: ChangeOfKind<'adoptNode'>): MetadataState {
   return state.nodes.length > 0 ? state : adopt(state, cluster, node)
 }
 
@@ -53,7 +54,7 @@ function adopt(state: MetadataState, cluster: string, node: NodeDescription): Me
  * Adds a node to the cluster and to all requested groups in a single, idempotent change. A known node with a different disk keeps its roles
  * but gets new member ids, because it has lost the votes and entries that it acknowledged under the old ones.
  */
-export function registerNode(state: MetadataState, change: Change<'registerNode'>): MetadataState {
+export function registerNode(state: MetadataState, change: ChangeOfKind<'registerNode'>): MetadataState {
   const { node, contexts, atMs } = change
   checkDescription(node)
   const existing = state.nodes.find(({ name }) => name === node.name)
@@ -77,7 +78,10 @@ export function registerNode(state: MetadataState, change: Change<'registerNode'
 /**
  * Updates a node's record. Only the sole node of a cluster may change its name or internal address this way; otherwise throws AXONIQ-2500.
  */
-export function describeNode(state: MetadataState, { name, node }: Change<'describeNode'>): MetadataState {
+export function describeNode(
+  state: MetadataState,
+  { name, node }: ChangeOfKind<'describeNode'>
+): MetadataState {
   checkDescription(node)
   const existing = state.nodes.find(other => other.name === name)
   if (existing === undefined) checkNode(state, name)
@@ -104,7 +108,7 @@ export function describeNode(state: MetadataState, { name, node }: Change<'descr
  */
 export function moveNode(
   state: MetadataState,
-  { member, name, internalHost, internalPort }: Change<'moveNode'>
+  { member, name, internalHost, internalPort }: ChangeOfKind<'moveNode'>
 ): MetadataState {
   const existing = state.nodes.find(node => node.member === member)
   if (existing === undefined) throw new ServerError('AXONIQ-1301', `${name} is no longer in this cluster`)
@@ -127,7 +131,7 @@ export function moveNode(
 /** Removes a node from all groups at once. `pruneRemovedNodes` deletes its record once the removal has taken effect everywhere. */
 export function unregisterNode(
   state: MetadataState,
-  { name, atMs }: Change<'unregisterNode'>
+  { name, atMs }: ChangeOfKind<'unregisterNode'>
 ): MetadataState {
   checkNode(state, name)
   for (const group of state.groups) checkNotLastPrimary(group, name)
@@ -156,7 +160,7 @@ export function unregisterNode(
  */
 export function continueAlone(
   state: MetadataState,
-  { cluster, member, node: ownName, copies = {}, recovery }: Change<'continueAlone'>
+  { cluster, member, node: ownName, copies = {}, recovery }: ChangeOfKind<'continueAlone'>
 ): MetadataState {
   // A survivor that was just assigned a new id may not have the entry that assigned it.
   const survivor =

@@ -1,3 +1,5 @@
+// This file has no imports, so that the dashboard page can use the type without pulling in Node.js types.
+
 /** A cluster node, as reported to operators and clients. */
 export interface NodeInfo {
   readonly name: string

@@ -1,5 +1,5 @@
 import { ServerError } from '../../wire/index.js'
-import type { MetadataChange } from './change.js'
+import type { ChangeOfKind } from './change.js'
 import { DELETES_LAST_COPY } from './context-properties.js'
 import { checkNode, findGroup, replaceItem, withNewRevision } from './members.js'
 import type { ContextRecord, ContextRecovery, GroupRecord, MetadataState, RecoveryRecord } from './records.js'
@@ -13,7 +13,7 @@ const RECOVERIES_MAX = 20
  */
 export function continueContexts(
   state: MetadataState,
-  { group: name, node, member, recovery }: Extract<MetadataChange, { kind: 'continueContexts' }>
+  { group: name, node, member, recovery }: ChangeOfKind<'continueContexts'>
 ): MetadataState {
   checkNode(state, node)
   const group = findGroup(state, name)

@@ -1,12 +1,10 @@
 import type { AccessState, Grants } from '../../access/index.js'
 import type { GroupPosition, Member } from '../../consensus/index.js'
 import type { GroupCheckpoint } from '../../eventstore/index.js'
-import { memberIdAt } from './admin-checkpoint.js'
 import { deleteContext } from './context-changes.js'
-import { directoryName, nextGeneration } from './context-directory.js'
-import { ADMIN_CONTEXT, checkName } from './names.js'
+import { ADMIN_CONTEXT, checkName, directoryName, nextGeneration } from './names.js'
 import { adoptNode } from './node-changes.js'
-import { asSoleMember } from './positions.js'
+import { asSoleMember, memberIdAt } from './positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type ContextRecord,

@@ -1,18 +1,16 @@
-import type { MetadataChange } from './change.js'
+import type { ChangeOfKind } from './change.js'
 import { createContext } from './context-changes.js'
 import { createGroup, removeMember, setMember } from './group-changes.js'
 import { ADMIN_CONTEXT } from './names.js'
 import { initialise } from './node-changes.js'
 import type { MetadataState, PlannedRole } from './records.js'
 
-type Change<K extends MetadataChange['kind']> = Extract<MetadataChange, { kind: K }>
-
 /**
  * Bootstraps a cluster from a template in a single entry. The bootstrap node is the PRIMARY of every group until the planned nodes join.
  */
 export function applyTemplate(
   empty: MetadataState,
-  { cluster, node, template }: Change<'applyTemplate'>
+  { cluster, node, template }: ChangeOfKind<'applyTemplate'>
 ): MetadataState {
   let state = initialise(empty, { kind: 'initialise', cluster, node })
   const planned: PlannedRole[] = []
@@ -30,7 +28,7 @@ export function applyTemplate(
 /** Assigns the template's roles to a node when it first joins. The first planned PRIMARY of a group takes over from the bootstrap node. */
 export function assignPlannedRoles(
   joined: MetadataState,
-  { node, atMs }: Change<'registerNode'>
+  { node, atMs }: ChangeOfKind<'registerNode'>
 ): MetadataState {
   const { planned } = joined
   if (planned === undefined) return joined

@@ -2,10 +2,9 @@ import type { Consensus, GroupPosition, OpenedGroup } from '../../consensus/inde
 import type { ContextCheckpoint, EventStore } from '../../eventstore/index.js'
 import { type Logger, reasonOf } from '../../kernel/index.js'
 import { StorageCorruptionError } from '../../storage/index.js'
-import { memberIdAt, predatesJournal } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
 import { ADMIN_GROUP } from '../metadata/names.js'
-import { asSoleMember, includesSelf } from '../metadata/positions.js'
+import { asSoleMember, includesSelf, memberIdAt, predatesJournal } from '../metadata/positions.js'
 import {
   BOOTSTRAP_MEMBER_ID,
   type MetadataState,

@@ -1,9 +1,8 @@
 import type { Consensus, GroupPosition, Member } from '../../consensus/index.js'
 import type { EventStore, QuarantineReason } from '../../eventstore/index.js'
 import type { Logger } from '../../kernel/index.js'
-import { predatesJournal } from '../metadata/admin-checkpoint.js'
 import type { AdminGroup } from '../metadata/admin-group.js'
-import { asSoleMember, includesSelf, withMemberId } from '../metadata/positions.js'
+import { asSoleMember, includesSelf, predatesJournal, withMemberId } from '../metadata/positions.js'
 import { type ContextRecord, storesEvents } from '../metadata/records.js'
 import { compareWithLeader, type LeaderHistoryOptions, queryLeaderHistory } from './leader-history.js'
 
