@@ -16,7 +16,7 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
       responses: {
         202: { description: 'The backup has started', schema: BackupStarted },
         400: { description: 'The directory is not allowed.' },
-        409: { description: 'The directory already holds a complete backup, or other data' }
+        409: { description: 'The directory already contains a complete backup or other data' }
       },
       errors: ['AXONIQ-7000'],
       async handle({ body }) {
@@ -27,11 +27,11 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
     defineRoute({
       ...COMMON,
       method: 'GET',
-      summary: 'Get the running and the last backup of this node',
+      summary: 'Get the running backup and the last backup of this node',
       responses: {
         200: {
           description:
-            '`last` is the last backup written, even before a restart. `failed` is present if the last attempt failed.',
+            '`last` is the most recent backup, and survives a restart. `failed` is present if the last attempt failed.',
           schema: BackupStatus
         }
       },

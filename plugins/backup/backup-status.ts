@@ -10,7 +10,7 @@ export const BackupRequest = Type.Object(
   {
     folder: Type.String({
       description:
-        'A directory below `axoniq.axonserver.controldb-backup-location`, either relative or absolute'
+        'A directory inside `axoniq.axonserver.controldb-backup-location`, as a relative or absolute path'
     }),
     keep: Type.Optional(
       Type.Integer({
@@ -20,16 +20,18 @@ export const BackupRequest = Type.Object(
       })
     ),
     pruneExpired: Type.Optional(
-      Type.Boolean({ description: 'Do not retain a backup only for events that retention has deleted' })
+      Type.Boolean({
+        description: 'Also remove older backups whose only unique data is events that retention has deleted'
+      })
     ),
     storedOnly: Type.Optional(
       Type.Boolean({
-        description: 'Count the backup as current without the contexts that this node does not store'
+        description: 'Consider the backup current even if it lacks contexts that this node does not store'
       })
     )
   },
   {
-    description: 'Where to write the backup, and which ones to retain',
+    description: 'Where to write the backup, and how many backups to retain',
     examples: [{ folder: 'backups/monday', keep: 7 }]
   }
 )
@@ -41,27 +43,34 @@ export type BackupStarted = Infer<typeof BackupStarted>
 const BackupProgress = Type.Object({
   folder: Directory,
   writtenBytes: Type.Int64(),
-  reusedBytes: Type.Int64({ description: 'Shared with an earlier backup, or left by an interrupted run' })
+  reusedBytes: Type.Int64({
+    description: 'Bytes shared with an earlier backup, or reused from an interrupted run'
+  })
 })
 export type BackupProgress = Infer<typeof BackupProgress>
 
 const KeptBackup = Type.Object({
   folder: Directory,
-  reasons: Type.Array(Type.String(), { description: 'Each completes the sentence "It is kept because …"' })
+  reasons: Type.Array(Type.String(), {
+    description: 'Why the backup was retained, as clauses such as "it is the last backup that was current"'
+  })
 })
+/** An older backup that pruning did not remove, with the reasons. */
 export type KeptBackup = Infer<typeof KeptBackup>
 
 const BackupReport = Type.Object({
   ...BackupProgress.properties,
   takenAtMs: EpochMs,
-  current: Type.Boolean({ description: 'Whether it holds everything acknowledged before `takenAtMs`' }),
+  current: Type.Boolean({
+    description: 'Whether the backup contains everything that was acknowledged before `takenAtMs`'
+  }),
   gaps: Type.Array(
     Type.Object({
       context: ContextName,
       cause: Type.StringEnum(GAP_CAUSES),
       detail: Type.Optional(Type.String())
     }),
-    { description: 'Which acknowledged data it may lack' }
+    { description: 'Contexts for which the backup may lack acknowledged data' }
   ),
   lastCurrentAtMs: Type.Optional(
     Type.Int64({ description: '`takenAtMs` of the last current backup, possibly this one' })
@@ -69,12 +78,13 @@ const BackupReport = Type.Object({
   contexts: Type.Array(Type.Object({ name: ContextName, lastToken: Type.Int64() })),
   removed: Type.Array(Directory, { description: 'Older backups that were removed' }),
   kept: Type.Array(KeptBackup, {
-    description: 'Older backups that were retained although they exceed `keep`'
+    description: 'Older backups that were retained beyond the `keep` limit'
   }),
   warnings: Type.Array(Type.String(), {
-    description: 'Messages for the operator, which also cover `gaps` and `kept`'
+    description: 'Messages for the operator, including descriptions of `gaps` and `kept`'
   })
 })
+/** The result of a completed backup. The node stores the latest report as JSON, so that it survives a restart. */
 export type BackupReport = Infer<typeof BackupReport>
 
 export const BackupStatus = Type.Object({

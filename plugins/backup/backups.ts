@@ -14,7 +14,7 @@ import type { NodeDirectories } from './node-directories.js'
 
 export interface BackupsOptions extends NodeStateOptions, ThrottleOptions {
   readonly node: string
-  /** axoniq.axonserver.controldb-backup-location */
+  /** Directory that contains all backups (`axoniq.axonserver.controldb-backup-location`). */
   readonly location: string
   readonly directories: NodeDirectories
   readonly freeBytesMin: number
@@ -22,15 +22,16 @@ export interface BackupsOptions extends NodeStateOptions, ThrottleOptions {
   readonly log: Logger
 }
 
+/** A backup in progress. */
 export interface BackupRun {
   readonly progress: BackupProgress
-  /** Rejects with AXONIQ-7000 if no backup was written. Nobody has to wait for it. */
+  /** Rejects with AXONIQ-7000 if the backup fails. Callers need not await it. */
   readonly done: Promise<BackupReport>
 }
 
 const NOTHING_PRUNED: Pruned = { removed: [], kept: [], warnings: [] }
 
-/** Makes the backups of a running node, one at a time, and remembers the last one. */
+/** Creates backups of a running node, one at a time, and records the result of the last one. */
 export class Backups {
   readonly #stopped = new AbortController()
   #running: BackupRun | undefined
@@ -43,7 +44,7 @@ export class Backups {
     return { running: this.#running?.progress, last: this.#last, failed: this.#failed }
   }
 
-  /** Without a readable record, the node reports that it has no backup. */
+  /** Loads the report of the last backup. If the report is missing or unreadable, the node reports that it has no backup. */
   async open(): Promise<void> {
     this.#last = await readFile(this.options.fs, this.options.directories.lastBackupFile)
       .then(parseReport)
@@ -51,12 +52,12 @@ export class Backups {
   }
 
   /**
-   * Begins a backup, or returns the one that runs in this folder. Throws a BadRequest for a folder that cannot be used, and AXONIQ-7000
-   * while another backup runs.
+   * Starts a backup, or returns the one that is already being written to the same directory. Throws a BadRequest if the directory cannot be
+   * used, and AXONIQ-7000 while another backup is running.
    */
   async begin(request: BackupRequest): Promise<BackupRun> {
     const { fs, location, directories } = this.options
-    // A backup that ends while the folder is checked must not be written a second time.
+    // Captured first, so that a backup that completes while the directory is being checked is not written a second time.
     const before = this.#running
     const folder = await targetFolder(fs, request.folder, location, directories)
     const running = before ?? this.#running
@@ -64,7 +65,7 @@ export class Backups {
     if (running !== undefined)
       throw new ServerError(
         'AXONIQ-7000',
-        `The node is writing the backup ${running.progress.folder}: repeat this when that has ended`
+        `The node is already writing the backup ${running.progress.folder}: try again when it has finished`
       )
     const progress = { folder, writtenBytes: 0, reusedBytes: 0 }
     this.#running = { progress, done: this.#run(progress, request) }
@@ -72,7 +73,7 @@ export class Backups {
     return this.#running
   }
 
-  /** Interrupts a running backup. It can be continued after the next start. */
+  /** Interrupts the running backup, if any. It can be resumed after the node restarts. */
   async stop(): Promise<void> {
     this.#stopped.abort()
     await this.#running?.done.catch(() => {})
@@ -84,20 +85,20 @@ export class Backups {
     try {
       const report = await this.#create(progress, request)
       await replaceFile(fs, directories.lastBackupFile, JSON.stringify(report)).catch((error: unknown) =>
-        log.warn({ reason: reasonOf(error) }, 'after a restart, this node will not know its last backup')
+        log.warn({ reason: reasonOf(error) }, 'failed to save the backup report; it will be lost on restart')
       )
       this.#last = report
       this.#failed = undefined
       const fields = { ...progress, removed: report.removed }
-      if (report.current) log.info(fields, 'the backup is complete')
-      else log.warn(fields, 'the backup was written, but is not current')
+      if (report.current) log.info(fields, 'backup completed')
+      else log.warn(fields, 'backup was written, but is not current')
       for (const warning of report.warnings) log.warn({ folder }, warning)
       return report
     } catch (error) {
-      const reason = this.#stopped.signal.aborted ? 'The node stops' : reasonOf(error)
+      const reason = this.#stopped.signal.aborted ? 'The node is shutting down' : reasonOf(error)
       this.#failed = { folder, reason }
-      log.warn({ folder, reason }, 'the backup has failed; the same command continues it')
-      throw new ServerError('AXONIQ-7000', `The backup in ${folder} has failed: ${reason}`)
+      log.warn({ folder, reason }, 'backup failed; run the same command again to resume it')
+      throw new ServerError('AXONIQ-7000', `The backup in ${folder} failed: ${reason}`)
     } finally {
       this.#running = undefined
     }
@@ -132,17 +133,17 @@ export class Backups {
     }
   }
 
-  /** Never rejects: the new backup is complete, whatever becomes of the older ones. */
+  /** Removes older backups. Never rejects, because the new backup is complete even if pruning fails. */
   async #prune(created: Backup, { keep, pruneExpired }: BackupRequest, pause: Pause): Promise<Pruned> {
     if (keep === undefined) return NOTHING_PRUNED
     return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
       ...NOTHING_PRUNED,
-      warnings: [`No older backup was removed: ${reasonOf(error)}`]
+      warnings: [`Failed to remove older backups: ${reasonOf(error)}`]
     }))
   }
 }
 
-/** Adds the fields that versions up to 0.3.0 did not write. */
+/** Parses a stored report, and fills in the fields that versions up to 0.3.0 did not write. */
 function parseReport(json: Buffer): BackupReport {
   const stored = JSON.parse(json.toString('utf8')) as Omit<BackupReport, 'kept'>
   const gaps = gapsOf(stored)

@@ -2,16 +2,17 @@ import { createHash } from 'node:crypto'
 import { dirname, join } from 'node:path'
 import type { FileSystem } from '../../src/storage/index.js'
 
-/** Awaited between two chunks of work. It throws to end the work. */
+/** A throttling hook that is awaited between chunks of work. It throws to cancel the work. */
 export type Pause = () => Promise<void>
 
 /** Suffix of the file that `replaceFile` writes first. A crash may leave it behind. */
 export const TEMPORARY = '.tmp'
 
 const CHUNK_BYTES = 1024 * 1024
-/** A sync of much more at once would delay the syncs of the journal. */
+/** Bytes written between two fsyncs. A much larger fsync would delay those of the journal. */
 const SYNC_BYTES = 8 * 1024 * 1024
 
+/** Returns the SHA-256 of `content`, in hex. */
 export function sha256Of(content: Buffer | string): string {
   return createHash('sha256').update(content).digest('hex')
 }
@@ -37,7 +38,7 @@ export async function readFile(fs: FileSystem, path: string): Promise<Buffer> {
   }
 }
 
-/** Reads the first `bytes` of a file; fewer if it is shorter. */
+/** Reads up to `bytes` bytes from the start of a file, in chunks of 1 MiB. */
 export async function* readChunks(fs: FileSystem, path: string, bytes: number): AsyncGenerator<Buffer> {
   if (bytes === 0) return
   const file = await fs.open(path, 'read')
@@ -53,6 +54,7 @@ export async function* readChunks(fs: FileSystem, path: string, bytes: number): 
   }
 }
 
+/** Passes `chunks` through, and awaits `pause` after each one. */
 export async function* throttled(chunks: AsyncIterable<Buffer>, pause?: Pause): AsyncGenerator<Buffer> {
   for await (const chunk of chunks) {
     yield chunk
@@ -60,7 +62,7 @@ export async function* throttled(chunks: AsyncIterable<Buffer>, pause?: Pause): 
   }
 }
 
-/** Writes and syncs a file, and returns its SHA-256. An existing file is unlinked first, because another backup may share it. */
+/** Writes and fsyncs a file, and returns its SHA-256. An existing file is unlinked first, because another backup may share it. */
 export async function writeFile(
   fs: FileSystem,
   path: string,
@@ -94,12 +96,14 @@ export async function replaceFile(fs: FileSystem, path: string, content: string)
   await fs.syncDirectory(dirname(path))
 }
 
-/** True unless an absolute path leads to something without passing a symbolic link. Always false where there are no such links. */
+/**
+ * Returns true if an absolute path goes through a symbolic link or does not exist. Always false on a file system without symbolic links.
+ */
 export async function hasSymbolicLink(fs: FileSystem, path: string): Promise<boolean> {
   return fs.realPath !== undefined && (await fs.realPath(path).catch(() => undefined)) !== path
 }
 
-/** Afterwards, whatever is written or removed below the directory, a real path, cannot reach a file elsewhere. */
+/** Removes all symbolic links under `directory`, a real path, so that later writes and removals cannot reach files outside it. */
 export async function removeSymbolicLinks(fs: FileSystem, directory: string): Promise<void> {
   for (const name of await fs.list(directory)) {
     const path = join(directory, name)
@@ -108,7 +112,10 @@ export async function removeSymbolicLinks(fs: FileSystem, directory: string): Pr
   }
 }
 
-/** Removes a file, or a directory with its content, if it exists. Follows no symbolic link. The caller syncs the parent, a real path. */
+/**
+ * Removes a file or directory tree, if it exists, without following symbolic links. The parent must be a real path, and the caller must
+ * fsync it.
+ */
 export async function removeTree(fs: FileSystem, path: string): Promise<void> {
   if ((await hasSymbolicLink(fs, path)) || !(await fs.isDirectory(path))) return fs.remove(path)
   for (const name of await fs.list(path)) await removeTree(fs, join(path, name))

@@ -1,25 +1,25 @@
 /** The exit code of `backup create` and `backup verify` for a backup that can be restored, but is not current. */
 export const NOT_CURRENT_EXIT_CODE = 3
 
-/** A reason why a backup may lack data that was acknowledged before it began. A backup without gaps is current. */
+/** A reason why a backup may lack data that was acknowledged before it started. A backup without gaps is current. */
 export interface Gap {
   /** The name of a context, or `_admin` for the cluster metadata. */
   readonly context: string
   readonly cause: GapCause
-  /** The underlying error, for a context that is missing. */
+  /** The underlying error, if the context is missing. */
   readonly detail?: string | undefined
 }
 
-/** With `unconfirmed` and `noCheckpoint`, the backup holds a state of the context that may be stale. With the others it holds none. */
+/** Why a context has a gap. With `unconfirmed` and `noCheckpoint` it is in the backup but may be stale; with the others it is missing. */
 export type GapCause = keyof typeof SENTENCES
 
 const SENTENCES = {
   unconfirmed: (names: string) =>
     `The node could not catch up with a leader of ${names}: other nodes may have had newer data.`,
   noCheckpoint: (names: string) =>
-    `The node could not write a checkpoint of ${names}, so the backup lacks the newest data: its disk is full, or contexts were being changed.`,
+    `The node could not write a checkpoint of ${names}, so the backup lacks the newest data: the disk is full, or contexts were being reconfigured.`,
   notStored: (names: string) =>
-    `The node does not store ${names}: back up another node too, and then pass --stored-only here.`,
+    `The node does not store ${names}: back up another node as well, and then use --stored-only on this one.`,
   unavailable: (names: string) => `The backup lacks ${names}, because the node had no usable replica.`,
   unreadable: (names: string) => `The backup lacks ${names}, because the node could not read all events.`
 }
@@ -27,13 +27,15 @@ const SENTENCES = {
 export const GAP_CAUSES = Object.keys(SENTENCES) as readonly GapCause[]
 
 const DETAILS_MAX = 5
+/** Matches the `unconfirmed` warning as versions up to 0.3.0 stored it. */
 const UNCONFIRMED_WARNING = /^The node could not catch up with a leader of (.+): other nodes/
 
+/** Returns whether the context is missing from the backup altogether, rather than possibly stale. */
 export function isMissing({ cause }: Gap): boolean {
   return cause !== 'unconfirmed' && cause !== 'noCheckpoint'
 }
 
-/** One warning for each cause. */
+/** Returns one warning for each distinct cause. */
 export function describeGaps(gaps: readonly Gap[]): string[] {
   return [...new Set(gaps.map(({ cause }) => cause))].map(cause => {
     const same = gaps.filter(gap => gap.cause === cause)
@@ -43,7 +45,7 @@ export function describeGaps(gaps: readonly Gap[]): string[] {
   })
 }
 
-/** The gaps of a manifest or a report. Versions up to 0.3.0 recorded none, but warned of some. */
+/** Returns the gaps of a manifest or report. Versions up to 0.3.0 did not record gaps, so theirs are derived from the warnings. */
 export function gapsOf(backup: {
   readonly gaps?: readonly Gap[]
   readonly warnings: readonly string[]

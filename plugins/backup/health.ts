@@ -3,8 +3,8 @@ import type { Backups } from './backups.js'
 import { describeGaps } from './gaps.js'
 
 /**
- * Component `backup` of /actuator/health: WARN if the last backup has failed or is not current. A node without a backup is UP, because
- * another node may make the backups.
+ * Returns the `backup` component of /actuator/health, which is WARN if the last backup failed or is not current. A node without any backup
+ * is UP, because backups may be taken on another node.
  */
 export function backupHealth(backups: Backups, clock: Clock): HealthCheck {
   return {
@@ -24,12 +24,13 @@ export function backupHealth(backups: Backups, clock: Clock): HealthCheck {
   }
 }
 
+/** Returns the `myelin.backup.*` gauges. */
 export function backupMetrics(backups: Backups, clock: Clock): MetricsSource {
   return {
     *measurements() {
       const { last, running, failed } = backups.status
-      yield gauge('myelin.backup.running', '1 while this node writes a backup', running ? 1 : 0)
-      yield gauge('myelin.backup.failed', '1 if the last backup of this node has failed', failed ? 1 : 0)
+      yield gauge('myelin.backup.running', '1 while this node is writing a backup', running ? 1 : 0)
+      yield gauge('myelin.backup.failed', '1 if the last backup of this node failed', failed ? 1 : 0)
       yield gauge(
         'myelin.backup.stale',
         '1 if the last backup of this node is not current',
@@ -37,10 +38,10 @@ export function backupMetrics(backups: Backups, clock: Clock): MetricsSource {
       )
       yield gauge(
         'myelin.backup.kept',
-        'Older backups that the last backup did not prune, because they hold data that no other does',
+        'Number of older backups that were not pruned because they hold data that no other backup has',
         last?.kept.length ?? 0
       )
-      // A stale backup must not reset the age, or it would silence the alert on it.
+      // A stale backup must not reset the age, or it would silence alerts on this metric.
       if (last?.lastCurrentAtMs !== undefined)
         yield gauge(
           'myelin.backup.age',

@@ -14,7 +14,7 @@ import { scriptRoutes } from './script-routes.js'
 
 const BackupsToken = token<Backups>('backup/Backups@1')
 
-/** Backups of the running node. `commands/` has the verbs of `myelin backup`. */
+/** Creates backups of the running node. The subcommands of `myelin backup` are in `commands/`. */
 export default definePlugin({
   name: 'backup',
   version: '1.0.0',
@@ -24,10 +24,10 @@ export default definePlugin({
   extends: [HttpRoutes, HealthCheck, MetricsSource],
   register: ({ services, settings, log }) => {
     const directories = nodeDirectories(settings)
-    // In `start` this would come too late: the node would have begun a new cluster on half of the data.
+    // Checking this in `start` would be too late: the node would already have bootstrapped a cluster from partial data.
     if (existsSync(directories.restoringFile))
       throw new Error(
-        `A restore into this node has not ended. If it was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} aside, and restore again`
+        `A restore into this node has not finished. If it was interrupted, move ${directories.restoringFile}, ${directories.state} and the events in ${directories.events} aside, and restore again`
       )
     services.bind(
       BackupsToken,
@@ -65,7 +65,10 @@ export default definePlugin({
   stop: ({ services }) => services.get(BackupsToken).stop()
 })
 
-/** Whether the node is to have a replica. Undefined for an unknown context; a node outside `_admin` lists only its own. */
+/**
+ * Returns whether this node is assigned a replica of the context, or undefined if the context is unknown. A node outside `_admin` knows
+ * only its own contexts.
+ */
 function isMember(administration: Administration, name: string): boolean | undefined {
   if (name === ADMIN_CONTEXT) return false
   return administration

@@ -5,46 +5,50 @@ import type { FileSystem, SegmentSummary } from '../../src/storage/index.js'
 import { readFile, sha256Of, writeFile } from './files.js'
 import type { Gap } from './gaps.js'
 
+/** Version of the backup format that this release writes, and the newest that it can read. */
 export const FORMAT = 1
-/** Two equal files, because nothing can be restored without the manifest. Each is a line with the SHA-256 of the rest, then JSON. */
+/**
+ * The manifest is stored twice, because nothing can be restored without it. Each file has a line with the SHA-256 of the JSON that follows.
+ */
 export const MANIFEST_FILES = ['manifest', 'manifest.copy'] as const
-/** This file exists while a backup is being written or removed. It contains the `owner`. */
+/** Marker file that exists while a backup is being written or removed. It contains the `owner`. */
 export const INCOMPLETE_FILE = 'incomplete'
 export const CONTEXTS_DIRECTORY = 'contexts'
 
-/** Everything in a backup but events and keys (docs/adr/0015-backups.md). */
+/** Describes a backup, and holds all of its data except events and keys (docs/adr/0015-backups.md). Stored as JSON. */
 export interface Manifest {
   readonly format: number
-  /** Of the program that wrote the backup. */
+  /** The Myelin version that wrote the backup. */
   readonly version: string
   readonly node: string
-  /** Cluster and member id of the node. A node shares files with its own backups only, and removes no others. */
+  /** Cluster ID and member ID of the node. A node links to and prunes only its own backups. */
   readonly owner: string
-  /** Milliseconds since the epoch. What was acknowledged before is in the backup, except for `gaps`. */
+  /** Start of the backup, in milliseconds since the epoch. Everything acknowledged earlier is included, except for `gaps`. */
   readonly takenAtMs: number
-  /** Empty if the backup is current. Absent up to version 0.3.0: use `gapsOf`. */
+  /** Empty if the backup is current. Versions up to 0.3.0 omit this field, so read it with `gapsOf`. */
   readonly gaps?: readonly Gap[]
-  /** Sentences for the operator, which also cover `gaps`. */
+  /** Messages for the operator, including descriptions of `gaps`. */
   readonly warnings: readonly string[]
   /** The checkpoint of `_admin`: nodes, groups, contexts, applications and users. */
   readonly admin: GroupCheckpoint
   readonly contexts: readonly SavedContext[]
 }
 
+/** The manifest entry for one context. */
 export interface SavedContext {
   readonly name: string
   readonly group: number
   readonly position: GroupPosition
   readonly checkpoint: PortableCheckpoint
-  /** Who had an event stream open on the node. */
+  /** The clients that had an event stream open on the node. */
   readonly readers: readonly string[]
-  /** Full segments in order, then the active one. */
+  /** The full segments in token order, followed by the active segment. */
   readonly segments: readonly SegmentFile[]
   readonly keys: readonly BackupFile[]
 }
 
 export interface BackupFile {
-  /** Below the folder of the backup, with `/`. */
+  /** Path relative to the backup directory, with `/` as the separator. */
   readonly path: string
   readonly bytes: number
   readonly sha256: string
@@ -54,17 +58,19 @@ export interface SegmentFile extends BackupFile {
   readonly summary: SegmentSummary
 }
 
+/** Returns all segment files and key files of a context. */
 export function filesOf({ segments, keys }: SavedContext): BackupFile[] {
   return [...segments, ...keys]
 }
 
+/** Writes and fsyncs both copies of the manifest. The caller must fsync the directory. */
 export async function writeManifest(fs: FileSystem, folder: string, manifest: Manifest): Promise<void> {
   const json = `${JSON.stringify(manifest, undefined, 1)}\n`
   for (const name of MANIFEST_FILES)
     await writeFile(fs, join(folder, name), [Buffer.from(`${sha256Of(json)}\n${json}`)])
 }
 
-/** Undefined: the content does not match its checksum. Rejects if the file cannot be read. */
+/** Reads one copy of the manifest. Returns undefined if the checksum does not match, and rejects if the file cannot be read. */
 export async function readManifest(fs: FileSystem, path: string): Promise<Manifest | undefined> {
   const bytes = await readFile(fs, path)
   const json = bytes.subarray(bytes.indexOf('\n') + 1)

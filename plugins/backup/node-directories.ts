@@ -7,9 +7,9 @@ export interface NodeDirectories {
   readonly events: string
   readonly state: string
   readonly journal: string
-  /** Describes the last backup, for the next start. */
+  /** Holds the report of the last backup across restarts. */
   readonly lastBackupFile: string
-  /** Exists while a restore writes. */
+  /** Marker file that exists while a restore is in progress. */
   readonly restoringFile: string
 }
 
@@ -19,7 +19,7 @@ export function nodeDirectories(settings: Settings): NodeDirectories {
     events: settings.string('axoniq.axonserver.event.storage')!,
     state: join(control, 'state'),
     journal: journalDirectory(settings),
-    // No context has these names, because names of contexts begin with a letter.
+    // These names cannot collide with a context directory, because context names start with a letter.
     lastBackupFile: join(control, '_last-backup.json'),
     restoringFile: join(control, '_restoring')
   }

@@ -4,8 +4,8 @@ import { removeSegments } from '../../src/storage/index.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 /**
- * Writes contexts of a backup as preserved event stores of a node, which may be running: it looks at them only when a context of that name
- * is created. Returns the new names and their kinds.
+ * Restores contexts from a backup as preserved event stores of a node. The node may be running, because it reads such a store only when a
+ * context of that name is created. Returns the new name of each context and whether it is a DCB context.
  */
 export async function restoreIntoCluster(
   options: RestoreOptions
@@ -23,18 +23,18 @@ export async function restoreIntoCluster(
   const { events } = target.directories
   if (!(await fs.exists(events)))
     throw new Error(
-      `There is no ${events}. Nothing was written. Run this in the directory of the node, with the properties of its start`
+      `${events} does not exist. Nothing was written. Run this command in the node's working directory, with the properties that the node starts with`
     )
   for (const { folder, place } of stores)
     if (await folder.isComplete())
       throw new Error(
-        `${place.directory} holds a restored context already. Nothing was written. Create that context, or move the directory away`
+        `${place.directory} already contains a restored context. Nothing was written. Create that context, or move the directory aside`
       )
   await files.refuseDamage()
   const free = await fs.freeBytes(events)
   if (free - files.bytes < target.freeBytesMin)
     throw new Error(
-      `The disk of ${events} has ${free} bytes free, and the restore needs ${files.bytes}, which leaves the node too little. Nothing was written: free some space`
+      `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little for the node. Nothing was written. Free up some space`
     )
   for (const { dcb, saved, place, folder } of stores) {
     const { position, checkpoint } = saved

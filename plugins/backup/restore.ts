@@ -12,14 +12,17 @@ import type { NodeDirectories } from './node-directories.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
 export interface NewClusterOptions extends RestoreOptions {
-  /** The state store of the node, not open yet. */
+  /** The state store of the node. It must not be open yet. */
   readonly store: KeyValueStore
-  /** Its first start adds tags and journal. Name and address must be right before, because other nodes may join during that start. */
+  /**
+   * The node to restore to. Its first start fills in the tags and journal ID, but the name and address must already be correct, because
+   * other nodes may join during that start.
+   */
   readonly node: NodeDescription
   readonly randomId: () => string
 }
 
-/** Writes a backup into the empty directories of a node, which becomes the only node of a new cluster. */
+/** Restores a backup into the empty directories of a node, which becomes the only member of a new cluster. */
 export class Restore {
   readonly #directories: NodeDirectories
   readonly #files: RestoredFiles
@@ -31,7 +34,7 @@ export class Restore {
     this.#import = new StateImport(options.store)
   }
 
-  /** Refuses existing data and damaged files before it writes anything. */
+  /** Runs the restore. Throws before writing anything if the node already has data or a backup file is corrupt. */
   async run(): Promise<void> {
     const { manifest, names, fs, store, node, randomId } = this.options
     const { restoringFile } = this.#directories
@@ -72,7 +75,7 @@ export class Restore {
 
   async #refuseExistingData(): Promise<void> {
     const { events, state, journal } = this.#directories
-    // A new volume has this directory, which only root may read.
+    // A freshly formatted volume contains lost+found, which only root can read.
     const list = async (directory: string) =>
       (await this.options.fs.list(directory)).filter(name => name !== 'lost+found')
     const used: string[] = []
@@ -81,7 +84,7 @@ export class Restore {
       if (await this.#files.places.holdsEvents(join(events, name))) used.push(join(events, name))
     if (used.length > 0)
       throw new Error(
-        `This node has data already, in ${used.join(', ')}. Nothing was written. Restore in a new directory, or stop the node and move its data aside. To add a context to its cluster, use --into-cluster`
+        `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data aside. To add a context to the existing cluster, use --into-cluster`
       )
   }
 }

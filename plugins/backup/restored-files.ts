@@ -9,24 +9,24 @@ import { contextProblems } from './verify.js'
 export interface RestoreOptions {
   readonly folder: string
   readonly manifest: Manifest
-  /** The contexts to restore: their new names by those in the backup. */
+  /** The contexts to restore, as a map from the name in the backup to the new name. */
   readonly names: ReadonlyMap<string, string>
   readonly fs: FileSystem
   readonly target: RestoreTarget
 }
 
-/** The settings of the node that gets the data. */
+/** The settings of the node that a backup is restored to. */
 export interface RestoreTarget {
   readonly directories: NodeDirectories
-  /** axoniq.axonserver.event.events-suffix */
+  /** File name suffix of segments (`axoniq.axonserver.event.events-suffix`). */
   readonly suffix: string
-  /** Absolute paths that its properties name, which no context may use. */
+  /** Absolute paths named in the node's properties, which context directories must not collide with. */
   readonly usedPaths: readonly string[]
   /** A restore into a running cluster leaves at least this much free space. */
   readonly freeBytesMin: number
 }
 
-/** The files of the chosen contexts of a backup, and their places on the node. */
+/** Verifies the backup files of the selected contexts and copies them to the node. */
 export class RestoredFiles {
   readonly contexts: readonly SavedContext[]
   readonly places: ContextDirectories
@@ -45,6 +45,7 @@ export class RestoredFiles {
     return this.contexts.flatMap(filesOf).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
+  /** Verifies the checksum of every file, and throws if any file is corrupt or missing. */
   async refuseDamage(): Promise<void> {
     const { fs, folder } = this.options
     for (const context of this.contexts) {
@@ -53,6 +54,7 @@ export class RestoredFiles {
     }
   }
 
+  /** Copies and fsyncs the segments of a context. Throws if a file no longer matches its checksum. */
   async copyEvents({ segments }: SavedContext, directory: string): Promise<void> {
     const { fs, folder } = this.options
     await fs.createDirectory(directory)
@@ -72,15 +74,16 @@ export class RestoredFiles {
   }
 }
 
+/** Returns the error for a restore that was rejected because the backup is corrupt. */
 export function damagedBackup(folder: string, problem: string): Error {
   return new Error(
-    `The backup in ${folder} is damaged: ${problem}. Nothing was written. myelin backup verify says what can still be used`
+    `The backup in ${folder} is corrupt: ${problem}. Nothing was written. Run myelin backup verify to see what can still be restored`
   )
 }
 
 function checkUnchanged(file: BackupFile, sha256: string): void {
   if (sha256 !== file.sha256)
     throw new Error(
-      `${file.path} has changed since it was verified. Check the disk of the backup, then restore in a new directory`
+      `${file.path} has changed since it was verified. Check the disk that holds the backup, then restore into a new directory`
     )
 }

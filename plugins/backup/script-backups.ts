@@ -11,35 +11,39 @@ import { openBackup } from './verify.js'
 
 export interface ScriptBackupsOptions {
   readonly backups: Backups
-  /** Whether this node is a member of a context that stores its events; undefined for a context that it does not know. */
+  /** Returns whether this node stores the events of a context, or undefined if the context is unknown. */
   readonly stores: (context: string) => boolean | undefined
   readonly fs: FileSystem
   readonly clock: Clock
 }
 
+/** A backup script's request for a list of files. */
 export interface ListRequest {
-  /** Identifies the list. A script asks for each once, so a repetition is its next run. */
+  /** Identifies the list. A script requests each list once per run, so a repeated request marks the start of its next run. */
   readonly list: string
-  /** The caller accepts a backup that is not current. */
+  /** Whether the caller accepts a backup that is not current. */
   readonly allowStale: boolean
 }
 
 interface Session {
   readonly report: BackupReport
   readonly endedMs: number
-  /** The lists that were asked for. */
+  /** The lists that have been requested from this backup. */
   readonly lists: Set<string>
 }
 
-/** The manual of Axon Server gives a script this long for all its requests. */
+/** How long requests share one backup. The Axon Server manual gives a script this long for all of its requests. */
 const SAME_BACKUP_MS = 30 * 60_000
-/** Scripts copy the files away, and expect no whole backups to pile up. One may still be copying the previous backup. */
+/**
+ * Scripts copy the files elsewhere and do not expect backups to pile up. Two are retained, because a script may still be copying the
+ * previous one.
+ */
 const KEEP = 2
 const LISTS_MAX = 100_000
 
 /**
- * Backups for scripts that were written for Axon Server. They ask for files in several requests, which must all see the same backup. They
- * notice nothing but an HTTP error, so a backup that is not current is one, although it is written.
+ * Serves backup scripts that were written for Axon Server. A script lists files in several requests, which must all see the same backup.
+ * Scripts only notice HTTP errors, so a backup that is not current is written but reported as an error.
  */
 export class ScriptBackups {
   #newest: Session | undefined
@@ -47,14 +51,17 @@ export class ScriptBackups {
 
   constructor(private readonly options: ScriptBackupsOptions) {}
 
-  /** Makes a backup that begins after this call, and resolves with its folder. Throws AXONIQ-7000 if it fails or is not current. */
+  /**
+   * Creates a backup that starts after this call, and returns its directory. Throws AXONIQ-7000 if it fails, or if it is not current and
+   * `allowStale` is false.
+   */
   async create(allowStale: boolean): Promise<string> {
     const { report } = await this.#createNext()
     refuseGaps(report, report.gaps, allowStale)
     return report.folder
   }
 
-  /** The folder of the backup of the running script. Makes one if there is none. Throws AXONIQ-7000 if it is not current. */
+  /** Returns the directory of the backup for the current script run, creating the backup if needed. Throws AXONIQ-7000 like `create`. */
   async folder({ list, allowStale }: ListRequest): Promise<string> {
     const { report } = await this.#sessionFor(list)
     refuseGaps(report, report.gaps, allowStale)
@@ -62,14 +69,17 @@ export class ScriptBackups {
   }
 
   /**
-   * A context in the backup of the running script. Throws AXONIQ-1302 for an unknown context, a BadRequest if this node does not store
-   * it, and AXONIQ-7000 if the backup lacks it or has a stale state of it.
+   * Returns a context from the backup for the current script run. Throws AXONIQ-1302 if the context is unknown, a BadRequest if this node
+   * does not store it, and AXONIQ-7000 if it is missing from the backup, or stale without `allowStale`.
    */
   async context(name: string, request: ListRequest): Promise<{ folder: string; saved: SavedContext }> {
     const isStored = this.options.stores(name)
-    if (isStored === undefined) throw new ServerError('AXONIQ-1302', `This node knows no context ${name}`)
+    if (isStored === undefined)
+      throw new ServerError('AXONIQ-1302', `The context ${name} is not known to this node`)
     if (!isStored)
-      throw new BadRequest(`This node does not store the events of ${name}: ask a node that does`)
+      throw new BadRequest(
+        `This node does not store the events of ${name}: send the request to a node that does`
+      )
     const { report } = await this.#sessionFor(request.list)
     const { folder } = report
     const gaps = report.gaps.filter(({ context }) => context === name || context === ADMIN_CONTEXT)
@@ -81,7 +91,7 @@ export class ScriptBackups {
     if (saved !== undefined) return { folder, saved }
     throw new ServerError(
       'AXONIQ-7000',
-      `The backup in ${folder} is from before this node stored ${name}: run the script again`
+      `The backup in ${folder} was taken before this node stored ${name}: run the script again`
     )
   }
 
@@ -100,7 +110,7 @@ export class ScriptBackups {
     return session
   }
 
-  /** A backup that is running already may lack what was acknowledged since it began. */
+  /** Waits for a running backup instead of joining it, because it may lack data that was acknowledged after it started. */
   async #createNext(): Promise<Session> {
     await this.#creation.current?.catch(() => {})
     return this.#joinOrCreate()
@@ -110,10 +120,10 @@ export class ScriptBackups {
     return this.#creation.run(() => this.#create())
   }
 
-  /** A script names its contexts itself, and keeps the old event files that it has copied. */
+  /** Uses `storedOnly` because a script selects its contexts itself, and `pruneExpired` because it keeps the event files it has copied. */
   async #create(): Promise<Session> {
     const { backups, clock } = this.options
-    // If this backup fails, the following requests must not get the files of the previous one.
+    // If this backup fails, later requests must not receive the files of the previous one.
     this.#newest = undefined
     const folder = `controldb-backups/controldb${clock.now()}`
     const { done } = await backups.begin({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })
@@ -126,6 +136,6 @@ function refuseGaps({ folder }: BackupReport, gaps: readonly Gap[], isAllowed: b
   if (gaps.length === 0 || isAllowed) return
   throw new ServerError(
     'AXONIQ-7000',
-    `The backup in ${folder} was written, but is not current. ${describeGaps(gaps).join(' ')} Back up another node, or add allowStale=true to get what this backup has`
+    `The backup in ${folder} was written, but is not current. ${describeGaps(gaps).join(' ')} Back up another node, or add allowStale=true to use this backup anyway`
   )
 }

@@ -16,21 +16,22 @@ import {
   type SavedContext
 } from './manifest.js'
 
+/** A backup whose manifest has been read and validated. Its other files have not been checked. */
 export interface OpenedBackup {
   readonly manifest: Manifest
-  /** What is wrong with one of the two manifests. */
+  /** Problems with one of the two copies of the manifest. Empty if both are intact. */
   readonly problems: readonly string[]
 }
 
-/** Reads the manifest. Throws if this version can use nothing in the folder. */
+/** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no usable manifest, or is from a newer version. */
 export async function openBackup(fs: FileSystem, folder: string): Promise<OpenedBackup> {
   if (!(await fs.exists(folder)))
     throw new Error(
-      `There is no folder ${resolve(folder)} on this machine. Give the whole path, as myelin backup create has printed it`
+      `The directory ${resolve(folder)} does not exist on this machine. Specify the full path, as printed by myelin backup create`
     )
   if (await fs.exists(join(folder, INCOMPLETE_FILE)))
     throw new Error(
-      `The backup in ${folder} is not complete. Repeat myelin backup create to continue it, or use another one`
+      `The backup in ${folder} is incomplete. Run myelin backup create again to resume it, or use another backup`
     )
   const intact: Manifest[] = []
   const problems: string[] = []
@@ -44,9 +45,7 @@ export async function openBackup(fs: FileSystem, folder: string): Promise<Opened
   }
   const [manifest, copy = manifest] = intact
   if (manifest === undefined)
-    throw new Error(
-      `${folder} is no backup that can be used: ${problems.join(', and ')}. Name another folder`
-    )
+    throw new Error(`${folder} is not a usable backup: ${problems.join(', and ')}. Specify another directory`)
   if (!isDeepStrictEqual(manifest, copy))
     throw new Error(
       `${MANIFEST_FILES.join(' and ')} in ${folder} come from different backups. Move one of them away, and verify again`
@@ -54,17 +53,17 @@ export async function openBackup(fs: FileSystem, folder: string): Promise<Opened
   const { version } = readProduct()
   if (manifest.format > FORMAT || semver.gt(manifest.version, version))
     throw new Error(
-      `Myelin ${manifest.version} wrote the backup in ${folder}, and this is ${version}: use that version or a later one`
+      `Myelin ${manifest.version} wrote the backup in ${folder}, but this is version ${version}: use ${manifest.version} or later`
     )
   const [unsafe] = unsafeNames(manifest)
   if (unsafe !== undefined)
     throw new Error(
-      `The manifest in ${folder} was altered: ${JSON.stringify(unsafe)} could lead out of the backup or the node. Use another backup`
+      `The manifest in ${folder} was altered: the path ${JSON.stringify(unsafe)} could escape the backup or the node's directories. Use another backup`
     )
   return { manifest, problems }
 }
 
-/** Checks everything that becomes part of a path, because whoever alters a manifest can also compute its checksum. */
+/** Returns the names in a manifest that could allow path traversal. The checksum is no protection, because an attacker can recompute it. */
 function unsafeNames({ admin, contexts }: Manifest): string[] {
   const isPlain = (name: string) => /^[^./\\][^/\\]*$/.test(name)
   const read = contexts.flatMap(filesOf).map(({ path }) => path)
@@ -75,7 +74,7 @@ function unsafeNames({ admin, contexts }: Manifest): string[] {
   return [...read.filter(path => !path.split('/').every(isPlain)), ...written.filter(name => !isPlain(name))]
 }
 
-/** Reads all files of a context. Returns a sentence for each one that is not as it was written. */
+/** Verifies all files of a context, and returns a message for each file that is corrupt, missing or unreadable. */
 export async function contextProblems(
   fs: FileSystem,
   folder: string,
@@ -90,7 +89,7 @@ export async function contextProblems(
   return problems
 }
 
-/** Undefined: the file is as it was written. */
+/** Verifies the size and checksum of a file. Returns a description of the problem, or undefined if the file is intact. */
 export async function fileProblem(
   fs: FileSystem,
   folder: string,
@@ -102,7 +101,7 @@ export async function fileProblem(
     const size = await sizeOf(fs, path)
     if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`
     const sha256 = await sha256OfChunks(throttled(readChunks(fs, path, size), pause))
-    return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was changed or exchanged'
+    return sha256 === file.sha256 ? undefined : 'does not match its checksum: it was modified or replaced'
   } catch (error) {
     return unreadable(fs, path, error)
   }

@@ -11,12 +11,12 @@ import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { describeContext, lines } from './texts.js'
 
 const POLL_MS = 250
-/** A backup loads the disk, so a node that answers late has not failed. */
+/** Generous, because a backup puts the disk under load and can slow down responses. */
 const POLL_TIMEOUT_MS = 120_000
 const POLLS_PER_LINE = 40
-const ADVICE = 'The same command continues the backup'
+const ADVICE = 'Run the same command again to resume the backup'
 
-/** Begins a backup on the node, and waits for its end. */
+/** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
 export const createCommand: NamedCommand['run'] = async (given, server, warn) => {
   const keep = given.text('keep')
   const request: BackupRequest = {
@@ -38,7 +38,7 @@ export const createCommand: NamedCommand['run'] = async (given, server, warn) =>
       continue
     }
     if (failed?.folder === folder) throw new Error(`${failed.reason}. ${ADVICE}`)
-    if (last?.folder !== folder) throw new Error(`The node does not work on ${folder} any more. ${ADVICE}`)
+    if (last?.folder !== folder) throw new Error(`The node is no longer writing ${folder}. ${ADVICE}`)
     for (const warning of last.warnings) warn(warning)
     const text = lines(server.isJson ? [JSON.stringify(last)] : describeReport(last))
     return { text, exitCode: gapsOf(last).length > 0 ? NOT_CURRENT_EXIT_CODE : 0 }

@@ -1,34 +1,35 @@
 import type { NamedCommand } from '../../../src/cli/index.js'
 import type { PrepareKernel } from './restore-command.js'
 
-/** The verbs below `myelin backup`. Each loads its code when it runs, so that other verbs start fast. */
+/** Returns the subcommands of `myelin backup`. Their code is loaded lazily, so that other commands start quickly. */
 export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
   const group = 'Backups'
-  const operands = { usage: '<folder>', description: 'the folder of the backup' }
+  const operands = { usage: '<directory>', description: 'the backup directory' }
   return [
     {
       name: 'backup create',
       group,
       summary: 'back up a running node',
       description:
-        'The node writes to its own disk. The same command continues an interrupted backup. The exit code is 3 if the backup was written, but is not current.',
+        'The node writes the backup to its own disk. Run the same command again to resume an interrupted backup. The exit code is 3 if the backup was written, but is not current.',
       operands: {
         ...operands,
-        description: 'a new folder below axoniq.axonserver.controldb-backup-location'
+        description: 'a new directory inside axoniq.axonserver.controldb-backup-location'
       },
       options: [
         {
           flags: '--keep <count>',
           description:
-            'afterwards, keep so many backups of the node in that place, and those with data that no other has'
+            "afterwards, remove all but this many of the node's backups in the parent directory; backups with unique data are never removed"
         },
         {
           flags: '--prune-expired',
-          description: 'with --keep: keep no backup for events that retention has deleted'
+          description:
+            'with --keep: also remove backups whose only unique data is events that retention has deleted'
         },
         {
           flags: '--stored-only',
-          description: 'count the backup as current without the contexts that the node does not store'
+          description: 'consider the backup current even if it lacks contexts that the node does not store'
         }
       ],
       run: async (...args) => (await import('./create-command.js')).createCommand(...args)
@@ -38,7 +39,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       group,
       summary: 'check every file of a backup',
       description:
-        'It needs no node. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact but not current.',
+        'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact but not current.',
       operands,
       isLocal: true,
       run: async given => (await import('./verify-command.js')).verifyCommand(given.operands[0]!)
@@ -46,17 +47,20 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
     {
       name: 'backup restore',
       group,
-      summary: 'fill a new node from a backup',
+      summary: 'restore a backup to a new node',
       description:
-        'Run it in the directory of the node, with the properties of its start. The node begins a new cluster, which others can join.',
+        "Run this command in the node's working directory, with the properties that the node starts with. The node bootstraps a new cluster, which other nodes can join.",
       operands,
       options: [
         { flags: '-c, --context <names...>', description: 'restore only these contexts' },
-        { flags: '--as <name>', description: 'a new name for the one context' },
-        { flags: '--yes', description: 'restore also contexts whose first events retention has deleted' },
+        { flags: '--as <name>', description: 'restore a single context under a new name' },
+        {
+          flags: '--yes',
+          description: 'also restore contexts whose earliest events were deleted by retention'
+        },
         {
           flags: '--into-cluster',
-          description: 'leave the contexts to an existing node, for register-context'
+          description: 'restore the contexts to an existing node, to be added with register-context'
         }
       ],
       isLocal: true,

@@ -20,17 +20,18 @@ import { damagedBackup, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
 import { describeBackup, describeContext, describeCurrency, lines } from './texts.js'
 
-/** Reads the configuration of the node in the working directory, with these properties, and loads its plugins without starting them. */
+/** Loads the configuration and plugins of the node in the working directory, with `properties` as overrides. Does not start the plugins. */
 export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
 
 const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
+/** Implements `myelin backup restore`, and returns the text to print. */
 export async function restoreCommand(given: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
   const [folder, stray] = given.operands.filter(operand => !PROPERTY.test(operand))
   if (folder === undefined || stray !== undefined)
     throw new Error(
-      `${stray ?? 'A property'} is not expected here: name one folder, and write properties as --name=value`
+      `${stray === undefined ? 'The backup directory is missing' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
     )
   const fs = new NodeFileSystem()
   const { manifest, problems } = await openBackup(fs, folder)
@@ -46,11 +47,11 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
       const server = urlOf(node, kernel.settings)
       return lines([
         ...describeRestored(manifest, names),
-        'The files are in place. While the node runs, send:',
+        'The files are restored. With the node running, create the contexts:',
         ...stores.map(
           ({ name, dcb }) => `  myelin register-context -c ${name}${dcb ? ' --dcb' : ''} -S ${server}`
         ),
-        `If ${node.name} is no member of _admin, add -n ${node.name}, and send it to a node that is.`
+        `If ${node.name} is not a member of _admin, add -n ${node.name} and send the command to a node that is.`
       ])
     }
     kernel.register()
@@ -95,7 +96,7 @@ function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string 
   return `${scheme}://${formatAddress(host, httpPort)}${path}`
 }
 
-/** New names by the names in the backup. */
+/** Returns the contexts to restore, as a map from the name in the backup to the new name. */
 function chooseContexts(manifest: Manifest, given: GivenOptions): ReadonlyMap<string, string> {
   const saved = manifest.contexts.map(({ name }) => name)
   const wanted = given.list('context')
@@ -104,17 +105,17 @@ function chooseContexts(manifest: Manifest, given: GivenOptions): ReadonlyMap<st
   if (unknown !== undefined)
     throw new Error(`The backup has no context ${unknown}: choose from ${saved.join(', ')}`)
   if (newName !== undefined && wanted.length !== 1)
-    throw new Error('--as renames one context: name it with --context')
+    throw new Error('--as renames a single context: select it with --context')
   return new Map((wanted.length > 0 ? wanted : saved).map(name => [name, newName ?? name]))
 }
 
 function refuseWithoutBeginning({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
   const beginnings = contexts
     .filter(({ name, checkpoint }) => names.has(name) && firstTokenOf(checkpoint) > 0)
-    .map(({ name, checkpoint }) => `${name} begins with event ${firstTokenOf(checkpoint)}`)
+    .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOf(checkpoint)}`)
   if (beginnings.length > 0)
     throw new Error(
-      `In this backup, ${beginnings.join(', and ')}: retention had deleted the earlier ones. Nothing was written. To restore without them, repeat the command with --yes`
+      `In this backup, ${beginnings.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`
     )
 }
 
@@ -137,9 +138,9 @@ function describeRestored(manifest: Manifest, names: ReadonlyMap<string, string>
       .filter(({ name, metaData }) => names.has(name) && DELETES_LAST_COPY in metaData)
       .map(
         ({ name }) =>
-          `${DELETES_LAST_COPY} is switched off for ${names.get(name)}, so that the restored events stay.`
+          `${DELETES_LAST_COPY} was disabled for ${names.get(name)}, so that retention does not delete the restored events.`
       ),
-    'Reset every projection that has read beyond these tokens. Log and health of the node name those that connect.'
+    'Reset every projection that has read beyond these tokens. The node reports such projections in its log and health details when they connect.'
   ]
 }
 

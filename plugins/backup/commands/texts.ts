@@ -1,23 +1,26 @@
 import { gapsOf } from '../gaps.js'
 import type { Manifest } from '../manifest.js'
 
+/** Joins lines of output, terminating each with a newline. */
 export function lines(texts: readonly string[]): string {
   return texts.map(text => `${text}\n`).join('')
 }
 
+/** Returns the heading that says where, when and by which version a backup was taken. */
 export function describeBackup({ node, takenAtMs, version }: Manifest): string {
   return `Backup of ${node}, taken at ${new Date(takenAtMs).toISOString()} by Myelin ${version}`
 }
 
+/** Returns the output line for one context. `lastToken` is -1 if the context has no events. */
 export function describeContext(name: string, lastToken: number, isStale: boolean): string {
   return `  ${name}: ${lastToken < 0 ? 'no events' : `events up to token ${lastToken}`}${isStale ? ' (may be stale)' : ''}`
 }
 
-/** The warnings of a backup, and whether it was current unless that goes without saying. */
+/** Returns the warnings of a backup, plus a notice if the backup is not current or if that is unknown. */
 export function describeCurrency(manifest: Manifest): string[] {
   if (gapsOf(manifest).length > 0)
     return [
-      'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. Prefer a current one of another node.',
+      'This backup is NOT CURRENT: it may lack data that was acknowledged before it was taken. If possible, use a current backup from another node.',
       ...manifest.warnings
     ]
   const unknown = 'The version that wrote this backup did not record whether the node was up to date.'

@@ -3,7 +3,10 @@ import { gapsOf, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
 import { contextProblems, openBackup } from '../verify.js'
 import { describeBackup, describeContext, describeCurrency, lines } from './texts.js'
 
-/** Describes an intact backup; the exit code says whether it is current. Throws for a damaged one, with all problems and what can still be used. */
+/**
+ * Implements `myelin backup verify`. Returns a description of an intact backup, with exit code 0 if it is current and 3 otherwise. If the
+ * backup is corrupt, throws an error that lists every problem and what can still be restored.
+ */
 export async function verifyCommand(
   folder: string,
   fs: FileSystem = new NodeFileSystem()
@@ -24,7 +27,7 @@ export async function verifyCommand(
           gaps.some(gap => gap.context === name)
         )
       )
-    } else report.push(`  ${name}: DAMAGED`, ...found.map(problem => `    ${problem}`))
+    } else report.push(`  ${name}: CORRUPT`, ...found.map(problem => `    ${problem}`))
   }
   report.push(...describeCurrency(manifest))
   if (problems.length === 0 && intact.length === manifest.contexts.length)
@@ -34,9 +37,9 @@ export async function verifyCommand(
     }
   const usable =
     intact.length === 0
-      ? 'No context can be restored as it is.'
-      : `The configuration and the intact contexts can still be used: myelin backup restore ${folder} --context ${intact.join(',')}`
+      ? 'No context can be restored from the backup in this state.'
+      : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${folder} --context ${intact.join(',')}`
   const repair =
-    'A full event file can be replaced by the file of the same name from another backup or node. Verify again after that.'
-  throw new Error([`${folder} is damaged.`, ...report, usable, repair].join('\n'))
+    'You can replace the file of a full segment with the file of the same name from another backup or node. Then verify again.'
+  throw new Error([`${folder} is corrupt.`, ...report, usable, repair].join('\n'))
 }

@@ -43,36 +43,36 @@ import type { NodeState } from './node-state.js'
 export interface BackupWriterOptions {
   readonly fs: FileSystem
   readonly clock: Clock
-  /** A real path. */
+  /** The backup directory, as an absolute path without symbolic links. */
   readonly folder: string
   readonly state: NodeState
   readonly node: string
   readonly takenAtMs: number
-  /** Contexts that the node does not store are no gaps. */
+  /** Whether to ignore contexts that the node does not store, instead of recording them as gaps. */
   readonly storedOnly: boolean
   readonly pause: Pause
   /** The backup fails rather than leave less free space than this. */
   readonly freeBytesMin: number
-  /** The writer counts here. */
+  /** Counters that the writer updates as it goes. */
   readonly progress: { writtenBytes: number; reusedBytes: number }
 }
 
-/** The node cannot supply a segment. That costs the backup one context, whereas an error in its own folder ends it. */
+/** The node cannot supply a segment. The backup continues without that context, whereas an error in the backup directory aborts it. */
 class SourceError extends Error {}
 
-/** Writes one state of a node into a folder. */
+/** Writes the pinned state of a node to a backup directory. */
 export class BackupWriter {
-  /** The event files of earlier backups, by their path in them: of each the newest. */
+  /** The newest copy of each segment file in earlier backups, by relative path. */
   readonly #earlier = new Map<string, { readonly folder: string; readonly file: SegmentFile }>()
 
   constructor(private readonly options: BackupWriterOptions) {}
 
-  /** The backup is durable when this resolves. Until then, the folder is marked as incomplete. */
+  /** Writes the backup and returns its manifest. The directory is marked as incomplete until the backup is durable. */
   async write(): Promise<Manifest> {
     const { fs, folder, state } = this.options
     await this.#begin()
     await this.#findEarlier()
-    // Keys come first, because the state store keeps old data on disk until they are read.
+    // Write the keys first: until they have been read, the state store cannot reclaim the space of old data.
     const keys = await this.#writeKeys()
     const contexts: SavedContext[] = []
     const gaps = new Map(state.gaps.map(gap => [gap.context, gap]))
@@ -104,12 +104,12 @@ export class BackupWriter {
     const warnings = describeGaps(gaps)
     if (excluded.length > 0)
       warnings.push(
-        `The node does not store ${excluded.map(({ context }) => context).join(', ')}: these contexts need the backup of another node.`
+        `The node does not store ${excluded.map(({ context }) => context).join(', ')}: back up these contexts on another node.`
       )
     for (const { name, checkpoint } of contexts)
       if (firstTokenOf(checkpoint) > 0)
         warnings.push(
-          `The first event of ${name} is ${firstTokenOf(checkpoint)}: retention has deleted the earlier ones.`
+          `${name} starts at token ${firstTokenOf(checkpoint)}: retention has deleted the earlier events.`
         )
     const { owner, admin } = state
     const { version } = readProduct()
@@ -119,7 +119,7 @@ export class BackupWriter {
   async #begin(): Promise<void> {
     const { fs, folder, state } = this.options
     if (!['', state.owner].includes(await writerOf(fs, folder)))
-      throw new Error(`Another node has begun a backup in ${folder}: name a new folder`)
+      throw new Error(`Another node has started a backup in ${folder}: choose a new directory`)
     await fs.createDirectory(folder)
     await removeSymbolicLinks(fs, folder)
     await markIncomplete(fs, folder, state.owner)
@@ -128,7 +128,7 @@ export class BackupWriter {
       await fs.createDirectory(join(folder, this.#directoryOf(group)))
   }
 
-  /** Looks beyond the newest backup, because that may lack a context. */
+  /** Indexes the segment files of all earlier backups, not only of the newest, which may lack a context. */
   async #findEarlier(): Promise<void> {
     const { complete } = await earlierBackups(this.options.fs, this.options.folder, this.options.state.owner)
     for (const { folder, manifest } of complete.toReversed())
@@ -171,7 +171,10 @@ export class BackupWriter {
     return saved
   }
 
-  /** Links the file of an earlier backup, and returns its SHA-256. It is read first: otherwise corruption would pass to all later backups. */
+  /**
+   * Hard-links the same segment from an earlier backup and returns its SHA-256, or undefined if that is not possible. The file is verified
+   * first, because corruption would otherwise spread to all later backups.
+   */
   async #share(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, folder, pause } = this.options
     const earlier = this.#earlier.get(path)
@@ -179,14 +182,14 @@ export class BackupWriter {
     if ((await fileProblem(fs, earlier.folder, earlier.file, pause)) !== undefined) return undefined
     const source = join(earlier.folder, path)
     if (await hasSymbolicLink(fs, source)) return undefined
-    // Fails where the file system has no hard links, or an interrupted run has left the file.
+    // Linking fails if the file system has no hard links, or if an interrupted run already wrote the file.
     return fs.link?.(source, join(folder, path)).then(
       () => earlier.file.sha256,
       () => undefined
     )
   }
 
-  /** Keeps the file of an interrupted run if it is the wanted one, and returns its SHA-256. */
+  /** Reuses the file from an interrupted run and returns its SHA-256, or undefined if the file is missing or does not match `summary`. */
   async #resume(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, folder, pause } = this.options
     const target = join(folder, path)
@@ -196,12 +199,12 @@ export class BackupWriter {
     return sha256OfChunks(throttled(readChunks(fs, target, summary.fileLength), pause))
   }
 
-  /** A corrupt file is copied once it is repaired. */
+  /** Copies a segment and returns its SHA-256. A corrupt segment is repaired first, if possible. */
   async #copy(source: PinnedSegment, path: string): Promise<string> {
     if (source.fetch !== undefined) return this.#copyOnce(source, path)
     if (!source.isIntact() && (await source.verify()) === 'corrupt')
       throw new SourceError(
-        `${source.path} is damaged, and cannot be repaired: keep the earlier backups, and see "myelin status"`
+        `${source.path} is corrupt and cannot be repaired: keep the earlier backups, and run "myelin status" for details`
       )
     return this.#copyOnce(source, path).catch(async (error: unknown) => {
       if (!(error instanceof SourceError) || (await source.verify()) !== 'repaired') throw error
@@ -209,7 +212,7 @@ export class BackupWriter {
     })
   }
 
-  /** Verifies every event of the copy, so that corruption on the node never becomes a backup that looks intact. */
+  /** Copies a segment and verifies every event in the copy, so that corruption on the node never yields a backup that looks intact. */
   async #copyOnce(source: PinnedSegment, path: string): Promise<string> {
     const { summary } = source
     const chunks = throttled(this.#read(source), this.options.pause)
@@ -217,7 +220,7 @@ export class BackupWriter {
     const damage = await this.#damageOf(path, summary)
     if (damage === undefined) return sha256
     throw new SourceError(
-      `${source.path} is probably damaged: keep the earlier backups, and back up another node. Its copy shows this: ${damage}`
+      `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${damage}`
     )
   }
 
@@ -231,7 +234,7 @@ export class BackupWriter {
 
   async #damageOf(path: string, summary: SegmentSummary): Promise<string | undefined> {
     const { fs, clock, folder, pause } = this.options
-    // The scan reads ahead. It checks the previous chunk before the pause, so that this counts as work of the backup.
+    // The scan reads ahead. Yielding lets it verify the previous chunk before the pause, so the throttle counts that time as backup work.
     const beforeRead = () => yieldToEventLoop(clock).then(pause)
     try {
       await verifySegment(fs, join(folder, path), { ...summary, beforeRead })
@@ -248,14 +251,14 @@ export class BackupWriter {
     const free = await fs.freeBytes(folder)
     if (free - bytes < freeBytesMin)
       throw new Error(
-        `The disk of ${folder} has ${free} bytes free, the next file needs ${bytes}, and ${freeBytesMin} must stay free: free some space`
+        `Not enough disk space for ${folder}: ${free} bytes are free, the next file needs ${bytes}, and ${freeBytesMin} must stay free. Free up some space`
       )
     const sha256 = await writeFile(fs, join(folder, path), chunks)
     progress.writtenBytes += bytes
     return sha256
   }
 
-  /** Removes what only an interrupted run needed, and syncs the directory. */
+  /** Removes the leftovers of an interrupted run, that is, everything but `paths`, and fsyncs the directory. */
   async #keepOnly(directory: string, paths: readonly string[]): Promise<void> {
     const { fs, folder } = this.options
     const absolute = join(folder, directory)

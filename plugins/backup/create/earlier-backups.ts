@@ -4,19 +4,23 @@ import { hasSymbolicLink, readFile, removeTree, replaceFile, TEMPORARY } from '.
 import { CONTEXTS_DIRECTORY, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
 
+/** A complete backup on disk. */
 export interface Backup {
   readonly folder: string
   readonly manifest: Manifest
 }
 
 export interface EarlierBackups {
-  /** The newest first. */
+  /** Complete backups, newest first. */
   readonly complete: readonly Backup[]
-  /** Folders whose writing or removal was interrupted. */
+  /** Directories of backups whose creation or removal was interrupted. */
   readonly interrupted: readonly string[]
 }
 
-/** Lists the backups of `owner` beside `folder`, a real path. Links, and folders that cannot be read as backups, are left out. */
+/**
+ * Lists the backups of `owner` that are siblings of `directory`, which must be a real path. Skips symbolic links and directories that
+ * cannot be read as backups.
+ */
 export async function earlierBackups(fs: FileSystem, folder: string, owner: string): Promise<EarlierBackups> {
   const complete: Backup[] = []
   const interrupted: string[] = []
@@ -30,18 +34,21 @@ export async function earlierBackups(fs: FileSystem, folder: string, owner: stri
   return { complete: complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs), interrupted }
 }
 
-/** The owner of an incomplete backup; empty for any other folder. */
+/** Returns the owner of an incomplete backup, or an empty string for any other directory. */
 export function writerOf(fs: FileSystem, folder: string): Promise<string> {
   return readFile(fs, join(folder, INCOMPLETE_FILE)).then(String, () => '')
 }
 
-/** Durable when it resolves. The marker appears in one step, so that a crash cannot leave a folder that has no owner. */
+/** Durably marks a backup as incomplete. The marker is created atomically, so a crash cannot leave a marker without an owner. */
 export async function markIncomplete(fs: FileSystem, folder: string, owner: string): Promise<void> {
   if ((await writerOf(fs, folder)) === owner) await fs.syncDirectory(folder)
   else await replaceFile(fs, join(folder, INCOMPLETE_FILE), owner)
 }
 
-/** The marker goes last, so that a later run finishes an interrupted removal. Files that somebody has put beside the manifest stay. */
+/**
+ * Removes a backup. The `incomplete` marker is deleted last, so that a later run can finish an interrupted removal. Unrelated files next to
+ * the manifest are left alone.
+ */
 export async function removeBackup(fs: FileSystem, folder: string, owner: string): Promise<void> {
   await markIncomplete(fs, folder, owner)
   for (const name of [...MANIFEST_FILES, CONTEXTS_DIRECTORY, INCOMPLETE_FILE + TEMPORARY])

@@ -8,14 +8,14 @@ import type { Gap } from '../gaps.js'
 export interface NodeState {
   readonly owner: string
   readonly admin: GroupCheckpoint
-  /** The caller closes it. */
+  /** Keeps the checkpoint readable. The caller must close it. */
   readonly pinned: PinnedState
   /** The pinned contexts, by group. */
   readonly contexts: ReadonlyMap<
     number,
     { readonly name: string; readonly directory: string; readonly readers: readonly string[] }
   >
-  /** At most one for each context of the cluster, and for `_admin`. */
+  /** At most one gap per context of the cluster, including `_admin`. */
   readonly gaps: readonly Gap[]
 }
 
@@ -25,19 +25,19 @@ export interface NodeStateOptions {
   readonly clock: Clock
 }
 
-/** By group, the index that was applied when its read barrier passed; undefined if the barrier failed. */
+/** The applied index of each group at the time its read barrier passed, or undefined if the barrier failed. */
 type ReadIndexes = Map<number, number | undefined>
 
 const READERS_MAX = 100
 const ATTEMPTS_MAX = 6
 const RETRY_MS = 400
-/** A running checkpoint may have begun before the barriers passed. */
+/** Two, because a checkpoint that is already running may have started before the barriers passed. */
 const CHECKPOINTS_MAX = 2
 
 /**
- * Takes a checkpoint and keeps it readable. A group is current only if the checkpoint contains a read index that a quorum confirmed after
- * this call (Raft dissertation §6.4). Any other group is a gap, but is saved if it can be: a cluster in trouble needs its backup most.
- * Throws AXONIQ-7000 on a node that is in no cluster.
+ * Takes a checkpoint and pins it for reading. A group is current only if the checkpoint includes a read index that a quorum confirmed after
+ * this call (Raft dissertation §6.4). Any other group is recorded as a gap but still saved if possible, because a degraded cluster needs
+ * its backup most. Throws AXONIQ-7000 if the node is not in a cluster.
  */
 export async function pinNodeState(options: NodeStateOptions, signal: AbortSignal): Promise<NodeState> {
   const { eventStore, clock } = options
@@ -54,7 +54,7 @@ export async function pinNodeState(options: NodeStateOptions, signal: AbortSigna
   }
 }
 
-/** Runs a barrier in each open group that has had none yet. */
+/** Runs a read barrier in each open group that has not had one yet. */
 async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexes: ReadIndexes) {
   const groups = [ADMIN_GROUP, ...eventStore.stores().map(({ options }) => options.group)]
   const barriers = groups
@@ -67,19 +67,24 @@ async function awaitBarriers({ eventStore, sequencer }: NodeStateOptions, indexe
   await Promise.allSettled(barriers)
 }
 
-/** Writes at least one checkpoint, so that a group without a read index is saved with all that it has applied. */
+/**
+ * Writes checkpoints until they cover all read indexes, up to `CHECKPOINTS_MAX`. A group without a read index never counts as covered, so
+ * it is saved with everything it has applied.
+ */
 async function writeCheckpoint({ checkpointer }: EventStore, indexes: ReadIndexes): Promise<void> {
   const isReached = ([group, index = Number.POSITIVE_INFINITY]: [number, number | undefined]) =>
     (checkpointer.newest(group)?.position.index ?? 0) >= index
   for (let i = 0; i < CHECKPOINTS_MAX && ![...indexes].every(isReached); i++) await checkpointer.run()
 }
 
-/** `mayImprove`: a gap may be gone in a moment, because a context is just being opened or a checkpoint is held up. */
+/**
+ * Pins the newest checkpoint. `mayImprove` says that a retry may close a gap, because a context is being opened or a checkpoint is delayed.
+ */
 function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeState; mayImprove: boolean } {
   const admin = eventStore.checkpointer.newest(ADMIN_GROUP)
   const saved = admin && new SavedCluster(admin)
   if (admin === undefined || saved?.state.cluster === undefined)
-    throw new ServerError('AXONIQ-7000', 'This node is in no cluster, so it has nothing to back up')
+    throw new ServerError('AXONIQ-7000', 'This node is not in a cluster, so it has nothing to back up')
   const stored = new Map(saved.storedContexts.map(context => [context.group, context]))
   const gaps: Gap[] = saved.state.contexts
     .filter(({ group }) => !stored.has(group))

@@ -10,29 +10,30 @@ export interface SavedReplica {
   readonly context: SavedContext
 }
 
-/** The facts that take reading files. They are asked for only where a decision depends on them. */
+/** Checks that require reading files. The planner runs them only when a decision depends on the result. */
 export interface Evidence {
   isIntact(replica: SavedReplica): Promise<boolean>
-  /** False if the two have different events for the same token, as after a recovery from quorum loss or a disk rollback. */
+  /** Returns false if the replicas have different events for the same token, as after quorum-loss recovery or a disk rollback. */
   haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean>
 }
 
 export interface PrunePolicy {
-  /** The number of backups that stay in any case, including the new one. */
+  /** Number of most recent backups that are always retained, including the new one. */
   readonly keep: number
-  /** Events that retention has deleted are no reason to keep a backup. */
+  /** Whether a backup may be removed even if it is the last one with events that retention has deleted. */
   readonly pruneExpired?: boolean | undefined
 }
 
 export interface PrunePlan {
-  /** The oldest first. */
+  /** The backups to remove, oldest first. */
   readonly remove: readonly Backup[]
   readonly kept: readonly KeptBackup[]
 }
 
 /**
- * Decides which backups beyond `keep` may go: only those whose content is intact in others that stay. `backups` begins with the new one,
- * then the newest first. The oldest is judged first, so that of several with the same content the newest stays.
+ * Decides which backups beyond `keep` can be removed: only those whose content is intact in backups that remain. `backups` starts with the
+ * new backup, followed by the others, newest first. Candidates are evaluated oldest first, so the newest of several equivalent backups is
+ * retained.
  */
 export async function planPruning(
   backups: readonly Backup[],
@@ -46,7 +47,7 @@ export async function planPruning(
     const reasons: string[] = []
     for (const replica of replicasOf(candidate)) {
       const { group } = replica.context
-      // A group number is never used twice, so a context that was created again under its old name does not count.
+      // Group numbers are never reused, so a context that was recreated under the same name does not match.
       const witnesses = others.flatMap(other => replicaOf(other, group) ?? [])
       const expiredBefore = policy.pruneExpired
         ? firstTokenOf(replicaOf(backups[0]!, group)?.context.checkpoint)
@@ -62,7 +63,7 @@ export async function planPruning(
   return { remove, kept }
 }
 
-/** Says what only this replica holds; undefined if the witnesses have all its events, and a state that is at least as new. */
+/** Describes the data that only `replica` holds. Returns undefined if the witnesses have all of its events and a state at least as new. */
 async function uniqueContent(
   replica: SavedReplica,
   witnesses: readonly SavedReplica[],
@@ -89,7 +90,7 @@ async function uniqueContent(
     }
   }
   if (uncovered.length > 0)
-    return `no other backup has the events ${formatRanges(uncovered)} of ${name}${objection}`
+    return `no other backup has events ${formatRanges(uncovered)} of ${name}${objection}`
   return hasState ? undefined : `it has the newest state of ${name}${objection}`
 }
 
@@ -115,10 +116,10 @@ function replicaOf({ folder, manifest }: Backup, group: number): SavedReplica | 
   return context && { folder, context }
 }
 
-/** Tokens from the first, inclusive, to the second, exclusive. */
+/** A half-open range of tokens: `from` is inclusive and `to` is exclusive. */
 type Range = readonly [from: number, to: number]
 
-/** Returns the tokens of a group that are in `removed`, and intact in none of `remaining`, in order. */
+/** Returns the token ranges of a group that are in `removed` but not intact in any of `remaining`, in ascending order. */
 export async function lostTokens(
   group: number,
   removed: readonly Backup[],
@@ -136,6 +137,7 @@ export async function lostTokens(
   return lost
 }
 
+/** Formats ranges with inclusive bounds, such as "0 to 29, 40 to 49". */
 export function formatRanges(ranges: readonly Range[]): string {
   return ranges.map(([from, to]) => `${from} to ${to - 1}`).join(', ')
 }

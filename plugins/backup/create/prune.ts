@@ -21,7 +21,7 @@ export type Pruned = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
 
 const REASONS_MAX = 5
 
-/** Removes the backups beside a new one that exceed `keep`, and interrupted ones, unless they hold something that no other does. */
+/** Removes the siblings of a new backup that exceed `keep` or were interrupted, unless they hold data that no other backup has. */
 export async function prune(
   fs: FileSystem,
   created: Backup,
@@ -43,14 +43,14 @@ export async function prune(
       await removeBackup(fs, folder, owner)
       removed.push(folder)
     } catch (error) {
-      warnings.push(`The older backup ${folder} could not be removed: ${reasonOf(error)}`)
+      warnings.push(`Failed to remove the older backup ${folder}: ${reasonOf(error)}`)
     }
   }
   if (policy.pruneExpired) warnings.push(...(await describeExpired(plan.remove, remaining, evidence)))
   return { removed, kept, warnings }
 }
 
-/** An interrupted backup cannot be restored, but its event files may be all that is left of a context. */
+/** Returns the reasons to retain an interrupted backup. It cannot be restored, but its event files may be all that is left of a context. */
 async function judgeInterrupted(
   fs: FileSystem,
   folder: string,
@@ -73,7 +73,7 @@ async function judgeInterrupted(
 function describeKept({ folder, reasons }: KeptBackup): string {
   const more = reasons.length > REASONS_MAX ? [`${reasons.length - REASONS_MAX} more reasons`] : []
   const because = [...reasons.slice(0, REASONS_MAX), ...more].join('; ')
-  return `The older backup ${folder} is kept, because ${because}. If you do not need it, delete that folder.`
+  return `The older backup ${folder} was retained because ${because}. If you do not need it, delete that directory.`
 }
 
 async function describeExpired(
@@ -86,7 +86,7 @@ async function describeExpired(
     const lost = await lostTokens(group, removed, remaining, evidence)
     if (lost.length > 0)
       warnings.push(
-        `No backup has the events ${formatRanges(lost)} of ${name} any more: retention had deleted them.`
+        `Events ${formatRanges(lost)} of ${name} are no longer in any backup: retention had deleted them.`
       )
   }
   return warnings
@@ -95,7 +95,7 @@ async function describeExpired(
 class FileEvidence implements Evidence {
   readonly #isIntact: Map<SavedContext, boolean>
 
-  /** The files of `created` have just been verified. */
+  /** The new backup, `created`, counts as intact because its files have just been verified. */
   constructor(
     private readonly fs: FileSystem,
     created: Backup,
@@ -110,7 +110,10 @@ class FileEvidence implements Evidence {
     return this.#isIntact.get(context)!
   }
 
-  /** Compares the segments that begin with the same token. Where a transformation lies in between, only their transactions can be compared. */
+  /**
+   * Compares the segments that start at the same token. If a transformation has rewritten one of them, only their transaction metadata can
+   * be compared.
+   */
   async haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean> {
     const counterparts = new Map(b.context.segments.map(file => [file.summary.segment, file]))
     for (const file of a.context.segments) {
@@ -131,7 +134,10 @@ class FileEvidence implements Evidence {
     return true
   }
 
-  /** Covers what no transformation changes: the log entry of each transaction, and which events were given up. Undefined: unreadable. */
+  /**
+   * Hashes what transformations never change: the log position of each transaction, and which events were accepted as lost. Returns
+   * undefined if the file cannot be read.
+   */
   async #transactionDigest(
     folder: string,
     { path, summary }: SegmentFile,
@@ -153,7 +159,7 @@ class FileEvidence implements Evidence {
     return hash.digest('hex')
   }
 
-  /** A segment only grows, so an earlier state of it is a prefix of any later one. */
+  /** Segments are append-only, so an earlier state of a segment is a prefix of every later one. */
   async #isPrefix(shorter: SegmentFile, longer: SegmentFile, folder: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
     const chunks = throttled(readChunks(this.fs, join(folder, longer.path), shorter.bytes), this.pause)

@@ -132,11 +132,11 @@ t.test(
     t.same(manual.left, [])
     for (const name of PRIMARIES) await nodes.kill(name)
 
-    t.match(await restore('cut'), { exitCode: 1, errors: /default begins with event \d+.*--yes/ })
+    t.match(await restore('cut'), { exitCode: 1, errors: /default starts at token \d+.*--yes/ })
     t.same(readdirSync(join(root, 'cut')), [])
     t.match(await restore('cut', '--yes'), {
       exitCode: 0,
-      output: /first event of default is \d+.*switched off/s
+      output: /default starts at token \d+.*was disabled/s
     })
     t.match(await restore('whole'), { exitCode: 0 })
     await Promise.all(['whole', 'cut'].map(name => nodes.start(name, { directory: join(root, name) })))

@@ -15,7 +15,7 @@ import { BackupVolume } from './memory-backups.js'
 
 const SEEDS = 3
 
-/** The same files, durable, on a disk that fails in its own way. */
+/** Durably copies a volume to a disk with a different fault seed. */
 async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<BackupVolume> {
   const fs = new FaultyFileSystem({ seed })
   for (const path of original.paths) {
@@ -25,8 +25,8 @@ async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<Bac
   return new BackupVolume(fs)
 }
 
-/** The folders that claim to be backups. Rejects if one of them is not whole. */
-async function wholeBackups({ fs, folders }: BackupVolume): Promise<string[]> {
+/** Returns the directories that claim to be complete backups. Rejects if any of them fails verification. */
+async function completeBackups({ fs, folders }: BackupVolume): Promise<string[]> {
   const whole: string[] = []
   for (const name of await folders) {
     if ((await openBackup(fs, `/backups/${name}`).catch(() => undefined)) === undefined) continue
@@ -36,7 +36,7 @@ async function wholeBackups({ fs, folders }: BackupVolume): Promise<string[]> {
   return whole
 }
 
-t.test('power cuts', async t => {
+t.test('power loss', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const node = tiered.nodes.node('a')
   const template = new BackupVolume()
@@ -52,7 +52,7 @@ t.test('power cuts', async t => {
   await tiered.fill(25)
 
   await t.test(
-    'at every step of a backup leave earlier ones intact, and no half one that looks whole',
+    'at any step of a backup leaves earlier backups intact, and no partial backup that looks complete',
     async t => {
       const outcomes = new Set<string>()
       for (let seed = 1; seed <= SEEDS; seed++)
@@ -63,7 +63,7 @@ t.test('power cuts', async t => {
           const report = await volume.create(node, '3', { keep: 2 }).catch(() => undefined)
           hasEnded = volume.fs.operations < lastStep
           volume.fs.crash()
-          const whole = await wholeBackups(volume)
+          const whole = await completeBackups(volume)
           outcomes.add(whole.join())
           if (report !== undefined && !whole.includes('3')) t.fail(`step ${step}: a reported backup is lost`)
           if ((await volume.backupsOf(node)).status.last === undefined) t.fail(`step ${step}: no last backup`)
@@ -71,36 +71,39 @@ t.test('power cuts', async t => {
           const next = whole.includes('3') ? '4' : '3'
           await volume.create(node, next, { keep: 1 })
           volume.fs.crash()
-          const left = [await volume.folders, await wholeBackups(volume)].join(' ')
+          const left = [await volume.folders, await completeBackups(volume)].join(' ')
           if (left !== `${next} ${next}`) t.fail(`seed ${seed}, step ${step}: the next backup leaves ${left}`)
         }
       t.same([...outcomes], ['1,2', '1,2,3', '2,3'])
     }
   )
 
-  await t.test('at every step of a restore leave nothing, a marked half, or everything', async t => {
-    const outcomes = new Set<string>()
-    for (let step = 1, hasEnded = false; !hasEnded; step++) {
-      const disk = new MemoryDisk()
-      disk.fs.stopAfter(step)
-      hasEnded = await template.restore('2', 'new', disk).then(
-        () => true,
-        () => false
-      )
-      disk.crash()
-      const isMarked = await disk.fs.exists('/control/_restoring')
-      const outcome = isMarked ? 'marked' : disk.fs.paths.length === 0 ? 'nothing' : 'everything'
-      outcomes.add(hasEnded ? `ended with ${outcome}` : outcome)
-      if (outcome !== 'everything') continue
-      const restored = await nodesOf(t).start('new', disk)
-      t.same(await streamOf(restored.eventStore.get(CONTEXT)), saved)
+  await t.test(
+    'at any step of a restore leaves nothing, a partial restore that is marked as such, or everything',
+    async t => {
+      const outcomes = new Set<string>()
+      for (let step = 1, hasEnded = false; !hasEnded; step++) {
+        const disk = new MemoryDisk()
+        disk.fs.stopAfter(step)
+        hasEnded = await template.restore('2', 'new', disk).then(
+          () => true,
+          () => false
+        )
+        disk.crash()
+        const isMarked = await disk.fs.exists('/control/_restoring')
+        const outcome = isMarked ? 'marked' : disk.fs.paths.length === 0 ? 'nothing' : 'everything'
+        outcomes.add(hasEnded ? `ended with ${outcome}` : outcome)
+        if (outcome !== 'everything') continue
+        const restored = await nodesOf(t).start('new', disk)
+        t.same(await streamOf(restored.eventStore.get(CONTEXT)), saved)
+      }
+      outcomes.delete('everything')
+      t.same([...outcomes], ['nothing', 'marked', 'ended with everything'])
     }
-    outcomes.delete('everything')
-    t.same([...outcomes], ['nothing', 'marked', 'ended with everything'])
-  })
+  )
 
   await t.test(
-    'at every step of a restore into a cluster leave no half store, and it can be repeated',
+    'at any step of a restore into a cluster leaves no partial store, and the restore can be retried',
     async t => {
       for (let step = 1, hasEnded = false; !hasEnded; step++) {
         const disk = new MemoryDisk()

@@ -15,47 +15,53 @@ import { BackupVolume, gapsIn } from './memory-backups.js'
 const FIRST = '/events/orders/00000000000000000000.events'
 
 for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
-  t.test(`the backup of a ${role} is current, and says so when the node is cut off`, async t => {
-    // The commit gate is satisfied by either active backup.
-    const other = role === 'ACTIVE_BACKUP' ? role : 'PRIMARY'
-    const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: other, x: role })
-    const { nodes } = tiered
-    const volume = new BackupVolume()
-    if (role === 'PRIMARY') await eventually(() => tiered.admin.transferLeadership(CONTEXT, 'a'))
-    await tiered.fill(5)
-    t.match(await volume.create(nodes.node('x'), '1'), { current: true, contexts: [{ lastToken: 4 }] })
-    t.match(await verifyCommand('/backups/1', volume.fs), { exitCode: 0 })
+  t.test(
+    `the backup of a ${role} is current, and is reported as stale when the node is partitioned`,
+    async t => {
+      // The commit gate is satisfied by either active backup.
+      const other = role === 'ACTIVE_BACKUP' ? role : 'PRIMARY'
+      const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: other, x: role })
+      const { nodes } = tiered
+      const volume = new BackupVolume()
+      if (role === 'PRIMARY') await eventually(() => tiered.admin.transferLeadership(CONTEXT, 'a'))
+      await tiered.fill(5)
+      t.match(await volume.create(nodes.node('x'), '1'), { current: true, contexts: [{ lastToken: 4 }] })
+      t.match(await verifyCommand('/backups/1', volume.fs), { exitCode: 0 })
 
-    nodes.network.isolate('x')
-    await tiered.fill(8)
-    const stale = await volume.create(nodes.node('x'), '2')
-    t.match(stale, { current: false, contexts: [{ lastToken: 4 }] })
-    t.same(gapsIn(stale), ['_admin unconfirmed', 'orders unconfirmed'])
-    t.match(await verifyCommand('/backups/2', volume.fs), {
-      exitCode: 3,
-      text: /token 4 \(may be stale\)\nThis backup is NOT CURRENT/
-    })
+      nodes.network.isolate('x')
+      await tiered.fill(8)
+      const stale = await volume.create(nodes.node('x'), '2')
+      t.match(stale, { current: false, contexts: [{ lastToken: 4 }] })
+      t.same(gapsIn(stale), ['_admin unconfirmed', 'orders unconfirmed'])
+      t.match(await verifyCommand('/backups/2', volume.fs), {
+        exitCode: 3,
+        text: /token 4 \(may be stale\)\nThis backup is NOT CURRENT/
+      })
 
-    const backups = await volume.backupsOf(nodes.node('x'))
-    t.match(await backupHealth(backups, systemClock).check(), { status: 'WARN', details: { current: false } })
-    const lastCurrentAtMs = (await openBackup(volume.fs, '/backups/1')).manifest.takenAtMs
-    const metrics = backupMetrics(backups, { ...systemClock, now: () => lastCurrentAtMs + 60_000 })
-    const values = Object.fromEntries([...metrics.measurements()].map(({ name, ...rest }) => [name, rest]))
-    t.match(values, { 'myelin.backup.stale': { value: 1 }, 'myelin.backup.age': { value: 60 } })
+      const backups = await volume.backupsOf(nodes.node('x'))
+      t.match(await backupHealth(backups, systemClock).check(), {
+        status: 'WARN',
+        details: { current: false }
+      })
+      const lastCurrentAtMs = (await openBackup(volume.fs, '/backups/1')).manifest.takenAtMs
+      const metrics = backupMetrics(backups, { ...systemClock, now: () => lastCurrentAtMs + 60_000 })
+      const values = Object.fromEntries([...metrics.measurements()].map(({ name, ...rest }) => [name, rest]))
+      t.match(values, { 'myelin.backup.stale': { value: 1 }, 'myelin.backup.age': { value: 60 } })
 
-    nodes.network.heal()
-    await tiered.untilEvent(7, 'x')
-    await until('x has its leaders', () =>
-      [ADMIN_GROUP, tiered.group].every(group => nodes.node('x').consensus.leaderOf(group))
-    )
-    t.match(await (await backups.begin({ folder: '3' })).done, {
-      current: true,
-      contexts: [{ lastToken: 7 }]
-    })
-    t.match(await backupHealth(backups, systemClock).check(), { status: 'UP' })
-  })
+      nodes.network.heal()
+      await tiered.untilEvent(7, 'x')
+      await until('x has its leaders', () =>
+        [ADMIN_GROUP, tiered.group].every(group => nodes.node('x').consensus.leaderOf(group))
+      )
+      t.match(await (await backups.begin({ folder: '3' })).done, {
+        current: true,
+        contexts: [{ lastToken: 7 }]
+      })
+      t.match(await backupHealth(backups, systemClock).check(), { status: 'UP' })
+    }
+  )
 
-t.test('a leader that has lost its quorum without knowing it makes no current backup', async t => {
+t.test('the backup of a leader that has unknowingly lost its quorum is not current', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', b: 'PRIMARY', x: 'PRIMARY' })
   const x = tiered.nodes.node('x')
   await tiered.fill(5)
@@ -66,7 +72,7 @@ t.test('a leader that has lost its quorum without knowing it makes no current ba
   t.match(gapsIn(await new BackupVolume().create(x, '1')), { 1: 'orders unconfirmed' })
 })
 
-t.test('a node that hears its leaders, but has not caught up, says so', async t => {
+t.test('the backup of a node that reaches its leaders but has not caught up is not current', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
   const x = tiered.nodes.node('x')
   await tiered.fill(5)
@@ -115,7 +121,7 @@ t.test('a context that was created a moment ago is in the backup of every member
   )
 })
 
-t.test('a corrupt or closed replica costs the backup one context, and no more', async t => {
+t.test('a corrupt or closed replica excludes only its own context from the backup', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const { nodes } = tiered
   await tiered.admin.createContext({ context: 'other' })
@@ -129,7 +135,7 @@ t.test('a corrupt or closed replica costs the backup one context, and no more', 
   t.same(gapsIn(corrupt), ['orders unreadable'])
   t.match(corrupt, {
     contexts: [{ name: 'other', lastToken: 0 }],
-    warnings: [/0\.events is probably damaged/]
+    warnings: [/0\.events is probably corrupt/]
   })
   t.same(await volume.fs.list('/backups/1/contexts'), ['other'])
 
@@ -154,7 +160,7 @@ t.test('without the SECONDARY, offloaded events come from an earlier backup or a
   t.same(gapsIn(await new BackupVolume().create(a, '1')), ['orders unreadable'])
 })
 
-t.test('a node that cannot write a checkpoint saves its last one, and says so', async t => {
+t.test('a node that cannot write a checkpoint backs up its last one, and reports the gap', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   const a = tiered.nodes.node('a')
   await tiered.fill(3)
@@ -168,7 +174,7 @@ t.test('a node that cannot write a checkpoint saves its last one, and says so', 
   t.match(report.contexts, [{ lastToken: 2 }])
 })
 
-t.test('backups and records of earlier versions have no gaps but those that they warn of', async t => {
+t.test('derives the gaps of manifests and reports from earlier versions from their warnings', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PRIMARY' })
   await tiered.fill(3)
   const volume = new BackupVolume()
@@ -214,13 +220,13 @@ t.test('a script gets current files, or an error', async t => {
     scripts.create(false),
     until('it runs', async () => (await volume.folders).length > 0).then(() => scripts.create(false))
   ])
-  t.not(first, second, 'a request does not join a backup that began before it')
+  t.not(first, second, 'a request does not join a backup that started before it')
   await tiered.fill(2)
   t.same([await list('events'), await list('keys')], [1, 1], 'one run of a script sees one backup')
   t.equal(await list('events'), 2, 'its next run sees a new one')
 
   await tiered.admin.createContext({ context: 'new', replicationGroup: CONTEXT })
-  await t.rejects(list('new', 'new'), /is from before this node stored new/)
+  await t.rejects(list('new', 'new'), /was taken before this node stored new/)
   t.equal(await list('new', 'new'), 0)
 
   tiered.nodes.network.isolate('x')

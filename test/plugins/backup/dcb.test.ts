@@ -12,7 +12,7 @@ const PROPERTIES = {
 }
 
 t.test(
-  'a restored DCB context checks conditions against all its tags, which the backup does not know',
+  'a restored DCB context checks conditions against all its tags, although the backup code is unaware of tags',
   async t => {
     const root = t.testdir({ old: {}, restored: {} })
     const start = async (name: string) => {

@@ -51,11 +51,11 @@ async function useEverything(tiered: TieredNodes, kind: Kind): Promise<void> {
   await schedules.schedule(IN_A_YEAR_MS, event('reminder', 0))
   await streams.create('stream', streamProperties({ segments: 2 }))
   await streams.reset('stream', { $case: 'position', value: 32 })
-  // This one stays open.
+  // This transformation stays open.
   if (kind !== 'DCB') await collect(store, new Map([[32, undefined]]))
 }
 
-/** All that clients can observe of those features. */
+/** Returns everything that clients can observe through those features. */
 async function contentOf(store: ContextStore) {
   const snapshots = store.feature(snapshotFeature)
   const streams = store.feature(streamFeature)
@@ -78,7 +78,7 @@ async function contentOf(store: ContextStore) {
   }
 }
 
-/** Backs up each node, and restores each backup as a new cluster that grows, and into a running one. */
+/** Backs up each node, and restores each backup both as a new cluster, which a second node joins, and into a running one. */
 async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]): Promise<void> {
   const expected = await contentOf(tiered.store('a'))
   const dcb = expected.dcb !== false
@@ -92,17 +92,17 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
 
     const nodes = nodesOf(t)
     nodes.extentBytes = tiered.nodes.extentBytes
-    const founder = await nodes.start('new', await volume.restore(name, 'new'))
-    await restoreIntoCluster(await volume.restoreOptions(name, founder.disk, { [CONTEXT]: 'copy' }))
+    const first = await nodes.start('new', await volume.restore(name, 'new'))
+    await restoreIntoCluster(await volume.restoreOptions(name, first.disk, { [CONTEXT]: 'copy' }))
     await eventually(() =>
-      founder.administration.createContext({ context: 'copy', replicationGroup: CONTEXT, dcbContext: dcb })
+      first.administration.createContext({ context: 'copy', replicationGroup: CONTEXT, dcbContext: dcb })
     )
     const second = await nodes.start('second')
-    await eventually(() => join(second, founder, []))
-    await founder.administration.setMember(CONTEXT, { node: 'second', role: 'PASSIVE_BACKUP' })
+    await eventually(() => join(second, first, []))
+    await first.administration.setMember(CONTEXT, { node: 'second', role: 'PASSIVE_BACKUP' })
     await nodes.settled()
     for (const context of [CONTEXT, 'copy']) {
-      for (const { eventStore, name: node } of [founder, second]) {
+      for (const { eventStore, name: node } of [first, second]) {
         await until(
           `${node} has ${context}`,
           () =>
@@ -116,7 +116,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
           `${context} on ${node}, from ${name}`
         )
       }
-      const store = founder.eventStore.get(context)
+      const store = first.eventStore.get(context)
       const unless = { from: expected.from, criteria: [{ tags: ['seat=added'] }] }
       if (dcb) t.equal(await append(store, [{ id: 'x', name: 'X', tags: [] }], unless), 'conflict')
       else
@@ -128,7 +128,7 @@ async function roundTrips(t: Test, tiered: TieredNodes, names: readonly string[]
 }
 
 for (const kind of ['classic', 'converted', 'DCB'] as const) {
-  t.test(`a ${kind} context with offloaded segments comes back from every role`, async t => {
+  t.test(`a ${kind} context with offloaded segments can be restored from a backup of any role`, async t => {
     const roles = { ...ROLES, secondary: 'SECONDARY' }
     const tiered = await TieredNodes.form(t, roles, { dcb: kind === 'DCB' })
     await useEverything(tiered, kind)
@@ -137,7 +137,7 @@ for (const kind of ['classic', 'converted', 'DCB'] as const) {
     await roundTrips(t, tiered, Object.keys(roles))
   })
 
-  t.test(`a ${kind} context with deleted segments comes back from every role`, async t => {
+  t.test(`a ${kind} context with deleted segments can be restored from a backup of any role`, async t => {
     const tiered = await TieredNodes.form(t, ROLES, { dcb: kind === 'DCB' })
     await useEverything(tiered, kind)
     await tiered.deleteFullSegments()

@@ -12,7 +12,7 @@ const NEW = ['new-1', 'new-2', 'new-3']
 const EVENTS_PER_APPEND = 3
 const SMALL_SEGMENTS = { 'axoniq.axonserver.event.segment-size': '64KB' }
 
-t.test('the commands of the manual bring a wiped cluster back on other hosts', async t => {
+t.test('the commands in the manual restore a wiped cluster on other hosts', async t => {
   const root = t.testdir({ 'new-1': {}, 'new-2': {}, single: {} })
   const old = new ClusterProcesses({
     ...SMALL_SEGMENTS,
@@ -43,17 +43,17 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
   await until('all nodes have joined', async () => (await old.contexts('node-1'))[1]?.roles.length === 3)
   await old.settled('node-1')
 
-  const confirmed = new Map(OLD.map(name => [name, 0]))
+  const acknowledged = new Map(OLD.map(name => [name, 0]))
   let isOver = false
   const writers = OLD.map(async name => {
     const client = clientOf(old, name)
     while (!isOver) {
-      await appendOnce(client, name, confirmed.get(name)!, EVENTS_PER_APPEND)
-      confirmed.set(name, confirmed.get(name)! + EVENTS_PER_APPEND)
+      await appendOnce(client, name, acknowledged.get(name)!, EVENTS_PER_APPEND)
+      acknowledged.set(name, acknowledged.get(name)! + EVENTS_PER_APPEND)
     }
   })
-  await until('several segments are full', () => Math.min(...confirmed.values()) >= 300)
-  const beforeBackup = new Map(confirmed)
+  await until('several segments are full', () => Math.min(...acknowledged.values()) >= 300)
+  const beforeBackup = new Map(acknowledged)
   await runNext().finally(() => {
     isOver = true
   })
@@ -72,7 +72,7 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
   await fresh.settled('new-1')
   const count = (await clientOf(fresh, 'new-1').lastToken()) + 1
   const restored = history.slice(0, count)
-  t.ok(count < history.length, 'appends went on during the backup')
+  t.ok(count < history.length, 'appends continued during the backup')
   for (const name of NEW)
     t.equal(
       JSON.stringify(await clientOf(fresh, name).read(count)),
@@ -85,17 +85,21 @@ t.test('the commands of the manual bring a wiped cluster back on other hosts', a
     (await fresh.contexts('new-2')).every(({ leader }) => leader !== null && leader !== 'new-1')
   )
   const writer = clientOf(fresh, 'new-2')
-  for (const [name, wanted] of beforeBackup) {
+  for (const [name, expected] of beforeBackup) {
     const own = restored.filter(({ aggregate }) => aggregate === name)
     t.ok(
-      own.length >= wanted && own.length % EVENTS_PER_APPEND === 0,
-      'every confirmed transaction is there, whole'
+      own.length >= expected && own.length % EVENTS_PER_APPEND === 0,
+      'every acknowledged transaction is restored in full'
     )
     t.ok(
       own.every(({ sequence }, i) => sequence === i),
-      'once, and in order'
+      'exactly once and in order'
     )
-    await becomes('a used number is refused', () => writer.append(name, 0, 1).catch(String), /AXONIQ-2000/)
+    await becomes(
+      'a duplicate sequence number is rejected',
+      () => writer.append(name, 0, 1).catch(String),
+      /AXONIQ-2000/
+    )
     await appendOnce(writer, name, own.length, 1)
   }
 

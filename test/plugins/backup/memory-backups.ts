@@ -18,11 +18,11 @@ const DIRECTORIES: NodeDirectories = {
   lastBackupFile: `${LOCATION}/_last-backup.json`,
   restoringFile: '/control/_restoring'
 }
-/** Two backups never have the same time, however fast they are. */
+/** Advances on every reading, so that no two backups have the same timestamp. */
 let nowMs = Date.UTC(2026, 0, 1)
 const clock = { ...systemClock, now: () => ++nowMs }
 
-/** A disk for backups, mounted at `/backups` on the nodes that use it. It can fail without them. */
+/** A backup disk, mounted at `/backups` on the nodes that use it. It can fail independently of them. */
 export class BackupVolume {
   constructor(readonly fs = new FaultyFileSystem({ seed: 1 })) {}
 
@@ -30,7 +30,7 @@ export class BackupVolume {
     return this.fs.list(LOCATION).then(names => names.filter(name => !name.startsWith('_')))
   }
 
-  /** The service as a start of the node creates it. */
+  /** Creates the backup service as a node does at startup. */
   async backupsOf(node: MemoryNode): Promise<Backups> {
     const backups = new Backups({
       node: node.name,
@@ -57,7 +57,7 @@ export class BackupVolume {
     return (await (await this.backupsOf(node)).begin({ folder, ...request })).done
   }
 
-  /** For all contexts of the backup, unless `names` says otherwise. */
+  /** Returns the options to restore the contexts in `names`, by default all of them. */
   async restoreOptions(
     name: string,
     disk: MemoryDisk,
@@ -74,7 +74,7 @@ export class BackupVolume {
     }
   }
 
-  /** Fills the disk of a node that begins a new cluster. */
+  /** Restores a backup to the disk of a node that will bootstrap a new cluster. */
   async restore(name: string, node: string, disk = new MemoryDisk()): Promise<MemoryDisk> {
     const ports = { grpcPort: 8124, httpPort: 8024, internalPort: 8224 }
     await new Restore({
@@ -91,7 +91,7 @@ export class BackupVolume {
   }
 }
 
-/** Each gap as `context cause`. */
+/** Returns each gap as `context cause`, sorted. */
 export function gapsIn({ gaps }: BackupReport): string[] {
   return gaps.map(({ context, cause }) => `${context} ${cause}`).sort()
 }

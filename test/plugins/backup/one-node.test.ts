@@ -41,7 +41,7 @@ t.test('backups of one node', async t => {
     ServerProcess.start({ directory, properties: { ...PROPERTIES, ...properties } })
   let server = await start()
   t.teardown(() => server.stop('SIGKILL'))
-  const ask = (
+  const send = (
     path: string,
     body?: object,
     token = readFileSync(join(server.directory, 'security/.token'), 'utf8').trim()
@@ -50,9 +50,9 @@ t.test('backups of one node', async t => {
       headers: { 'AxonIQ-Access-Token': token, 'Content-Type': 'application/json' },
       ...(body && { method: 'POST', body: JSON.stringify(body) })
     })
-  const get = async <T>(path: string) => (await (await ask(path)).json()) as T
+  const get = async <T>(path: string) => (await (await send(path)).json()) as T
   const backUp = async (folder: string, keep?: number) => {
-    t.equal((await ask('/v1/backups', { folder, keep })).status, 202)
+    t.equal((await send('/v1/backups', { folder, keep })).status, 202)
     await until('the backup ends', async () => (await get<BackupStatus>('/v1/backups')).running === undefined)
     return get<BackupStatus>('/v1/backups')
   }
@@ -63,28 +63,28 @@ t.test('backups of one node', async t => {
   }
   const restore = (...args: string[]) => runMyelin(['backup', 'restore', ...args], join(root, 'restored'))
 
-  await ask('/v1/applications', {
+  await send('/v1/applications', {
     name: 'shop',
     token: TOKEN,
     roles: [{ context: 'default', roles: ['USE_CONTEXT'] }]
   })
-  await ask('/v1/context', { context: 'empty', replicationGroup: 'default' })
+  await send('/v1/context', { context: 'empty', replicationGroup: 'default' })
   const client = new EventClient(server.address, 'default', TOKEN)
   for (let i = 0; i < EVENTS; i++) await client.append(`order-${i}`, 0, 1, 10_000)
   await client.unary(`${SERVICE}/AppendSnapshot`, testEvent('order-0', 0))
   client.close()
 
-  await t.test('a backup continues after the node was killed, and keeps the files that it has', async t => {
+  await t.test('a backup resumes after the node is killed, and reuses the files already written', async t => {
     t.match(await get('/actuator/health/backup'), { status: 'UP', details: { lastBackup: 'never' } })
     await server.stop()
     server = await start(at(), { 'myelin.backup.time-percent': '1' })
-    await ask('/v1/backups', { folder: 'b/1' })
-    t.equal((await ask('/v1/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
-    // Waits without yielding, because the backup is short.
+    await send('/v1/backups', { folder: 'b/1' })
+    t.equal((await send('/v1/backups', { folder: 'b/other' })).status, 503, 'one backup runs at a time')
+    // Busy-waits, because the backup finishes quickly.
     for (const endMs = Date.now() + 60_000; Date.now() < endMs; )
       if (statSync(at('b/1', FIRST), { throwIfNoEntry: false })?.size) break
     await server.stop('SIGKILL')
-    await t.rejects(verifyCommand(at('b/1')), /is not complete/)
+    await t.rejects(verifyCommand(at('b/1')), /is incomplete/)
     server = await start()
     t.ok((await backUp('b/1')).last!.reusedBytes > 0)
     t.match(
@@ -93,15 +93,15 @@ t.test('backups of one node', async t => {
     )
   })
 
-  await t.test('only a free folder below the location can be named', async t => {
+  await t.test('accepts only an unused directory inside the backup location', async t => {
     symlinkSync(join(root, 'restored'), at('link'))
     for (const folder of ['', '..', '../x', join(root, 'x'), 'link/x', 'data/x', 'b/1/contexts/x', 'a\0b', 7])
-      t.equal((await ask('/v1/backups', { folder })).status, 400, JSON.stringify(folder))
+      t.equal((await send('/v1/backups', { folder })).status, 400, JSON.stringify(folder))
     for (const folder of ['daily/incomplete', 'daily/Manifest/x'])
-      t.equal((await ask('/v1/backups', { folder })).status, 400, folder)
+      t.equal((await send('/v1/backups', { folder })).status, 400, folder)
     for (const folder of ['b/1', 'security', 'security/.token'])
-      t.equal((await ask('/v1/backups', { folder })).status, 409, folder)
-    t.equal((await ask('/v1/backups', { folder: 'x', keep: 0 })).status, 400)
+      t.equal((await send('/v1/backups', { folder })).status, 409, folder)
+    t.equal((await send('/v1/backups', { folder: 'x', keep: 0 })).status, 400)
   })
 
   await t.test('symbolic links in backups never lead to the files of the node', async t => {
@@ -130,7 +130,7 @@ t.test('backups of one node', async t => {
     })
     await backUp('b/3', 2)
     t.same(readdirSync(at('b')), ['2', '3', 'foreign'])
-    await t.resolves(verifyCommand(at('b/3')), 'the damage is not passed on')
+    await t.resolves(verifyCommand(at('b/3')), 'the corruption does not spread')
   })
 
   await t.test('corruption on the node makes a backup not current, and removes no older one', async t => {
@@ -139,17 +139,17 @@ t.test('backups of one node', async t => {
     t.match(await runMyelin(['backup', 'create', 'c/1', '--keep', '1', '-S', server.url], at()), {
       exitCode: 3,
       output: /was written, but is NOT CURRENT.*default: missing/s,
-      errors: /data.default.0+\.events is probably damaged/
+      errors: /data.default.0+\.events is probably corrupt/
     })
     t.match(await runMyelin(['backup', 'verify', 'c/1'], at()), { exitCode: 3, output: /NOT CURRENT/ })
     t.match(await runMyelin(['backup', 'restore', at('c/1')], join(root, 'partial')), {
       exitCode: 0,
       output: /NOT CURRENT.*lacks default/s
     })
-    t.equal((await ask('/v1/backup/createControlDbBackup', {})).status, 503)
-    t.equal((await ask('/v1/backup/filenames?allowStale=true')).status, 503)
-    t.equal((await ask('/v1/backup/filenames?context=empty')).status, 200)
-    t.equal((await ask('/v1/backup/log/filenames?allowStale=true')).status, 200)
+    t.equal((await send('/v1/backup/createControlDbBackup', {})).status, 503)
+    t.equal((await send('/v1/backup/filenames?allowStale=true')).status, 503)
+    t.equal((await send('/v1/backup/filenames?context=empty')).status, 200)
+    t.equal((await send('/v1/backup/log/filenames?allowStale=true')).status, 200)
     flipBit(at('b/3', FIRST))
     t.match((await backUp('b/4', 1)).last, {
       current: false,
@@ -157,15 +157,15 @@ t.test('backups of one node', async t => {
     })
     t.same(readdirSync(at('b')), ['2', '3', '4', 'foreign'])
     t.match(await get('/actuator/health/backup'), { status: 'WARN', details: { current: false } })
-    t.match(await (await ask('/actuator/prometheus')).text(), /^myelin_backup_stale\S* 1/m)
+    t.match(await (await send('/actuator/prometheus')).text(), /^myelin_backup_stale\S* 1/m)
     flipBit(own)
     await backUp('b/good', 1)
     t.same(readdirSync(at('b')), ['foreign', 'good'])
   })
 
-  await t.test('verify finds every kind of damage, and says what can be used', async t => {
+  await t.test('verify detects every kind of corruption, and reports what can be restored', async t => {
     const other = at('b/good', (await openBackup(fs, at('b/good'))).manifest.contexts[0]!.segments[1]!.path)
-    const damages = [
+    const corruptions = [
       flipBit,
       rmSync,
       (path: string) => truncateSync(path, 10),
@@ -173,8 +173,8 @@ t.test('backups of one node', async t => {
     ]
     const copy = copyOf('b/good')
     for (const file of [FIRST, 'contexts/default/0.keys', 'manifest', 'manifest.copy'])
-      for (const damage of damages) {
-        damage(join(copy, file))
+      for (const corrupt of corruptions) {
+        corrupt(join(copy, file))
         const usable = file.startsWith('manifest') ? 'default,empty' : 'empty'
         await t.rejects(verifyCommand(copy), new RegExp(` ${file} .*--context ${usable}\n`, 's'))
         cpSync(at('b/good', file), join(copy, file))
@@ -189,12 +189,12 @@ t.test('backups of one node', async t => {
     for (const key of ['path', 'directory', 'segment']) {
       const altered = JSON.parse(json, (name, value) => (name === key ? 'a/../../outside' : value))
       await writeManifest(fs, copy, altered)
-      await t.rejects(openBackup(fs, copy), /was altered: "a.*outside"/, key)
+      await t.rejects(openBackup(fs, copy), /was altered: the path "a.*outside"/, key)
     }
   })
 
-  await t.test('the routes of Axon Server list a whole backup, for administrators only', async t => {
-    const folder = await (await ask('/v1/backup/createControlDbBackup', {})).text()
+  await t.test('the routes of Axon Server list a complete backup, for administrators only', async t => {
+    const folder = await (await send('/v1/backup/createControlDbBackup', {})).text()
     const events = await get<{ lastClosedSegment: number; filenames: string[] }>(
       '/v1/backup/eventstore?type=EVENT'
     )
@@ -209,14 +209,14 @@ t.test('backups of one node', async t => {
       events.filenames.slice(-1)
     )
     for (const path of ['eventstore?targetContext=nowhere', 'filenames?context=nowhere'])
-      t.equal((await ask(`/v1/backup/${path}`)).status, 404, path)
+      t.equal((await send(`/v1/backup/${path}`)).status, 404, path)
     for (const path of [...lists, '/v1/backup/eventstore', '/v1/backups'])
-      t.equal((await ask(path, undefined, TOKEN)).status, 403, path)
+      t.equal((await send(path, undefined, TOKEN)).status, 403, path)
     for (const path of ['/createControlDbBackup', '/v1/backup/createControlDbBackup', '/v1/backups'])
-      t.equal((await ask(path, {}, TOKEN)).status, 403, path)
+      t.equal((await send(path, {}, TOKEN)).status, 403, path)
   })
 
-  await t.test('a node remembers its last backup, and leaves space on the disk', async t => {
+  await t.test('a node remembers its last backup, and a backup never fills the disk', async t => {
     await server.stop()
     server = await start(at(), { 'myelin.storage.free-bytes-min': '1000TB' })
     t.match(await get('/actuator/health/backup'), { status: 'UP', details: { ageSeconds: Number } })
@@ -225,14 +225,14 @@ t.test('backups of one node', async t => {
     await server.stop()
   })
 
-  await t.test('restore refuses before it writes anything', async t => {
+  await t.test('restore rejects bad input before writing anything', async t => {
     t.match(await runMyelin(['backup', 'restore', 'b/good'], at()), {
       exitCode: 1,
-      errors: /has data already/
+      errors: /already has data/
     })
     const copy = copyOf('b/good')
     flipBit(join(copy, FIRST))
-    t.match(await restore(copy), { exitCode: 1, errors: /is damaged/ })
+    t.match(await restore(copy), { exitCode: 1, errors: /is corrupt/ })
     t.match(await restore(copy, '-c', 'empty', '--as', '../x'), {
       exitCode: 1,
       errors: /is not a valid name/
@@ -243,7 +243,7 @@ t.test('backups of one node', async t => {
   })
 
   await t.test(
-    'a context comes back under a new name on another engine, with snapshots, index and rights',
+    'a context is restored under a new name on another engine, with its snapshots, index and permissions',
     async t => {
       const copy = copyOf('b/good')
       rmSync(join(copy, 'contexts/empty'), { recursive: true })
@@ -255,7 +255,7 @@ t.test('backups of one node', async t => {
       const mark = join(root, 'restored/data/_restoring')
       t.notOk(existsSync(mark))
       writeFileSync(mark, '')
-      await t.rejects(start(join(root, 'restored')), /A restore into this node has not ended/)
+      await t.rejects(start(join(root, 'restored')), /A restore into this node has not finished/)
       rmSync(mark)
       server = await start(join(root, 'restored'))
       t.match(server.output, /classic-level/)
@@ -270,31 +270,40 @@ t.test('backups of one node', async t => {
     }
   )
 
-  await t.test('a projection beyond the end is named, and one at the end is not', async t => {
-    const grpc = new Client(server.address, credentials.createInsecure())
-    t.teardown(() => grpc.close())
-    const metadata = Metadata.fromHttp2Headers({ 'axoniq-context': 'state', 'axoniq-access-token': TOKEN })
-    for (const [processor, trackingToken] of Object.entries({ current: EVENTS + 1, ahead: EVENTS + 2 })) {
-      const call = grpc.makeBidiStreamRequest(
-        `${SERVICE}/ListEvents`,
-        (bytes: Buffer) => bytes,
-        bytes => bytes,
-        metadata
-      )
-      const request = { processor, trackingToken, componentName: 'shop', clientId: '1@a', numberOfPermits: 1 }
-      call
-        .on('error', () => {})
-        .write(encodeMessage(GetEventsRequest, { ...request, blacklist: [], forceReadFromLeader: false }))
+  await t.test(
+    'reports a projection that is beyond the last event, but not one that is caught up',
+    async t => {
+      const grpc = new Client(server.address, credentials.createInsecure())
+      t.teardown(() => grpc.close())
+      const metadata = Metadata.fromHttp2Headers({ 'axoniq-context': 'state', 'axoniq-access-token': TOKEN })
+      for (const [processor, trackingToken] of Object.entries({ current: EVENTS + 1, ahead: EVENTS + 2 })) {
+        const call = grpc.makeBidiStreamRequest(
+          `${SERVICE}/ListEvents`,
+          (bytes: Buffer) => bytes,
+          bytes => bytes,
+          metadata
+        )
+        const request = {
+          processor,
+          trackingToken,
+          componentName: 'shop',
+          clientId: '1@a',
+          numberOfPermits: 1
+        }
+        call
+          .on('error', () => {})
+          .write(encodeMessage(GetEventsRequest, { ...request, blacklist: [], forceReadFromLeader: false }))
+      }
+      await server.waitFor(/waits beyond the last event.*ahead of shop/, 30_000)
+      const { details } = await get<{ details: Record<string, unknown> }>('/actuator/health/localEventStore')
+      t.same(details['state.readersBeyondEnd'], [
+        { reader: 'ahead of shop (1@a)', fromToken: EVENTS + 2, lastToken: EVENTS }
+      ])
     }
-    await server.waitFor(/waits beyond the last event.*ahead of shop/, 30_000)
-    const { details } = await get<{ details: Record<string, unknown> }>('/actuator/health/localEventStore')
-    t.same(details['state.readersBeyondEnd'], [
-      { reader: 'ahead of shop (1@a)', fromToken: EVENTS + 2, lastToken: EVENTS }
-    ])
-  })
+  )
 })
 
-/** Changes the file in place, as a failing disk does. A second call repairs it. */
+/** Flips a bit in place, as a failing disk would. A second call undoes it. */
 function flipBit(path: string): void {
   const bytes = readFileSync(path)
   bytes[bytes.length >> 1]! ^= 1

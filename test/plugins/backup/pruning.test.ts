@@ -10,7 +10,7 @@ import { BackupVolume } from './memory-backups.js'
 
 const FIRST = 'orders/00000000000000000000.events'
 
-/** A cluster with 15 events, and the backups `1` and `2` of its last node. */
+/** Creates a cluster with 15 events, and the backups `1` and `2` of its last node. */
 async function withBackups(t: Test, roles: Record<string, string> = { a: 'PRIMARY' }) {
   const tiered = await TieredNodes.form(t, roles)
   const volume = new BackupVolume()
@@ -24,7 +24,7 @@ async function withBackups(t: Test, roles: Record<string, string> = { a: 'PRIMAR
   return { tiered, volume, node, create }
 }
 
-t.test('backups whose content is in later ones are removed, also after a transformation', async t => {
+t.test('removes backups whose content is in later ones, even after a transformation', async t => {
   const { tiered, volume, create } = await withBackups(t)
   await tiered.fill(25)
   t.match(await create('3', { keep: 2 }), { removed: ['/backups/1'] })
@@ -33,36 +33,39 @@ t.test('backups whose content is in later ones are removed, also after a transfo
   t.same(await volume.folders, ['4'])
 })
 
-t.test('the last backup of a deleted context stays, and every run says so', async t => {
+t.test('retains the last backup of a deleted context, and reports it on every run', async t => {
   const { tiered, volume, create } = await withBackups(t)
   await tiered.admin.deleteContext(CONTEXT)
   for (const folder of ['3', '4']) {
     t.match(await create(folder), {
       current: true,
       kept: [{ folder: '/backups/2' }],
-      warnings: [/backups\/2 is kept, because it is the last backup of orders.*delete that folder/]
+      warnings: [/backups\/2 was retained because it is the last backup of orders.*delete that directory/]
     })
     t.same(await volume.folders, ['2', folder])
   }
 })
 
-t.test('a new context of the same name does not replace it, however many events it has', async t => {
-  const { tiered, volume, create } = await withBackups(t)
-  await tiered.admin.deleteContext(CONTEXT)
-  await tiered.admin.createContext({ context: CONTEXT })
-  await tiered.fill(25)
-  await create('3')
-  t.same(await volume.folders, ['2', '3'])
-})
+t.test(
+  'a recreated context does not supersede the backup of the deleted one, even with more events',
+  async t => {
+    const { tiered, volume, create } = await withBackups(t)
+    await tiered.admin.deleteContext(CONTEXT)
+    await tiered.admin.createContext({ context: CONTEXT })
+    await tiered.fill(25)
+    await create('3')
+    t.same(await volume.folders, ['2', '3'])
+  }
+)
 
-t.test('the last backup of a context that has left the node stays', async t => {
+t.test('retains the last backup of a context that was removed from the node', async t => {
   const { tiered, volume, create } = await withBackups(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
   await tiered.admin.removeMember(CONTEXT, 'x')
   await create('3', { keep: 1, storedOnly: true })
   t.same(await volume.folders, ['2', '3'])
 })
 
-t.test('the last current backup stays until there is another', async t => {
+t.test('retains the last current backup until there is a newer one', async t => {
   const { tiered, volume, node, create } = await withBackups(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
   tiered.nodes.network.isolate('x')
   await create('3')
@@ -74,25 +77,22 @@ t.test('the last current backup stays until there is another', async t => {
   t.same(await volume.folders, ['5'])
 })
 
-t.test(
-  'events that retention has deleted stay in as few backups as hold them, unless they may go',
-  async t => {
-    const { tiered, volume, node, create } = await withBackups(t)
-    await tiered.fill(35)
-    await create('3', {})
-    await tiered.deleteFullSegments()
-    await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
-    t.match((await create('4')).kept, [{ reasons: ['no other backup has the events 0 to 29 of orders'] }])
-    t.same(await volume.folders, ['3', '4'])
-    const { warnings } = await create('5', { keep: 1, pruneExpired: true })
-    t.match(warnings.at(-1), /No backup has the events 0 to 29 of orders any more/)
-    t.same(await volume.folders, ['5'])
-  }
-)
+t.test('retains expired events in as few backups as possible, unless pruneExpired is set', async t => {
+  const { tiered, volume, node, create } = await withBackups(t)
+  await tiered.fill(35)
+  await create('3', {})
+  await tiered.deleteFullSegments()
+  await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
+  t.match((await create('4')).kept, [{ reasons: ['no other backup has events 0 to 29 of orders'] }])
+  t.same(await volume.folders, ['3', '4'])
+  const { warnings } = await create('5', { keep: 1, pruneExpired: true })
+  t.match(warnings.at(-1), /Events 0 to 29 of orders are no longer in any backup/)
+  t.same(await volume.folders, ['5'])
+})
 
 for (const isCorrupt of [false, true])
   t.test(
-    `expired events that go are named, also if ${isCorrupt ? 'a corrupt' : 'an intact'} backup of earlier ones stays`,
+    `reports the expired events that are pruned, even if ${isCorrupt ? 'a corrupt' : 'an intact'} backup of earlier events remains`,
     async t => {
       const { tiered, volume, node, create } = await withBackups(t)
       await tiered.admin.createContext({ context: 'other' })
@@ -108,11 +108,11 @@ for (const isCorrupt of [false, true])
         ])
       const { warnings } = await create('5', { keep: 1, pruneExpired: true })
       t.same(await volume.folders, ['3', '5'])
-      t.match(warnings.at(-1), `No backup has the events ${isCorrupt ? 0 : 15} to 29 of orders any more`)
+      t.match(warnings.at(-1), `Events ${isCorrupt ? 0 : 15} to 29 of orders are no longer in any backup`)
     }
   )
 
-t.test('the only intact backup of a context stays, beside the corrupt one that has more', async t => {
+t.test('retains the only intact backup of a context next to a corrupt one with more events', async t => {
   const { volume, node, create } = await withBackups(t)
   node().disk.fs.flipBit('/events/orders/00000000000000000010.events', 100, 1)
   volume.fs.flipBit('/backups/2/contexts/orders/00000000000000000010.events', 100, 1)
@@ -125,7 +125,7 @@ t.test('the only intact backup of a context stays, beside the corrupt one that h
   t.same(await volume.folders, ['1', '2', '3'])
 })
 
-t.test('a backup with events that quorum-loss recovery has given up stays', async t => {
+t.test('retains a backup with events that were lost in quorum-loss recovery', async t => {
   const tiered = await TieredNodes.form(t, { a: 'PASSIVE_BACKUP', x: 'PRIMARY' })
   const { nodes } = tiered
   const volume = new BackupVolume()
@@ -159,7 +159,7 @@ t.test('a backup with events that quorum-loss recovery has given up stays', asyn
   })
 })
 
-t.test('an interrupted backup goes, unless it has the last event files of a context', async t => {
+t.test('removes an interrupted backup, unless it has the last event files of a context', async t => {
   const { tiered, volume, node, create } = await withBackups(t)
   const events = await readFile(volume.fs, `/backups/2/contexts/${FIRST}`)
   volume.fs.injectFault((_, path) =>

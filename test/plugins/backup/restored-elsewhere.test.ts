@@ -18,7 +18,7 @@ async function withBackup(t: Test) {
   return { tiered, restore, admin: tiered.nodes.node('a').administration }
 }
 
-t.test('a context begins with the store that was restored on another node', async t => {
+t.test('a new context starts from the store that was restored on another node', async t => {
   const { tiered, restore, admin } = await withBackup(t)
   await restore('c', 'old')
   await t.rejects(admin.createContext({ context: 'old', roles: primaries('a') }), /with c as a PRIMARY/)
@@ -27,7 +27,7 @@ t.test('a context begins with the store that was restored on another node', asyn
   await until('a has the events', () => eventStore.has('old') && eventStore.get('old').lastToken() === 14)
 })
 
-t.test('a context is not created while it is unclear which store it should begin with', async t => {
+t.test('rejects the creation of a context that has several stores to start from', async t => {
   const { restore, admin } = await withBackup(t)
   for (const node of ['b', 'c']) await restore(node, 'old')
   await t.rejects(

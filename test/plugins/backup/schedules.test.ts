@@ -8,7 +8,7 @@ import { ServerProcess } from '../../support/server-process.js'
 
 const HOUR_MS = 3_600_000
 
-t.test('a scheduled event outlives a restore and a deletion, and is published when it is due', async t => {
+t.test('a scheduled event survives a restore and a context deletion, and is published when due', async t => {
   const root = t.testdir({
     old: {},
     restored: {},
@@ -36,7 +36,7 @@ t.test('a scheduled event outlives a restore and a deletion, and is published wh
   t.equal(await restore(), '')
   const asCopy = ['-c', 'default', '--as', 'copy', '--into-cluster']
   t.equal(await restore(...asCopy), '')
-  t.match(await restore(...asCopy), /holds a restored context already/)
+  t.match(await restore(...asCopy), /already contains a restored context/)
   server = await ServerProcess.start({ directory })
   await run('delete-context', '-c', 'default', '--preserve-event-store')
   await server.stop('SIGKILL')

@@ -72,13 +72,14 @@ export class BackupVolume {
     const mentions = (words: string) => warnings.some(warning => warning.includes(words))
     const unnamed =
       pruned.find(other => !removed.includes(other) && !mentions(other)) ??
-      [...expired].find(context => !mentions(`of ${context} any more`))
+      [...expired].find(context => !mentions(`of ${context} are no longer in any backup`))
     demand(unnamed === undefined, 'kept backups', () => `${what} has pruned ${unnamed} without saying so`)
     const own = this.backups.filter(({ manifest }) => manifest.owner === created.manifest.owner)
     const unexplained = own.filter(other => kept.every(each => each.folder !== other.folder))
     const { keep = Number.POSITIVE_INFINITY } = request
     demand(
-      (pruned.length === 0 || own.length >= keep) && (unexplained.length <= keep || mentions('removed: ')),
+      (pruned.length === 0 || own.length >= keep) &&
+        (unexplained.length <= keep || mentions('Failed to remove')),
       'kept backups',
       () => `${what} was to keep ${keep}, and has left ${own.length}, of which it names ${kept.length}`
     )

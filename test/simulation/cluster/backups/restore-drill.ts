@@ -84,7 +84,7 @@ async function restore({ machine, folder, context }: Source, { machine: target }
     names: new Map([[context.name, RESTORED]]),
     target: { directories: NODE_DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin: 0 }
   }).catch((error: unknown) => {
-    const isRefused = !context.isIntact && reasonOf(error).includes('is damaged')
+    const isRefused = !context.isIntact && reasonOf(error).includes('is corrupt')
     demand(isRefused, 'restorable backup', () => `${what} cannot be restored: ${reasonOf(error)}`)
   })
   demand(context.isIntact || !stores, 'restorable backup', () => `${what} is corrupt, and was restored`)
