@@ -20,7 +20,7 @@ export function backupRoutes(backups: Backups): HttpRoute[] {
       },
       errors: ['AXONIQ-7000'],
       async handle({ body }) {
-        const { progress } = await backups.begin(body)
+        const { progress } = await backups.start(body)
         return { status: 202, json: { folder: progress.folder } }
       }
     }),

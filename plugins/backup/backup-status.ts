@@ -49,14 +49,14 @@ const BackupProgress = Type.Object({
 })
 export type BackupProgress = Infer<typeof BackupProgress>
 
-const KeptBackup = Type.Object({
+const RetainedBackup = Type.Object({
   folder: Directory,
   reasons: Type.Array(Type.String(), {
     description: 'Why the backup was retained, as clauses such as "it is the last backup that was current"'
   })
 })
 /** An older backup that pruning did not remove, with the reasons. */
-export type KeptBackup = Infer<typeof KeptBackup>
+export type RetainedBackup = Infer<typeof RetainedBackup>
 
 const BackupReport = Type.Object({
   ...BackupProgress.properties,
@@ -77,7 +77,7 @@ const BackupReport = Type.Object({
   ),
   contexts: Type.Array(Type.Object({ name: ContextName, lastToken: Type.Int64() })),
   removed: Type.Array(Directory, { description: 'Older backups that were removed' }),
-  kept: Type.Array(KeptBackup, {
+  kept: Type.Array(RetainedBackup, {
     description: 'Older backups that were retained beyond the `keep` limit'
   }),
   warnings: Type.Array(Type.String(), {

@@ -5,8 +5,8 @@ import type { BackupProgress, BackupReport, BackupRequest, BackupStatus } from '
 import { BackupWriter } from './create/backup-writer.js'
 import type { Backup } from './create/earlier-backups.js'
 import { type NodeStateOptions, pinNodeState } from './create/node-state.js'
-import { type Pruned, prune } from './create/prune.js'
-import { targetFolder } from './create/target-folder.js'
+import { type PruneResult, prune } from './create/prune.js'
+import { resolveTargetDirectory } from './create/target-directory.js'
 import { type ThrottleOptions, throttle } from './create/throttle.js'
 import { type Pause, readFile, replaceFile } from './files.js'
 import { gapsOf } from './gaps.js'
@@ -29,7 +29,7 @@ export interface BackupRun {
   readonly done: Promise<BackupReport>
 }
 
-const NOTHING_PRUNED: Pruned = { removed: [], kept: [], warnings: [] }
+const NOTHING_PRUNED: PruneResult = { removed: [], kept: [], warnings: [] }
 
 /** Creates backups of a running node, one at a time, and records the result of the last one. */
 export class Backups {
@@ -55,11 +55,11 @@ export class Backups {
    * Starts a backup, or returns the one that is already being written to the same directory. Throws a BadRequest if the directory cannot be
    * used, and AXONIQ-7000 while another backup is running.
    */
-  async begin(request: BackupRequest): Promise<BackupRun> {
+  async start(request: BackupRequest): Promise<BackupRun> {
     const { fs, location, directories } = this.options
     // Captured first, so that a backup that completes while the directory is being checked is not written a second time.
     const before = this.#running
-    const folder = await targetFolder(fs, request.folder, location, directories)
+    const folder = await resolveTargetDirectory(fs, request.folder, location, directories)
     const running = before ?? this.#running
     if (running?.progress.folder === folder) return running
     if (running !== undefined)
@@ -111,9 +111,17 @@ export class Backups {
     const takenAtMs = options.clock.now()
     const state = await pinNodeState(options, this.#stopped.signal)
     const pause = throttle(options, this.#stopped.signal)
-    const writer = new BackupWriter({ ...options, folder, state, takenAtMs, storedOnly, pause, progress })
+    const writer = new BackupWriter({
+      ...options,
+      directory: folder,
+      state,
+      takenAtMs,
+      storedOnly,
+      pause,
+      progress
+    })
     const manifest = await writer.write().finally(() => state.pinned.close())
-    const { removed, kept, warnings } = await this.#prune({ folder, manifest }, request, pause)
+    const { removed, kept, warnings } = await this.#prune({ directory: folder, manifest }, request, pause)
     const gaps = gapsOf(manifest)
     const current = gaps.length === 0
     const lastCurrentAtMs = current ? takenAtMs : this.#last?.lastCurrentAtMs
@@ -134,7 +142,7 @@ export class Backups {
   }
 
   /** Removes older backups. Never rejects, because the new backup is complete even if pruning fails. */
-  async #prune(created: Backup, { keep, pruneExpired }: BackupRequest, pause: Pause): Promise<Pruned> {
+  async #prune(created: Backup, { keep, pruneExpired }: BackupRequest, pause: Pause): Promise<PruneResult> {
     if (keep === undefined) return NOTHING_PRUNED
     return prune(this.options.fs, created, { keep, pruneExpired }, pause).catch((error: unknown) => ({
       ...NOTHING_PRUNED,

@@ -6,7 +6,7 @@ import type { FileSystem } from '../../src/storage/index.js'
 export type Pause = () => Promise<void>
 
 /** Suffix of the file that `replaceFile` writes first. A crash may leave it behind. */
-export const TEMPORARY = '.tmp'
+export const TEMPORARY_SUFFIX = '.tmp'
 
 const CHUNK_BYTES = 1024 * 1024
 /** Bytes written between two fsyncs. A much larger fsync would delay those of the journal. */
@@ -91,8 +91,8 @@ export async function writeFile(
 
 /** Creates or replaces a small file, atomically and durably. */
 export async function replaceFile(fs: FileSystem, path: string, content: string): Promise<void> {
-  await writeFile(fs, path + TEMPORARY, [Buffer.from(content)])
-  await fs.rename(path + TEMPORARY, path)
+  await writeFile(fs, path + TEMPORARY_SUFFIX, [Buffer.from(content)])
+  await fs.rename(path + TEMPORARY_SUFFIX, path)
   await fs.syncDirectory(dirname(path))
 }
 

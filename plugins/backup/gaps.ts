@@ -11,9 +11,9 @@ export interface Gap {
 }
 
 /** Why a context has a gap. With `unconfirmed` and `noCheckpoint` it is in the backup but may be stale; with the others it is missing. */
-export type GapCause = keyof typeof SENTENCES
+export type GapCause = keyof typeof GAP_MESSAGES
 
-const SENTENCES = {
+const GAP_MESSAGES = {
   unconfirmed: (names: string) =>
     `The node could not catch up with a leader of ${names}: other nodes may have had newer data.`,
   noCheckpoint: (names: string) =>
@@ -24,7 +24,7 @@ const SENTENCES = {
   unreadable: (names: string) => `The backup lacks ${names}, because the node could not read all events.`
 }
 
-export const GAP_CAUSES = Object.keys(SENTENCES) as readonly GapCause[]
+export const GAP_CAUSES = Object.keys(GAP_MESSAGES) as readonly GapCause[]
 
 const DETAILS_MAX = 5
 /** Matches the `unconfirmed` warning as versions up to 0.3.0 stored it. */
@@ -41,7 +41,7 @@ export function describeGaps(gaps: readonly Gap[]): string[] {
     const same = gaps.filter(gap => gap.cause === cause)
     const details = same.flatMap(({ context, detail }) => (detail ? `${context}: ${detail}.` : []))
     const names = same.map(({ context }) => context).join(', ')
-    return [SENTENCES[cause](names), ...details.slice(0, DETAILS_MAX)].join(' ')
+    return [GAP_MESSAGES[cause](names), ...details.slice(0, DETAILS_MAX)].join(' ')
   })
 }
 

@@ -6,7 +6,7 @@ import { readFile, sha256Of, writeFile } from './files.js'
 import type { Gap } from './gaps.js'
 
 /** Version of the backup format that this release writes, and the newest that it can read. */
-export const FORMAT = 1
+export const FORMAT_VERSION = 1
 /**
  * The manifest is stored twice, because nothing can be restored without it. Each file has a line with the SHA-256 of the JSON that follows.
  */
@@ -64,10 +64,10 @@ export function filesOf({ segments, keys }: SavedContext): BackupFile[] {
 }
 
 /** Writes and fsyncs both copies of the manifest. The caller must fsync the directory. */
-export async function writeManifest(fs: FileSystem, folder: string, manifest: Manifest): Promise<void> {
+export async function writeManifest(fs: FileSystem, directory: string, manifest: Manifest): Promise<void> {
   const json = `${JSON.stringify(manifest, undefined, 1)}\n`
   for (const name of MANIFEST_FILES)
-    await writeFile(fs, join(folder, name), [Buffer.from(`${sha256Of(json)}\n${json}`)])
+    await writeFile(fs, join(directory, name), [Buffer.from(`${sha256Of(json)}\n${json}`)])
 }
 
 /** Reads one copy of the manifest. Returns undefined if the checksum does not match, and rejects if the file cannot be read. */

@@ -16,33 +16,33 @@ export async function restoreIntoCluster(
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)
-    const place = { fs, directory: files.places.restored(name), suffix: files.suffix }
+    const location = { fs, directory: files.contextDirectories.restored(name), suffix: files.suffix }
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
-    return { name, dcb, saved, place, folder: new PreservedFolder(place) }
+    return { name, dcb, saved, location, store: new PreservedFolder(location) }
   })
   const { events } = target.directories
   if (!(await fs.exists(events)))
     throw new Error(
       `${events} does not exist. Nothing was written. Run this command in the node's working directory, with the properties that the node starts with`
     )
-  for (const { folder, place } of stores)
-    if (await folder.isComplete())
+  for (const { store, location } of stores)
+    if (await store.isComplete())
       throw new Error(
-        `${place.directory} already contains a restored context. Nothing was written. Create that context, or move the directory aside`
+        `${location.directory} already contains a restored context. Nothing was written. Create that context, or move the directory aside`
       )
-  await files.refuseDamage()
+  await files.verify()
   const free = await fs.freeBytes(events)
   if (free - files.bytes < target.freeBytesMin)
     throw new Error(
       `Not enough disk space in ${events}: ${free} bytes are free and the restore needs ${files.bytes}, which would leave too little for the node. Nothing was written. Free up some space`
     )
-  for (const { dcb, saved, place, folder } of stores) {
+  for (const { dcb, saved, location, store } of stores) {
     const { position, checkpoint } = saved
-    await removeSegments(place, { kind: 'ordered' })
-    await files.copyEvents(saved, place.directory)
+    await removeSegments(location, { kind: 'ordered' })
+    await files.copyEvents(saved, location.directory)
     const segments = saved.segments.map(({ summary }) => summary)
     const logEnd = { index: position.index, term: position.term }
-    await folder.write(
+    await store.write(
       { contextId: FROM_BACKUP, dcb, position, checkpoint, logEnd, segments },
       { keys: files.keys(saved) }
     )

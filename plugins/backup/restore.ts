@@ -39,8 +39,8 @@ export class Restore {
     const { manifest, names, fs, store, node, randomId } = this.options
     const { restoringFile } = this.#directories
     const configuration = new SavedCluster(manifest.admin).toSingleNode({ cluster: randomId(), node, names })
-    await this.#refuseExistingData()
-    await this.#files.refuseDamage()
+    await this.#rejectExistingData()
+    await this.#files.verify()
     try {
       await this.#import.open()
       await fs.createDirectory(dirname(restoringFile))
@@ -53,7 +53,7 @@ export class Restore {
       })
       for (const { group, contextId, directory } of configuration.contexts) {
         const saved = this.#files.contexts.find(context => context.group === group)!
-        await this.#files.copyEvents(saved, await this.#files.places.of(directory))
+        await this.#files.copyEvents(saved, await this.#files.contextDirectories.of(directory))
         for await (const items of this.#files.keys(saved)) await this.#import.addKeys(contextId, items)
         const summaries = saved.segments.map(({ summary }) => summary)
         await this.#import.addSegments(
@@ -73,7 +73,7 @@ export class Restore {
     await fs.syncDirectory(dirname(restoringFile))
   }
 
-  async #refuseExistingData(): Promise<void> {
+  async #rejectExistingData(): Promise<void> {
     const { events, state, journal } = this.#directories
     // A freshly formatted volume contains lost+found, which only root can read.
     const list = async (directory: string) =>
@@ -81,7 +81,7 @@ export class Restore {
     const used: string[] = []
     for (const directory of [state, journal]) if ((await list(directory)).length > 0) used.push(directory)
     for (const name of await list(events))
-      if (await this.#files.places.holdsEvents(join(events, name))) used.push(join(events, name))
+      if (await this.#files.contextDirectories.holdsEvents(join(events, name))) used.push(join(events, name))
     if (used.length > 0)
       throw new Error(
         `This node already has data in ${used.join(', ')}. Nothing was written. Restore into a new directory, or stop the node and move its data aside. To add a context to the existing cluster, use --into-cluster`

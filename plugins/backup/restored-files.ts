@@ -4,10 +4,10 @@ import { type FileSystem, segmentFileName } from '../../src/storage/index.js'
 import { readChunks, readFile, sha256Of, writeFile } from './files.js'
 import { type BackupFile, filesOf, type Manifest, type SavedContext } from './manifest.js'
 import type { NodeDirectories } from './node-directories.js'
-import { contextProblems } from './verify.js'
+import { verifyContextFiles } from './verify.js'
 
 export interface RestoreOptions {
-  readonly folder: string
+  readonly directory: string
   readonly manifest: Manifest
   /** The contexts to restore, as a map from the name in the backup to the new name. */
   readonly names: ReadonlyMap<string, string>
@@ -29,15 +29,20 @@ export interface RestoreTarget {
 /** Verifies the backup files of the selected contexts and copies them to the node. */
 export class RestoredFiles {
   readonly contexts: readonly SavedContext[]
-  readonly places: ContextDirectories
+  readonly contextDirectories: ContextDirectories
   readonly suffix: string
 
   constructor(private readonly options: RestoreOptions) {
     const { fs, target, manifest, names } = options
-    const { events: directory, state, journal } = target.directories
+    const { events, state, journal } = target.directories
     this.suffix = target.suffix
     const usedPaths = [...target.usedPaths, state, journal]
-    this.places = new ContextDirectories({ fs, directory, suffix: this.suffix, usedPaths })
+    this.contextDirectories = new ContextDirectories({
+      fs,
+      directory: events,
+      suffix: this.suffix,
+      usedPaths
+    })
     this.contexts = manifest.contexts.filter(({ name }) => names.has(name))
   }
 
@@ -46,28 +51,31 @@ export class RestoredFiles {
   }
 
   /** Verifies the checksum of every file, and throws if any file is corrupt or missing. */
-  async refuseDamage(): Promise<void> {
-    const { fs, folder } = this.options
+  async verify(): Promise<void> {
+    const { fs, directory } = this.options
     for (const context of this.contexts) {
-      const [problem] = await contextProblems(fs, folder, context)
-      if (problem !== undefined) throw damagedBackup(folder, problem)
+      const [problem] = await verifyContextFiles(fs, directory, context)
+      if (problem !== undefined) throw corruptBackupError(directory, problem)
     }
   }
 
   /** Copies and fsyncs the segments of a context. Throws if a file no longer matches its checksum. */
-  async copyEvents({ segments }: SavedContext, directory: string): Promise<void> {
-    const { fs, folder } = this.options
-    await fs.createDirectory(directory)
+  async copyEvents({ segments }: SavedContext, destination: string): Promise<void> {
+    const { fs, directory } = this.options
+    await fs.createDirectory(destination)
     for (const file of segments) {
-      const target = join(directory, segmentFileName(file.summary.segment, this.suffix))
-      checkUnchanged(file, await writeFile(fs, target, readChunks(fs, join(folder, file.path), file.bytes)))
+      const target = join(destination, segmentFileName(file.summary.segment, this.suffix))
+      checkUnchanged(
+        file,
+        await writeFile(fs, target, readChunks(fs, join(directory, file.path), file.bytes))
+      )
     }
-    await fs.syncDirectory(directory)
+    await fs.syncDirectory(destination)
   }
 
   async *keys({ keys }: SavedContext): AsyncGenerator<Buffer> {
     for (const file of keys) {
-      const items = await readFile(this.options.fs, join(this.options.folder, file.path))
+      const items = await readFile(this.options.fs, join(this.options.directory, file.path))
       checkUnchanged(file, sha256Of(items))
       yield items
     }
@@ -75,9 +83,9 @@ export class RestoredFiles {
 }
 
 /** Returns the error for a restore that was rejected because the backup is corrupt. */
-export function damagedBackup(folder: string, problem: string): Error {
+export function corruptBackupError(directory: string, problem: string): Error {
   return new Error(
-    `The backup in ${folder} is corrupt: ${problem}. Nothing was written. Run myelin backup verify to see what can still be restored`
+    `The backup in ${directory} is corrupt: ${problem}. Nothing was written. Run myelin backup verify to see what can still be restored`
   )
 }
 

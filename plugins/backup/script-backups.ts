@@ -57,14 +57,14 @@ export class ScriptBackups {
    */
   async create(allowStale: boolean): Promise<string> {
     const { report } = await this.#createNext()
-    refuseGaps(report, report.gaps, allowStale)
+    rejectGaps(report, report.gaps, allowStale)
     return report.folder
   }
 
   /** Returns the directory of the backup for the current script run, creating the backup if needed. Throws AXONIQ-7000 like `create`. */
-  async folder({ list, allowStale }: ListRequest): Promise<string> {
+  async directory({ list, allowStale }: ListRequest): Promise<string> {
     const { report } = await this.#sessionFor(list)
-    refuseGaps(report, report.gaps, allowStale)
+    rejectGaps(report, report.gaps, allowStale)
     return report.folder
   }
 
@@ -72,7 +72,7 @@ export class ScriptBackups {
    * Returns a context from the backup for the current script run. Throws AXONIQ-1302 if the context is unknown, a BadRequest if this node
    * does not store it, and AXONIQ-7000 if it is missing from the backup, or stale without `allowStale`.
    */
-  async context(name: string, request: ListRequest): Promise<{ folder: string; saved: SavedContext }> {
+  async context(name: string, request: ListRequest): Promise<{ directory: string; saved: SavedContext }> {
     const isStored = this.options.stores(name)
     if (isStored === undefined)
       throw new ServerError('AXONIQ-1302', `The context ${name} is not known to this node`)
@@ -81,17 +81,17 @@ export class ScriptBackups {
         `This node does not store the events of ${name}: send the request to a node that does`
       )
     const { report } = await this.#sessionFor(request.list)
-    const { folder } = report
+    const directory = report.folder
     const gaps = report.gaps.filter(({ context }) => context === name || context === ADMIN_CONTEXT)
     if (gaps.some(isMissing))
-      throw new ServerError('AXONIQ-7000', `${folder} is not current. ${describeGaps(gaps).join(' ')}`)
-    refuseGaps(report, gaps, request.allowStale)
-    const { manifest } = await openBackup(this.options.fs, folder)
+      throw new ServerError('AXONIQ-7000', `${directory} is not current. ${describeGaps(gaps).join(' ')}`)
+    rejectGaps(report, gaps, request.allowStale)
+    const { manifest } = await openBackup(this.options.fs, directory)
     const saved = manifest.contexts.find(context => context.name === name)
-    if (saved !== undefined) return { folder, saved }
+    if (saved !== undefined) return { directory, saved }
     throw new ServerError(
       'AXONIQ-7000',
-      `The backup in ${folder} was taken before this node stored ${name}: run the script again`
+      `The backup in ${directory} was taken before this node stored ${name}: run the script again`
     )
   }
 
@@ -126,13 +126,13 @@ export class ScriptBackups {
     // If this backup fails, later requests must not receive the files of the previous one.
     this.#newest = undefined
     const folder = `controldb-backups/controldb${clock.now()}`
-    const { done } = await backups.begin({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })
+    const { done } = await backups.start({ folder, keep: KEEP, storedOnly: true, pruneExpired: true })
     this.#newest = { report: await done, endedMs: clock.monotonicMs(), lists: new Set() }
     return this.#newest
   }
 }
 
-function refuseGaps({ folder }: BackupReport, gaps: readonly Gap[], isAllowed: boolean): void {
+function rejectGaps({ folder }: BackupReport, gaps: readonly Gap[], isAllowed: boolean): void {
   if (gaps.length === 0 || isAllowed) return
   throw new ServerError(
     'AXONIQ-7000',

@@ -48,7 +48,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
       allowStale
     }: { context: string; type: string; after: number; allowStale: boolean }
   ) => {
-    const { folder, saved } = await backups.context(context, {
+    const { directory, saved } = await backups.context(context, {
       list: listId(route, context, type),
       allowStale
     })
@@ -59,7 +59,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
     )
     return {
       lastClosedSegment: type === 'EVENT' ? (segments.at(-2)?.summary.segment ?? -1) : -1,
-      filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(folder, path))
+      filenames: (type === 'EVENT' ? newer : keys).map(({ path }) => join(directory, path))
     }
   }
   return [
@@ -125,7 +125,7 @@ export function scriptRoutes(backups: ScriptBackups): HttpRoute[] {
         // Scripts request the log once per replication group. That selects no files, but must not count as a repeated request.
         const sent = new URLSearchParams(url.split('?')[1])
         const list = listId('log', sent.get('context') ?? sent.get('targetContext'))
-        const directory = await backups.folder({ list, allowStale })
+        const directory = await backups.directory({ list, allowStale })
         return { json: MANIFEST_FILES.map(name => join(directory, name)) }
       }
     })

@@ -7,7 +7,7 @@ import type { FileSystem } from '../../src/storage/index.js'
 import { type Pause, readChunks, sha256OfChunks, sizeOf, throttled } from './files.js'
 import {
   type BackupFile,
-  FORMAT,
+  FORMAT_VERSION,
   filesOf,
   INCOMPLETE_FILE,
   MANIFEST_FILES,
@@ -24,19 +24,19 @@ export interface OpenedBackup {
 }
 
 /** Reads and validates the manifest. Throws if the backup is missing or incomplete, has no usable manifest, or is from a newer version. */
-export async function openBackup(fs: FileSystem, folder: string): Promise<OpenedBackup> {
-  if (!(await fs.exists(folder)))
+export async function openBackup(fs: FileSystem, directory: string): Promise<OpenedBackup> {
+  if (!(await fs.exists(directory)))
     throw new Error(
-      `The directory ${resolve(folder)} does not exist on this machine. Specify the full path, as printed by myelin backup create`
+      `The directory ${resolve(directory)} does not exist on this machine. Specify the full path, as printed by myelin backup create`
     )
-  if (await fs.exists(join(folder, INCOMPLETE_FILE)))
+  if (await fs.exists(join(directory, INCOMPLETE_FILE)))
     throw new Error(
-      `The backup in ${folder} is incomplete. Run myelin backup create again to resume it, or use another backup`
+      `The backup in ${directory} is incomplete. Run myelin backup create again to resume it, or use another backup`
     )
   const intact: Manifest[] = []
   const problems: string[] = []
   for (const name of MANIFEST_FILES) {
-    const path = join(folder, name)
+    const path = join(directory, name)
     const read =
       (await readManifest(fs, path).catch(error => unreadable(fs, path, error))) ??
       'does not match its checksum'
@@ -45,20 +45,22 @@ export async function openBackup(fs: FileSystem, folder: string): Promise<Opened
   }
   const [manifest, copy = manifest] = intact
   if (manifest === undefined)
-    throw new Error(`${folder} is not a usable backup: ${problems.join(', and ')}. Specify another directory`)
+    throw new Error(
+      `${directory} is not a usable backup: ${problems.join(', and ')}. Specify another directory`
+    )
   if (!isDeepStrictEqual(manifest, copy))
     throw new Error(
-      `${MANIFEST_FILES.join(' and ')} in ${folder} come from different backups. Move one of them away, and verify again`
+      `${MANIFEST_FILES.join(' and ')} in ${directory} come from different backups. Move one of them away, and verify again`
     )
   const { version } = readProduct()
-  if (manifest.format > FORMAT || semver.gt(manifest.version, version))
+  if (manifest.format > FORMAT_VERSION || semver.gt(manifest.version, version))
     throw new Error(
-      `Myelin ${manifest.version} wrote the backup in ${folder}, but this is version ${version}: use ${manifest.version} or later`
+      `Myelin ${manifest.version} wrote the backup in ${directory}, but this is version ${version}: use ${manifest.version} or later`
     )
   const [unsafe] = unsafeNames(manifest)
   if (unsafe !== undefined)
     throw new Error(
-      `The manifest in ${folder} was altered: the path ${JSON.stringify(unsafe)} could escape the backup or the node's directories. Use another backup`
+      `The manifest in ${directory} was altered: the path ${JSON.stringify(unsafe)} could escape the backup or the node's directories. Use another backup`
     )
   return { manifest, problems }
 }
@@ -75,28 +77,28 @@ function unsafeNames({ admin, contexts }: Manifest): string[] {
 }
 
 /** Verifies all files of a context, and returns a message for each file that is corrupt, missing or unreadable. */
-export async function contextProblems(
+export async function verifyContextFiles(
   fs: FileSystem,
-  folder: string,
+  directory: string,
   context: SavedContext,
   pause?: Pause
 ): Promise<string[]> {
   const problems: string[] = []
   for (const file of filesOf(context)) {
-    const problem = await fileProblem(fs, folder, file, pause)
+    const problem = await verifyBackupFile(fs, directory, file, pause)
     if (problem !== undefined) problems.push(`${file.path} ${problem}`)
   }
   return problems
 }
 
 /** Verifies the size and checksum of a file. Returns a description of the problem, or undefined if the file is intact. */
-export async function fileProblem(
+export async function verifyBackupFile(
   fs: FileSystem,
-  folder: string,
+  directory: string,
   file: BackupFile,
   pause?: Pause
 ): Promise<string | undefined> {
-  const path = join(folder, file.path)
+  const path = join(directory, file.path)
   try {
     const size = await sizeOf(fs, path)
     if (size !== file.bytes) return `has ${size} bytes instead of ${file.bytes}`

@@ -8,7 +8,7 @@ import type {
   BackupStatus
 } from '../backup-status.js'
 import { gapsOf, isMissing, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
-import { describeContext, lines } from './texts.js'
+import { describeContext, lines } from './output.js'
 
 const POLL_MS = 250
 /** Generous, because a backup puts the disk under load and can slow down responses. */
@@ -17,13 +17,13 @@ const POLLS_PER_LINE = 40
 const ADVICE = 'Run the same command again to resume the backup'
 
 /** Implements `myelin backup create`: starts a backup on the node and polls until it has finished. */
-export const createCommand: NamedCommand['run'] = async (given, server, warn) => {
-  const keep = given.text('keep')
+export const createCommand: NamedCommand['run'] = async (options, server, warn) => {
+  const keep = options.text('keep')
   const request: BackupRequest = {
-    folder: given.operands[0]!,
+    folder: options.operands[0]!,
     ...(keep !== undefined && { keep: Number(keep) }),
-    ...(given.has('prune-expired') && { pruneExpired: true }),
-    ...(given.has('stored-only') && { storedOnly: true })
+    ...(options.has('prune-expired') && { pruneExpired: true }),
+    ...(options.has('stored-only') && { storedOnly: true })
   }
   const { folder } = JSON.parse(await server.change('POST', '/v1/backups', request)) as BackupStarted
   for (let polls = 1; ; polls++) {

@@ -42,7 +42,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
         'No running node is needed. The exit code is 1 if a file is corrupt or missing, and 3 if the backup is intact but not current.',
       operands,
       isLocal: true,
-      run: async given => (await import('./verify-command.js')).verifyCommand(given.operands[0]!)
+      run: async options => (await import('./verify-command.js')).verifyCommand(options.operands[0]!)
     },
     {
       name: 'backup restore',
@@ -65,7 +65,7 @@ export function backupCommands(prepareKernel: PrepareKernel): NamedCommand[] {
       ],
       isLocal: true,
       takesProperties: true,
-      run: async given => (await import('./restore-command.js')).restoreCommand(given, prepareKernel)
+      run: async options => (await import('./restore-command.js')).restoreCommand(options, prepareKernel)
     }
   ]
 }

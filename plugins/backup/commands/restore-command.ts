@@ -16,9 +16,9 @@ import type { Manifest } from '../manifest.js'
 import { nodeDirectories } from '../node-directories.js'
 import { Restore } from '../restore.js'
 import { restoreIntoCluster } from '../restore-into-cluster.js'
-import { damagedBackup, type RestoreTarget } from '../restored-files.js'
+import { corruptBackupError, type RestoreTarget } from '../restored-files.js'
 import { openBackup } from '../verify.js'
-import { describeBackup, describeContext, describeCurrency, lines } from './texts.js'
+import { describeBackup, describeContext, describeCurrency, lines } from './output.js'
 
 /** Loads the configuration and plugins of the node in the working directory, with `properties` as overrides. Does not start the plugins. */
 export type PrepareKernel = (properties: readonly string[]) => Promise<Kernel>
@@ -27,21 +27,22 @@ const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
 /** Implements `myelin backup restore`, and returns the text to print. */
-export async function restoreCommand(given: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
-  const [folder, stray] = given.operands.filter(operand => !PROPERTY.test(operand))
-  if (folder === undefined || stray !== undefined)
+export async function restoreCommand(parsed: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
+  const [directory, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
+  if (directory === undefined || stray !== undefined)
     throw new Error(
       `${stray === undefined ? 'The backup directory is missing' : `Unexpected argument ${stray}`}: specify one directory, and pass properties as --name=value`
     )
   const fs = new NodeFileSystem()
-  const { manifest, problems } = await openBackup(fs, folder)
-  if (problems.length > 0 && given.list('context').length === 0) throw damagedBackup(folder, problems[0]!)
-  const names = chooseContexts(manifest, given)
-  if (!given.has('yes')) refuseWithoutBeginning(manifest, names)
-  const kernel = await prepareKernel(given.operands.filter(operand => PROPERTY.test(operand)))
+  const { manifest, problems } = await openBackup(fs, directory)
+  if (problems.length > 0 && parsed.list('context').length === 0)
+    throw corruptBackupError(directory, problems[0]!)
+  const names = chooseContexts(manifest, parsed)
+  if (!parsed.has('yes')) rejectTruncatedContexts(manifest, names)
+  const kernel = await prepareKernel(parsed.operands.filter(operand => PROPERTY.test(operand)))
   try {
-    const options = { fs, folder, manifest, names, target: targetOf(kernel.settings) }
-    if (given.has('into-cluster')) {
+    const options = { fs, directory, manifest, names, target: restoreTarget(kernel.settings) }
+    if (parsed.has('into-cluster')) {
       const stores = await restoreIntoCluster(options)
       const node = describeNode(kernel.settings)
       const server = urlOf(node, kernel.settings)
@@ -67,7 +68,7 @@ export async function restoreCommand(given: GivenOptions, prepareKernel: Prepare
   return lines([...describeRestored(manifest, names), ...nextSteps(manifest)])
 }
 
-function targetOf(settings: Settings): RestoreTarget {
+function restoreTarget(settings: Settings): RestoreTarget {
   return {
     directories: nodeDirectories(settings),
     suffix: settings.string(`${PREFIX}.event.events-suffix`)!,
@@ -97,25 +98,25 @@ function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string 
 }
 
 /** Returns the contexts to restore, as a map from the name in the backup to the new name. */
-function chooseContexts(manifest: Manifest, given: GivenOptions): ReadonlyMap<string, string> {
+function chooseContexts(manifest: Manifest, parsed: GivenOptions): ReadonlyMap<string, string> {
   const saved = manifest.contexts.map(({ name }) => name)
-  const wanted = given.list('context')
-  const newName = given.text('as')
-  const unknown = wanted.find(name => !saved.includes(name))
+  const selected = parsed.list('context')
+  const newName = parsed.text('as')
+  const unknown = selected.find(name => !saved.includes(name))
   if (unknown !== undefined)
     throw new Error(`The backup has no context ${unknown}: choose from ${saved.join(', ')}`)
-  if (newName !== undefined && wanted.length !== 1)
+  if (newName !== undefined && selected.length !== 1)
     throw new Error('--as renames a single context: select it with --context')
-  return new Map((wanted.length > 0 ? wanted : saved).map(name => [name, newName ?? name]))
+  return new Map((selected.length > 0 ? selected : saved).map(name => [name, newName ?? name]))
 }
 
-function refuseWithoutBeginning({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
-  const beginnings = contexts
+function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
+  const truncated = contexts
     .filter(({ name, checkpoint }) => names.has(name) && firstTokenOf(checkpoint) > 0)
     .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOf(checkpoint)}`)
-  if (beginnings.length > 0)
+  if (truncated.length > 0)
     throw new Error(
-      `In this backup, ${beginnings.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`
+      `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`
     )
 }
 

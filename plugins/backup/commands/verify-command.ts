@@ -1,24 +1,24 @@
 import { type FileSystem, NodeFileSystem } from '../../../src/storage/index.js'
 import { gapsOf, NOT_CURRENT_EXIT_CODE } from '../gaps.js'
-import { contextProblems, openBackup } from '../verify.js'
-import { describeBackup, describeContext, describeCurrency, lines } from './texts.js'
+import { openBackup, verifyContextFiles } from '../verify.js'
+import { describeBackup, describeContext, describeCurrency, lines } from './output.js'
 
 /**
  * Implements `myelin backup verify`. Returns a description of an intact backup, with exit code 0 if it is current and 3 otherwise. If the
  * backup is corrupt, throws an error that lists every problem and what can still be restored.
  */
 export async function verifyCommand(
-  folder: string,
+  directory: string,
   fs: FileSystem = new NodeFileSystem()
 ): Promise<{ text: string; exitCode: number }> {
-  const { manifest, problems } = await openBackup(fs, folder)
+  const { manifest, problems } = await openBackup(fs, directory)
   const gaps = gapsOf(manifest)
   const report = [describeBackup(manifest), ...problems.map(problem => `  ${problem}`)]
   const intact: string[] = []
   for (const context of manifest.contexts) {
     const { name, checkpoint } = context
-    const found = await contextProblems(fs, folder, context)
-    if (found.length === 0) {
+    const fileProblems = await verifyContextFiles(fs, directory, context)
+    if (fileProblems.length === 0) {
       intact.push(name)
       report.push(
         describeContext(
@@ -27,7 +27,7 @@ export async function verifyCommand(
           gaps.some(gap => gap.context === name)
         )
       )
-    } else report.push(`  ${name}: CORRUPT`, ...found.map(problem => `    ${problem}`))
+    } else report.push(`  ${name}: CORRUPT`, ...fileProblems.map(problem => `    ${problem}`))
   }
   report.push(...describeCurrency(manifest))
   if (problems.length === 0 && intact.length === manifest.contexts.length)
@@ -38,8 +38,8 @@ export async function verifyCommand(
   const usable =
     intact.length === 0
       ? 'No context can be restored from the backup in this state.'
-      : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${folder} --context ${intact.join(',')}`
+      : `The cluster metadata and the intact contexts can still be restored: myelin backup restore ${directory} --context ${intact.join(',')}`
   const repair =
     'You can replace the file of a full segment with the file of the same name from another backup or node. Then verify again.'
-  throw new Error([`${folder} is corrupt.`, ...report, usable, repair].join('\n'))
+  throw new Error([`${directory} is corrupt.`, ...report, usable, repair].join('\n'))
 }

@@ -28,7 +28,7 @@ import { describeGaps, type Gap } from '../gaps.js'
 import {
   type BackupFile,
   CONTEXTS_DIRECTORY,
-  FORMAT,
+  FORMAT_VERSION,
   filesOf,
   INCOMPLETE_FILE,
   type Manifest,
@@ -36,15 +36,15 @@ import {
   type SegmentFile,
   writeManifest
 } from '../manifest.js'
-import { fileProblem } from '../verify.js'
-import { earlierBackups, markIncomplete, writerOf } from './earlier-backups.js'
+import { verifyBackupFile } from '../verify.js'
+import { listEarlierBackups, markIncomplete, readIncompleteOwner } from './earlier-backups.js'
 import type { NodeState } from './node-state.js'
 
 export interface BackupWriterOptions {
   readonly fs: FileSystem
   readonly clock: Clock
   /** The backup directory, as an absolute path without symbolic links. */
-  readonly folder: string
+  readonly directory: string
   readonly state: NodeState
   readonly node: string
   readonly takenAtMs: number
@@ -63,14 +63,14 @@ class SourceError extends Error {}
 /** Writes the pinned state of a node to a backup directory. */
 export class BackupWriter {
   /** The newest copy of each segment file in earlier backups, by relative path. */
-  readonly #earlier = new Map<string, { readonly folder: string; readonly file: SegmentFile }>()
+  readonly #earlier = new Map<string, { readonly directory: string; readonly file: SegmentFile }>()
 
   constructor(private readonly options: BackupWriterOptions) {}
 
   /** Writes the backup and returns its manifest. The directory is marked as incomplete until the backup is durable. */
   async write(): Promise<Manifest> {
-    const { fs, folder, state } = this.options
-    await this.#begin()
+    const { fs, directory, state } = this.options
+    await this.#prepare()
     await this.#findEarlier()
     // Write the keys first: until they have been read, the state store cannot reclaim the space of old data.
     const keys = await this.#writeKeys()
@@ -87,20 +87,20 @@ export class BackupWriter {
     }
     await this.#keepOnly(
       CONTEXTS_DIRECTORY,
-      contexts.map(({ group }) => this.#directoryOf(group))
+      contexts.map(({ group }) => this.#contextDirectory(group))
     )
-    const manifest = this.#manifestOf(contexts, [...gaps.values()])
-    await writeManifest(fs, folder, manifest)
-    await fs.syncDirectory(folder)
-    await fs.remove(join(folder, INCOMPLETE_FILE))
-    await fs.syncDirectory(folder)
+    const manifest = this.#buildManifest(contexts, [...gaps.values()])
+    await writeManifest(fs, directory, manifest)
+    await fs.syncDirectory(directory)
+    await fs.remove(join(directory, INCOMPLETE_FILE))
+    await fs.syncDirectory(directory)
     return manifest
   }
 
-  #manifestOf(contexts: readonly SavedContext[], found: readonly Gap[]): Manifest {
+  #buildManifest(contexts: readonly SavedContext[], allGaps: readonly Gap[]): Manifest {
     const { state, node, takenAtMs, storedOnly } = this.options
-    const excluded = found.filter(({ cause }) => storedOnly && cause === 'notStored')
-    const gaps = found.filter(gap => !excluded.includes(gap))
+    const excluded = allGaps.filter(({ cause }) => storedOnly && cause === 'notStored')
+    const gaps = allGaps.filter(gap => !excluded.includes(gap))
     const warnings = describeGaps(gaps)
     if (excluded.length > 0)
       warnings.push(
@@ -113,27 +113,31 @@ export class BackupWriter {
         )
     const { owner, admin } = state
     const { version } = readProduct()
-    return { format: FORMAT, version, node, owner, takenAtMs, gaps, warnings, admin, contexts }
+    return { format: FORMAT_VERSION, version, node, owner, takenAtMs, gaps, warnings, admin, contexts }
   }
 
-  async #begin(): Promise<void> {
-    const { fs, folder, state } = this.options
-    if (!['', state.owner].includes(await writerOf(fs, folder)))
-      throw new Error(`Another node has started a backup in ${folder}: choose a new directory`)
-    await fs.createDirectory(folder)
-    await removeSymbolicLinks(fs, folder)
-    await markIncomplete(fs, folder, state.owner)
-    await fs.createDirectory(join(folder, CONTEXTS_DIRECTORY))
+  async #prepare(): Promise<void> {
+    const { fs, directory, state } = this.options
+    if (!['', state.owner].includes(await readIncompleteOwner(fs, directory)))
+      throw new Error(`Another node has started a backup in ${directory}: choose a new directory`)
+    await fs.createDirectory(directory)
+    await removeSymbolicLinks(fs, directory)
+    await markIncomplete(fs, directory, state.owner)
+    await fs.createDirectory(join(directory, CONTEXTS_DIRECTORY))
     for (const group of state.contexts.keys())
-      await fs.createDirectory(join(folder, this.#directoryOf(group)))
+      await fs.createDirectory(join(directory, this.#contextDirectory(group)))
   }
 
   /** Indexes the segment files of all earlier backups, not only of the newest, which may lack a context. */
   async #findEarlier(): Promise<void> {
-    const { complete } = await earlierBackups(this.options.fs, this.options.folder, this.options.state.owner)
-    for (const { folder, manifest } of complete.toReversed())
+    const { complete } = await listEarlierBackups(
+      this.options.fs,
+      this.options.directory,
+      this.options.state.owner
+    )
+    for (const { directory, manifest } of complete.toReversed())
       for (const file of manifest.contexts.flatMap(({ segments }) => segments))
-        this.#earlier.set(file.path, { folder, file })
+        this.#earlier.set(file.path, { directory, file })
   }
 
   async #writeKeys(): Promise<ReadonlyMap<number, BackupFile[]>> {
@@ -141,7 +145,7 @@ export class BackupWriter {
     const byGroup = new Map(state.pinned.contexts.map(({ group }) => [group, [] as BackupFile[]]))
     for await (const { group, items } of state.pinned.keys(pause)) {
       const files = byGroup.get(group)!
-      const path = `${this.#directoryOf(group)}/${files.length}.keys`
+      const path = `${this.#contextDirectory(group)}/${files.length}.keys`
       files.push({ path, bytes: items.length, sha256: await this.#writeFile(path, items.length, [items]) })
     }
     return byGroup
@@ -153,8 +157,8 @@ export class BackupWriter {
     const segments: SegmentFile[] = []
     for (const source of context.segments) {
       const { summary } = source
-      const path = `${this.#directoryOf(group)}/${segmentFileName(summary.segment, BACKUP_SUFFIX)}`
-      const reused = (await this.#share(path, summary)) ?? (await this.#resume(path, summary))
+      const path = `${this.#contextDirectory(group)}/${segmentFileName(summary.segment, BACKUP_SUFFIX)}`
+      const reused = (await this.#link(path, summary)) ?? (await this.#resume(path, summary))
       if (reused !== undefined) this.options.progress.reusedBytes += summary.fileLength
       segments.push({
         path,
@@ -165,7 +169,7 @@ export class BackupWriter {
     }
     const saved = { name, group, position, checkpoint, readers, segments, keys }
     await this.#keepOnly(
-      this.#directoryOf(group),
+      this.#contextDirectory(group),
       filesOf(saved).map(({ path }) => path)
     )
     return saved
@@ -175,15 +179,15 @@ export class BackupWriter {
    * Hard-links the same segment from an earlier backup and returns its SHA-256, or undefined if that is not possible. The file is verified
    * first, because corruption would otherwise spread to all later backups.
    */
-  async #share(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, folder, pause } = this.options
+  async #link(path: string, summary: SegmentSummary): Promise<string | undefined> {
+    const { fs, directory, pause } = this.options
     const earlier = this.#earlier.get(path)
     if (earlier === undefined || !isSameSegment(earlier.file.summary, summary)) return undefined
-    if ((await fileProblem(fs, earlier.folder, earlier.file, pause)) !== undefined) return undefined
-    const source = join(earlier.folder, path)
+    if ((await verifyBackupFile(fs, earlier.directory, earlier.file, pause)) !== undefined) return undefined
+    const source = join(earlier.directory, path)
     if (await hasSymbolicLink(fs, source)) return undefined
     // Linking fails if the file system has no hard links, or if an interrupted run already wrote the file.
-    return fs.link?.(source, join(folder, path)).then(
+    return fs.link?.(source, join(directory, path)).then(
       () => earlier.file.sha256,
       () => undefined
     )
@@ -191,9 +195,10 @@ export class BackupWriter {
 
   /** Reuses the file from an interrupted run and returns its SHA-256, or undefined if the file is missing or does not match `summary`. */
   async #resume(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, folder, pause } = this.options
-    const target = join(folder, path)
-    if (!(await fs.exists(target)) || (await this.#damageOf(path, summary)) !== undefined) return undefined
+    const { fs, directory, pause } = this.options
+    const target = join(directory, path)
+    if (!(await fs.exists(target)) || (await this.#findCorruption(path, summary)) !== undefined)
+      return undefined
     const file = await fs.open(target, 'write')
     await file.sync().finally(() => file.close())
     return sha256OfChunks(throttled(readChunks(fs, target, summary.fileLength), pause))
@@ -217,10 +222,10 @@ export class BackupWriter {
     const { summary } = source
     const chunks = throttled(this.#read(source), this.options.pause)
     const sha256 = await this.#writeFile(path, summary.fileLength, chunks)
-    const damage = await this.#damageOf(path, summary)
-    if (damage === undefined) return sha256
+    const corruption = await this.#findCorruption(path, summary)
+    if (corruption === undefined) return sha256
     throw new SourceError(
-      `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${damage}`
+      `${source.path} is probably corrupt: keep the earlier backups, and back up another node. Verification of the copy failed: ${corruption}`
     )
   }
 
@@ -232,12 +237,12 @@ export class BackupWriter {
     }
   }
 
-  async #damageOf(path: string, summary: SegmentSummary): Promise<string | undefined> {
-    const { fs, clock, folder, pause } = this.options
+  async #findCorruption(path: string, summary: SegmentSummary): Promise<string | undefined> {
+    const { fs, clock, directory, pause } = this.options
     // The scan reads ahead. Yielding lets it verify the previous chunk before the pause, so the throttle counts that time as backup work.
     const beforeRead = () => yieldToEventLoop(clock).then(pause)
     try {
-      await verifySegment(fs, join(folder, path), { ...summary, beforeRead })
+      await verifySegment(fs, join(directory, path), { ...summary, beforeRead })
       return undefined
     } catch (error) {
       if (error instanceof StorageCorruptionError) return reasonOf(error)
@@ -246,29 +251,29 @@ export class BackupWriter {
   }
 
   async #writeFile(path: string, bytes: number, chunks: AsyncIterable<Buffer> | Buffer[]): Promise<string> {
-    const { fs, folder, freeBytesMin, progress, pause } = this.options
+    const { fs, directory, freeBytesMin, progress, pause } = this.options
     await pause()
-    const free = await fs.freeBytes(folder)
+    const free = await fs.freeBytes(directory)
     if (free - bytes < freeBytesMin)
       throw new Error(
-        `Not enough disk space for ${folder}: ${free} bytes are free, the next file needs ${bytes}, and ${freeBytesMin} must stay free. Free up some space`
+        `Not enough disk space for ${directory}: ${free} bytes are free, the next file needs ${bytes}, and ${freeBytesMin} must stay free. Free up some space`
       )
-    const sha256 = await writeFile(fs, join(folder, path), chunks)
+    const sha256 = await writeFile(fs, join(directory, path), chunks)
     progress.writtenBytes += bytes
     return sha256
   }
 
   /** Removes the leftovers of an interrupted run, that is, everything but `paths`, and fsyncs the directory. */
-  async #keepOnly(directory: string, paths: readonly string[]): Promise<void> {
-    const { fs, folder } = this.options
-    const absolute = join(folder, directory)
-    const wanted = new Set(paths)
+  async #keepOnly(subdirectory: string, paths: readonly string[]): Promise<void> {
+    const { fs, directory } = this.options
+    const absolute = join(directory, subdirectory)
+    const expected = new Set(paths)
     for (const name of await fs.list(absolute))
-      if (!wanted.has(`${directory}/${name}`)) await removeTree(fs, join(absolute, name))
+      if (!expected.has(`${subdirectory}/${name}`)) await removeTree(fs, join(absolute, name))
     await fs.syncDirectory(absolute)
   }
 
-  #directoryOf(group: number): string {
+  #contextDirectory(group: number): string {
     return `${CONTEXTS_DIRECTORY}/${this.options.state.contexts.get(group)!.directory}`
   }
 }

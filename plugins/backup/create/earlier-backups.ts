@@ -1,12 +1,12 @@
 import { dirname, join } from 'node:path'
 import type { FileSystem } from '../../../src/storage/index.js'
-import { hasSymbolicLink, readFile, removeTree, replaceFile, TEMPORARY } from '../files.js'
+import { hasSymbolicLink, readFile, removeTree, replaceFile, TEMPORARY_SUFFIX } from '../files.js'
 import { CONTEXTS_DIRECTORY, INCOMPLETE_FILE, MANIFEST_FILES, type Manifest } from '../manifest.js'
 import { openBackup } from '../verify.js'
 
 /** A complete backup on disk. */
 export interface Backup {
-  readonly folder: string
+  readonly directory: string
   readonly manifest: Manifest
 }
 
@@ -21,40 +21,44 @@ export interface EarlierBackups {
  * Lists the backups of `owner` that are siblings of `directory`, which must be a real path. Skips symbolic links and directories that
  * cannot be read as backups.
  */
-export async function earlierBackups(fs: FileSystem, folder: string, owner: string): Promise<EarlierBackups> {
+export async function listEarlierBackups(
+  fs: FileSystem,
+  directory: string,
+  owner: string
+): Promise<EarlierBackups> {
   const complete: Backup[] = []
   const interrupted: string[] = []
-  for (const name of await fs.list(dirname(folder))) {
-    const other = join(dirname(folder), name)
-    if (other === folder || (await hasSymbolicLink(fs, other))) continue
+  for (const name of await fs.list(dirname(directory))) {
+    const other = join(dirname(directory), name)
+    if (other === directory || (await hasSymbolicLink(fs, other))) continue
     const manifest = (await openBackup(fs, other).catch(() => undefined))?.manifest
-    if (manifest?.owner === owner) complete.push({ folder: other, manifest })
-    else if ((await writerOf(fs, other)) === owner) interrupted.push(other)
+    if (manifest?.owner === owner) complete.push({ directory: other, manifest })
+    else if ((await readIncompleteOwner(fs, other)) === owner) interrupted.push(other)
   }
   return { complete: complete.sort((a, b) => b.manifest.takenAtMs - a.manifest.takenAtMs), interrupted }
 }
 
 /** Returns the owner of an incomplete backup, or an empty string for any other directory. */
-export function writerOf(fs: FileSystem, folder: string): Promise<string> {
-  return readFile(fs, join(folder, INCOMPLETE_FILE)).then(String, () => '')
+export function readIncompleteOwner(fs: FileSystem, directory: string): Promise<string> {
+  return readFile(fs, join(directory, INCOMPLETE_FILE)).then(String, () => '')
 }
 
 /** Durably marks a backup as incomplete. The marker is created atomically, so a crash cannot leave a marker without an owner. */
-export async function markIncomplete(fs: FileSystem, folder: string, owner: string): Promise<void> {
-  if ((await writerOf(fs, folder)) === owner) await fs.syncDirectory(folder)
-  else await replaceFile(fs, join(folder, INCOMPLETE_FILE), owner)
+export async function markIncomplete(fs: FileSystem, directory: string, owner: string): Promise<void> {
+  if ((await readIncompleteOwner(fs, directory)) === owner) await fs.syncDirectory(directory)
+  else await replaceFile(fs, join(directory, INCOMPLETE_FILE), owner)
 }
 
 /**
  * Removes a backup. The `incomplete` marker is deleted last, so that a later run can finish an interrupted removal. Unrelated files next to
  * the manifest are left alone.
  */
-export async function removeBackup(fs: FileSystem, folder: string, owner: string): Promise<void> {
-  await markIncomplete(fs, folder, owner)
-  for (const name of [...MANIFEST_FILES, CONTEXTS_DIRECTORY, INCOMPLETE_FILE + TEMPORARY])
-    await removeTree(fs, join(folder, name))
-  await fs.syncDirectory(folder)
-  await fs.remove(join(folder, INCOMPLETE_FILE))
-  await fs.syncDirectory(folder)
-  await fs.removeIfEmpty(folder)
+export async function removeBackup(fs: FileSystem, directory: string, owner: string): Promise<void> {
+  await markIncomplete(fs, directory, owner)
+  for (const name of [...MANIFEST_FILES, CONTEXTS_DIRECTORY, INCOMPLETE_FILE + TEMPORARY_SUFFIX])
+    await removeTree(fs, join(directory, name))
+  await fs.syncDirectory(directory)
+  await fs.remove(join(directory, INCOMPLETE_FILE))
+  await fs.syncDirectory(directory)
+  await fs.removeIfEmpty(directory)
 }

@@ -1,17 +1,17 @@
 import { firstTokenOf } from '../../../src/eventstore/index.js'
-import type { KeptBackup } from '../backup-status.js'
+import type { RetainedBackup } from '../backup-status.js'
 import { gapsOf } from '../gaps.js'
 import type { SavedContext } from '../manifest.js'
 import type { Backup } from './earlier-backups.js'
 
 /** A context in a backup. */
 export interface SavedReplica {
-  readonly folder: string
+  readonly directory: string
   readonly context: SavedContext
 }
 
 /** Checks that require reading files. The planner runs them only when a decision depends on the result. */
-export interface Evidence {
+export interface ReplicaChecks {
   isIntact(replica: SavedReplica): Promise<boolean>
   /** Returns false if the replicas have different events for the same token, as after quorum-loss recovery or a disk rollback. */
   haveSameHistory(a: SavedReplica, b: SavedReplica): Promise<boolean>
@@ -27,7 +27,7 @@ export interface PrunePolicy {
 export interface PrunePlan {
   /** The backups to remove, oldest first. */
   readonly remove: readonly Backup[]
-  readonly kept: readonly KeptBackup[]
+  readonly retained: readonly RetainedBackup[]
 }
 
 /**
@@ -38,10 +38,10 @@ export interface PrunePlan {
 export async function planPruning(
   backups: readonly Backup[],
   policy: PrunePolicy,
-  evidence: Evidence
+  checks: ReplicaChecks
 ): Promise<PrunePlan> {
   const remove: Backup[] = []
-  const kept: KeptBackup[] = []
+  const retained: RetainedBackup[] = []
   for (const candidate of backups.slice(policy.keep).toReversed()) {
     const others = backups.filter(other => other !== candidate && !remove.includes(other))
     const reasons: string[] = []
@@ -52,15 +52,15 @@ export async function planPruning(
       const expiredBefore = policy.pruneExpired
         ? firstTokenOf(replicaOf(backups[0]!, group)?.context.checkpoint)
         : 0
-      const reason = await uniqueContent(replica, witnesses, expiredBefore, evidence)
+      const reason = await uniqueContent(replica, witnesses, expiredBefore, checks)
       if (reason !== undefined) reasons.push(reason)
     }
-    if (isCurrent(candidate) && !(await hasCurrent(backups.slice(0, backups.indexOf(candidate)), evidence)))
+    if (isCurrent(candidate) && !(await hasCurrent(backups.slice(0, backups.indexOf(candidate)), checks)))
       reasons.push('it is the last backup that was current')
     if (reasons.length === 0) remove.push(candidate)
-    else kept.push({ folder: candidate.folder, reasons })
+    else retained.push({ folder: candidate.directory, reasons })
   }
-  return { remove, kept }
+  return { remove, retained }
 }
 
 /** Describes the data that only `replica` holds. Returns undefined if the witnesses have all of its events and a state at least as new. */
@@ -68,7 +68,7 @@ async function uniqueContent(
   replica: SavedReplica,
   witnesses: readonly SavedReplica[],
   expiredBefore: number,
-  evidence: Evidence
+  checks: ReplicaChecks
 ): Promise<string | undefined> {
   const { name, position } = replica.context
   if (witnesses.length === 0)
@@ -76,28 +76,27 @@ async function uniqueContent(
   const [first, end] = tokensOf(replica)
   let uncovered = without([[first, end]], [0, expiredBefore])
   let hasState = false
-  let objection = ''
+  let caveat = ''
   for (const witness of witnesses) {
     const rest = without(uncovered, tokensOf(witness))
     const addsState: boolean = !hasState && witness.context.position.index >= position.index
     if (!addsState && countOf(rest) === countOf(uncovered)) continue
-    if (!(await evidence.isIntact(witness))) objection ||= ` (it is corrupt in ${witness.folder})`
-    else if (!(await evidence.haveSameHistory(replica, witness)))
-      objection ||= ` (${witness.folder} has a different history)`
+    if (!(await checks.isIntact(witness))) caveat ||= ` (it is corrupt in ${witness.directory})`
+    else if (!(await checks.haveSameHistory(replica, witness)))
+      caveat ||= ` (${witness.directory} has a different history)`
     else {
       uncovered = rest
       hasState ||= addsState
     }
   }
-  if (uncovered.length > 0)
-    return `no other backup has events ${formatRanges(uncovered)} of ${name}${objection}`
-  return hasState ? undefined : `it has the newest state of ${name}${objection}`
+  if (uncovered.length > 0) return `no other backup has events ${formatRanges(uncovered)} of ${name}${caveat}`
+  return hasState ? undefined : `it has the newest state of ${name}${caveat}`
 }
 
-async function hasCurrent(backups: readonly Backup[], evidence: Evidence): Promise<boolean> {
+async function hasCurrent(backups: readonly Backup[], checks: ReplicaChecks): Promise<boolean> {
   for (const backup of backups.filter(isCurrent)) {
     let isIntact = true
-    for (const replica of replicasOf(backup)) isIntact &&= await evidence.isIntact(replica)
+    for (const replica of replicasOf(backup)) isIntact &&= await checks.isIntact(replica)
     if (isIntact) return true
   }
   return false
@@ -107,13 +106,13 @@ function isCurrent({ manifest }: Backup): boolean {
   return gapsOf(manifest).length === 0
 }
 
-function replicasOf({ folder, manifest }: Backup): SavedReplica[] {
-  return manifest.contexts.map(context => ({ folder, context }))
+function replicasOf({ directory, manifest }: Backup): SavedReplica[] {
+  return manifest.contexts.map(context => ({ directory, context }))
 }
 
-function replicaOf({ folder, manifest }: Backup, group: number): SavedReplica | undefined {
+function replicaOf({ directory, manifest }: Backup, group: number): SavedReplica | undefined {
   const context = manifest.contexts.find(other => other.group === group)
-  return context && { folder, context }
+  return context && { directory, context }
 }
 
 /** A half-open range of tokens: `from` is inclusive and `to` is exclusive. */
@@ -124,7 +123,7 @@ export async function lostTokens(
   group: number,
   removed: readonly Backup[],
   remaining: readonly Backup[],
-  evidence: Pick<Evidence, 'isIntact'>
+  checks: Pick<ReplicaChecks, 'isIntact'>
 ): Promise<Range[]> {
   const replicasIn = (backups: readonly Backup[]) => backups.flatMap(backup => replicaOf(backup, group) ?? [])
   const all: Range[] = [[0, Number.POSITIVE_INFINITY]]
@@ -132,7 +131,7 @@ export async function lostTokens(
   let lost = notRemoved.reduce<Range[]>(without, all)
   for (const witness of replicasIn(remaining)) {
     const rest = without(lost, tokensOf(witness))
-    if (countOf(rest) < countOf(lost) && (await evidence.isIntact(witness))) lost = rest
+    if (countOf(rest) < countOf(lost) && (await checks.isIntact(witness))) lost = rest
   }
   return lost
 }

@@ -3,21 +3,21 @@ import { join } from 'node:path'
 import { BACKUP_SUFFIX, placeholdersIn } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
-import type { BackupReport, KeptBackup } from '../backup-status.js'
+import type { BackupReport, RetainedBackup } from '../backup-status.js'
 import { type Pause, readChunks, sha256OfChunks, throttled } from '../files.js'
 import { CONTEXTS_DIRECTORY, type SavedContext, type SegmentFile } from '../manifest.js'
-import { contextProblems } from '../verify.js'
-import { type Backup, earlierBackups, removeBackup } from './earlier-backups.js'
+import { verifyContextFiles } from '../verify.js'
+import { type Backup, listEarlierBackups, removeBackup } from './earlier-backups.js'
 import {
-  type Evidence,
   formatRanges,
   lostTokens,
   type PrunePolicy,
   planPruning,
+  type ReplicaChecks,
   type SavedReplica
 } from './prune-plan.js'
 
-export type Pruned = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
+export type PruneResult = Pick<BackupReport, 'removed' | 'kept' | 'warnings'>
 
 const REASONS_MAX = 5
 
@@ -27,63 +27,66 @@ export async function prune(
   created: Backup,
   policy: PrunePolicy,
   pause: Pause
-): Promise<Pruned> {
+): Promise<PruneResult> {
   const { owner } = created.manifest
-  const { complete, interrupted } = await earlierBackups(fs, created.folder, owner)
+  const { complete, interrupted } = await listEarlierBackups(fs, created.directory, owner)
   const backups = [created, ...complete]
-  const evidence = new FileEvidence(fs, created, pause)
-  const plan = await planPruning(backups, policy, evidence)
+  const checks = new FileReplicaChecks(fs, created, pause)
+  const plan = await planPruning(backups, policy, checks)
   const remaining = backups.filter(backup => !plan.remove.includes(backup))
-  const unfinished = await Promise.all(interrupted.map(folder => judgeInterrupted(fs, folder, remaining)))
-  const kept = [...plan.kept, ...unfinished.filter(({ reasons }) => reasons.length > 0)]
-  const warnings = kept.map(describeKept)
+  const unfinished = await Promise.all(
+    interrupted.map(directory => evaluateInterrupted(fs, directory, remaining))
+  )
+  const retained = [...plan.retained, ...unfinished.filter(({ reasons }) => reasons.length > 0)]
+  const warnings = retained.map(describeRetained)
   const removed: string[] = []
-  for (const { folder } of [...plan.remove, ...unfinished.filter(backup => !kept.includes(backup))]) {
+  const abandoned = unfinished.filter(backup => !retained.includes(backup)).map(({ folder }) => folder)
+  for (const directory of [...plan.remove.map(backup => backup.directory), ...abandoned]) {
     try {
-      await removeBackup(fs, folder, owner)
-      removed.push(folder)
+      await removeBackup(fs, directory, owner)
+      removed.push(directory)
     } catch (error) {
-      warnings.push(`Failed to remove the older backup ${folder}: ${reasonOf(error)}`)
+      warnings.push(`Failed to remove the older backup ${directory}: ${reasonOf(error)}`)
     }
   }
-  if (policy.pruneExpired) warnings.push(...(await describeExpired(plan.remove, remaining, evidence)))
-  return { removed, kept, warnings }
+  if (policy.pruneExpired) warnings.push(...(await describeExpired(plan.remove, remaining, checks)))
+  return { removed, kept: retained, warnings }
 }
 
 /** Returns the reasons to retain an interrupted backup. It cannot be restored, but its event files may be all that is left of a context. */
-async function judgeInterrupted(
+async function evaluateInterrupted(
   fs: FileSystem,
-  folder: string,
+  directory: string,
   remaining: readonly Backup[]
-): Promise<KeptBackup> {
+): Promise<RetainedBackup> {
   const saved = new Set(
     remaining.flatMap(({ manifest }) =>
       manifest.contexts.map(({ segments }) => segments[0]!.path.split('/')[1])
     )
   )
   const reasons: string[] = []
-  for (const name of await fs.list(join(folder, CONTEXTS_DIRECTORY))) {
-    const files = saved.has(name) ? [] : await fs.list(join(folder, CONTEXTS_DIRECTORY, name))
+  for (const name of await fs.list(join(directory, CONTEXTS_DIRECTORY))) {
+    const files = saved.has(name) ? [] : await fs.list(join(directory, CONTEXTS_DIRECTORY, name))
     if (files.some(file => file.endsWith(BACKUP_SUFFIX)))
       reasons.push(`it has event files of ${name}, which no complete backup holds`)
   }
-  return { folder, reasons }
+  return { folder: directory, reasons }
 }
 
-function describeKept({ folder, reasons }: KeptBackup): string {
+function describeRetained({ folder: directory, reasons }: RetainedBackup): string {
   const more = reasons.length > REASONS_MAX ? [`${reasons.length - REASONS_MAX} more reasons`] : []
   const because = [...reasons.slice(0, REASONS_MAX), ...more].join('; ')
-  return `The older backup ${folder} was retained because ${because}. If you do not need it, delete that directory.`
+  return `The older backup ${directory} was retained because ${because}. If you do not need it, delete that directory.`
 }
 
 async function describeExpired(
   removed: readonly Backup[],
   remaining: readonly Backup[],
-  evidence: Evidence
+  checks: ReplicaChecks
 ): Promise<string[]> {
   const warnings: string[] = []
   for (const { name, group } of remaining[0]!.manifest.contexts) {
-    const lost = await lostTokens(group, removed, remaining, evidence)
+    const lost = await lostTokens(group, removed, remaining, checks)
     if (lost.length > 0)
       warnings.push(
         `Events ${formatRanges(lost)} of ${name} are no longer in any backup: retention had deleted them.`
@@ -92,7 +95,7 @@ async function describeExpired(
   return warnings
 }
 
-class FileEvidence implements Evidence {
+class FileReplicaChecks implements ReplicaChecks {
   readonly #isIntact: Map<SavedContext, boolean>
 
   /** The new backup, `created`, counts as intact because its files have just been verified. */
@@ -104,9 +107,12 @@ class FileEvidence implements Evidence {
     this.#isIntact = new Map(created.manifest.contexts.map(context => [context, true]))
   }
 
-  async isIntact({ folder, context }: SavedReplica): Promise<boolean> {
+  async isIntact({ directory, context }: SavedReplica): Promise<boolean> {
     if (!this.#isIntact.has(context))
-      this.#isIntact.set(context, (await contextProblems(this.fs, folder, context, this.pause)).length === 0)
+      this.#isIntact.set(
+        context,
+        (await verifyContextFiles(this.fs, directory, context, this.pause)).length === 0
+      )
     return this.#isIntact.get(context)!
   }
 
@@ -121,14 +127,14 @@ class FileEvidence implements Evidence {
       if (other === undefined) continue
       if (other.summary.version !== file.summary.version) {
         const before = Math.min(file.summary.nextToken, other.summary.nextToken)
-        const ours = await this.#transactionDigest(a.folder, file, before)
-        if (ours === undefined || ours !== (await this.#transactionDigest(b.folder, other, before)))
+        const ours = await this.#transactionDigest(a.directory, file, before)
+        if (ours === undefined || ours !== (await this.#transactionDigest(b.directory, other, before)))
           return false
         continue
       }
       const isSame = await (file.bytes <= other.bytes
-        ? this.#isPrefix(file, other, b.folder)
-        : this.#isPrefix(other, file, a.folder))
+        ? this.#isPrefix(file, other, b.directory)
+        : this.#isPrefix(other, file, a.directory))
       if (!isSame) return false
     }
     return true
@@ -139,13 +145,13 @@ class FileEvidence implements Evidence {
    * undefined if the file cannot be read.
    */
   async #transactionDigest(
-    folder: string,
+    directory: string,
     { path, summary }: SegmentFile,
     before: number
   ): Promise<string | undefined> {
     const hash = createHash('sha256')
     try {
-      const file = await this.fs.open(join(folder, path), 'read')
+      const file = await this.fs.open(join(directory, path), 'read')
       await scanFile(file, { ...summary, beforeRead: this.pause }, record => {
         const { firstToken, count, logIndex, logTerm, storedAtMs } = record
         if (firstToken < before)
@@ -160,9 +166,9 @@ class FileEvidence implements Evidence {
   }
 
   /** Segments are append-only, so an earlier state of a segment is a prefix of every later one. */
-  async #isPrefix(shorter: SegmentFile, longer: SegmentFile, folder: string): Promise<boolean> {
+  async #isPrefix(shorter: SegmentFile, longer: SegmentFile, directory: string): Promise<boolean> {
     if (shorter.bytes === longer.bytes) return shorter.sha256 === longer.sha256
-    const chunks = throttled(readChunks(this.fs, join(folder, longer.path), shorter.bytes), this.pause)
+    const chunks = throttled(readChunks(this.fs, join(directory, longer.path), shorter.bytes), this.pause)
     return (await sha256OfChunks(chunks).catch(() => undefined)) === shorter.sha256
   }
 }

@@ -26,7 +26,7 @@ async function copyOf({ fs: original }: BackupVolume, seed: number): Promise<Bac
 }
 
 /** Returns the directories that claim to be complete backups. Rejects if any of them fails verification. */
-async function completeBackups({ fs, folders }: BackupVolume): Promise<string[]> {
+async function completeBackups({ fs, directories: folders }: BackupVolume): Promise<string[]> {
   const whole: string[] = []
   for (const name of await folders) {
     if ((await openBackup(fs, `/backups/${name}`).catch(() => undefined)) === undefined) continue
@@ -71,7 +71,7 @@ t.test('power loss', async t => {
           const next = whole.includes('3') ? '4' : '3'
           await volume.create(node, next, { keep: 1 })
           volume.fs.crash()
-          const left = [await volume.folders, await completeBackups(volume)].join(' ')
+          const left = [await volume.directories, await completeBackups(volume)].join(' ')
           if (left !== `${next} ${next}`) t.fail(`seed ${seed}, step ${step}: the next backup leaves ${left}`)
         }
       t.same([...outcomes], ['1,2', '1,2,3', '2,3'])

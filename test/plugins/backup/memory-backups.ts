@@ -26,7 +26,7 @@ const clock = { ...systemClock, now: () => ++nowMs }
 export class BackupVolume {
   constructor(readonly fs = new FaultyFileSystem({ seed: 1 })) {}
 
-  get folders(): Promise<string[]> {
+  get directories(): Promise<string[]> {
     return this.fs.list(LOCATION).then(names => names.filter(name => !name.startsWith('_')))
   }
 
@@ -54,7 +54,7 @@ export class BackupVolume {
     folder: string,
     request: Partial<BackupRequest> = {}
   ): Promise<BackupReport> {
-    return (await (await this.backupsOf(node)).begin({ folder, ...request })).done
+    return (await (await this.backupsOf(node)).start({ folder, ...request })).done
   }
 
   /** Returns the options to restore the contexts in `names`, by default all of them. */
@@ -66,7 +66,7 @@ export class BackupVolume {
     const folder = `${LOCATION}/${name}`
     const { manifest } = await openBackup(this.fs, folder)
     return {
-      folder,
+      directory: folder,
       manifest,
       names: new Map(names ? Object.entries(names) : manifest.contexts.map(({ name }) => [name, name])),
       fs: this.mountedOn(disk),

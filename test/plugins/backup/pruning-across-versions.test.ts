@@ -21,7 +21,7 @@ t.test(
     await scrub(tiered, 'a')
     t.same(await tiered.nodes.node('a').cluster.repair.acceptLoss(CONTEXT), [[0, 10]])
     await volume.create(tiered.nodes.node('a'), '2', { keep: 1 })
-    t.same(await volume.folders, ['1', '2'])
+    t.same(await volume.directories, ['1', '2'])
   }
 )
 
@@ -52,6 +52,6 @@ t.test(
     await tiered.untilEvent(7, 'x')
     await nodes.settled()
     await volume.create(nodes.node('x'), '2', { keep: 1 })
-    t.same(await volume.folders, ['1', '2'])
+    t.same(await volume.directories, ['1', '2'])
   }
 )

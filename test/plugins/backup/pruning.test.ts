@@ -30,7 +30,7 @@ t.test('removes backups whose content is in later ones, even after a transformat
   t.match(await create('3', { keep: 2 }), { removed: ['/backups/1'] })
   await transform(tiered.store('a'), new Map([0, 24].map(n => [n, event('long', n, 1000 + n, 'new')])))
   t.same((await create('4')).warnings, [])
-  t.same(await volume.folders, ['4'])
+  t.same(await volume.directories, ['4'])
 })
 
 t.test('retains the last backup of a deleted context, and reports it on every run', async t => {
@@ -42,7 +42,7 @@ t.test('retains the last backup of a deleted context, and reports it on every ru
       kept: [{ folder: '/backups/2' }],
       warnings: [/backups\/2 was retained because it is the last backup of orders.*delete that directory/]
     })
-    t.same(await volume.folders, ['2', folder])
+    t.same(await volume.directories, ['2', folder])
   }
 })
 
@@ -54,7 +54,7 @@ t.test(
     await tiered.admin.createContext({ context: CONTEXT })
     await tiered.fill(25)
     await create('3')
-    t.same(await volume.folders, ['2', '3'])
+    t.same(await volume.directories, ['2', '3'])
   }
 )
 
@@ -62,7 +62,7 @@ t.test('retains the last backup of a context that was removed from the node', as
   const { tiered, volume, create } = await withBackups(t, { a: 'PRIMARY', x: 'PASSIVE_BACKUP' })
   await tiered.admin.removeMember(CONTEXT, 'x')
   await create('3', { keep: 1, storedOnly: true })
-  t.same(await volume.folders, ['2', '3'])
+  t.same(await volume.directories, ['2', '3'])
 })
 
 t.test('retains the last current backup until there is a newer one', async t => {
@@ -70,11 +70,11 @@ t.test('retains the last current backup until there is a newer one', async t => 
   tiered.nodes.network.isolate('x')
   await create('3')
   t.match((await create('4')).kept, [{ folder: '/backups/2', reasons: [/last backup that was current/] }])
-  t.same(await volume.folders, ['2', '4'])
+  t.same(await volume.directories, ['2', '4'])
   tiered.nodes.network.heal()
   await until('x has its leaders', () => [0, tiered.group].every(group => node().consensus.leaderOf(group)))
   await create('5')
-  t.same(await volume.folders, ['5'])
+  t.same(await volume.directories, ['5'])
 })
 
 t.test('retains expired events in as few backups as possible, unless pruneExpired is set', async t => {
@@ -84,10 +84,10 @@ t.test('retains expired events in as few backups as possible, unless pruneExpire
   await tiered.deleteFullSegments()
   await until('events are deleted', () => node().eventStore.durableRange(tiered.group).firstToken === 30)
   t.match((await create('4')).kept, [{ reasons: ['no other backup has events 0 to 29 of orders'] }])
-  t.same(await volume.folders, ['3', '4'])
+  t.same(await volume.directories, ['3', '4'])
   const { warnings } = await create('5', { keep: 1, pruneExpired: true })
   t.match(warnings.at(-1), /Events 0 to 29 of orders are no longer in any backup/)
-  t.same(await volume.folders, ['5'])
+  t.same(await volume.directories, ['5'])
 })
 
 for (const isCorrupt of [false, true])
@@ -107,7 +107,7 @@ for (const isCorrupt of [false, true])
           Buffer.from('x')
         ])
       const { warnings } = await create('5', { keep: 1, pruneExpired: true })
-      t.same(await volume.folders, ['3', '5'])
+      t.same(await volume.directories, ['3', '5'])
       t.match(warnings.at(-1), `Events ${isCorrupt ? 0 : 15} to 29 of orders are no longer in any backup`)
     }
   )
@@ -122,7 +122,7 @@ t.test('retains the only intact backup of a context next to a corrupt one with m
       reasons: [/events 0 to 11 of orders \(it is corrupt in \/backups\/2\)/, /current/]
     }
   ])
-  t.same(await volume.folders, ['1', '2', '3'])
+  t.same(await volume.directories, ['1', '2', '3'])
 })
 
 t.test('retains a backup with events that were lost in quorum-loss recovery', async t => {
@@ -166,10 +166,10 @@ t.test('removes an interrupted backup, unless it has the last event files of a c
     path.endsWith('manifest') && /\/[34]\//.test(path) ? new Error('I/O error') : undefined
   )
   for (const folder of ['3', '4']) await t.rejects(create(folder), /I\/O error/)
-  t.same(await volume.folders, ['1', '2', '3', '4'], 'a backup that fails removes nothing')
+  t.same(await volume.directories, ['1', '2', '3', '4'], 'a backup that fails removes nothing')
   volume.fs.injectFault(undefined)
   await writeFile(volume.fs, `/backups/4/contexts/${FIRST.replace('orders', 'gone')}`, [events])
   await checkpointed(node(), tiered.group)
   t.match((await create('5')).kept, [{ folder: '/backups/4', reasons: [/event files of gone/] }])
-  t.same(await volume.folders, ['4', '5'])
+  t.same(await volume.directories, ['4', '5'])
 })

@@ -28,7 +28,7 @@ export async function createBackup(
   const create = async () => {
     if (server.backups.status.running !== undefined) throw new Error('another backup is running')
     const check = expectCurrency(server, request)
-    const { done } = await server.backups.begin(request)
+    const { done } = await server.backups.start(request)
     backupVolume.begin(request)
     report = await done
     world.note(`  gaps ${JSON.stringify(report.gaps)}, removed [${report.removed}]. ${report.warnings}`)

@@ -79,7 +79,7 @@ async function restore({ machine, folder, context }: Source, { machine: target }
   const what = `${context.name} in ${folder} on ${machine.name}`
   const stores = await restoreIntoCluster({
     fs,
-    folder,
+    directory: folder,
     manifest: (await openBackup(fs, folder)).manifest,
     names: new Map([[context.name, RESTORED]]),
     target: { directories: NODE_DIRECTORIES, suffix: '.events', usedPaths: [], freeBytesMin: 0 }

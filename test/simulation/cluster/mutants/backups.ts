@@ -21,7 +21,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         file: WRITER,
         find: 'const sha256 = await writeFile(',
         replace:
-          "await fs.open(join(folder, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
+          "await fs.open(join(directory, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
       }
     ],
     rule: 'kept backups',
@@ -69,7 +69,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-copies-corruption',
     description: 'a backup does not verify the events that it has copied',
-    patches: [{ file: WRITER, find: 'if (damage === undefined)', replace: 'if (true)' }],
+    patches: [{ file: WRITER, find: 'if (corruption === undefined)', replace: 'if (true)' }],
     rule: 'current backup',
     with: ['backups', 'bitFlips'],
     seed: 3
@@ -80,7 +80,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: WRITER,
-        find: 'await fileProblem(fs, earlier.folder, earlier.file, pause)',
+        find: 'await verifyBackupFile(fs, earlier.directory, earlier.file, pause)',
         replace: 'undefined'
       }
     ],

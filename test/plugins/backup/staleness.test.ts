@@ -53,7 +53,7 @@ for (const role of ['PRIMARY', 'ACTIVE_BACKUP', 'PASSIVE_BACKUP', 'SECONDARY'])
       await until('x has its leaders', () =>
         [ADMIN_GROUP, tiered.group].every(group => nodes.node('x').consensus.leaderOf(group))
       )
-      t.match(await (await backups.begin({ folder: '3' })).done, {
+      t.match(await (await backups.start({ folder: '3' })).done, {
         current: true,
         contexts: [{ lastToken: 7 }]
       })
@@ -218,7 +218,7 @@ t.test('a script gets current files, or an error', async t => {
   await tiered.fill(1)
   const [first, second] = await Promise.all([
     scripts.create(false),
-    until('it runs', async () => (await volume.folders).length > 0).then(() => scripts.create(false))
+    until('it runs', async () => (await volume.directories).length > 0).then(() => scripts.create(false))
   ])
   t.not(first, second, 'a request does not join a backup that started before it')
   await tiered.fill(2)
@@ -233,6 +233,6 @@ t.test('a script gets current files, or an error', async t => {
   await tiered.fill(3)
   await t.rejects(scripts.create(false), { code: 'AXONIQ-7000', message: /is not current/ } as never)
   await t.rejects(list('events'), /is not current/)
-  await t.rejects(scripts.folder({ list: 'log', allowStale: false }), /is not current/)
+  await t.rejects(scripts.directory({ list: 'log', allowStale: false }), /is not current/)
   t.equal(await list('keys', CONTEXT, true), 2)
 })
