@@ -13,15 +13,18 @@ import { streamFeature as streams } from './features/streams/stream-feature.js'
 import { DEFAULT_STREAM_OPTIONS, type StreamOptions } from './features/streams/stream-options.js'
 import { transformationFeature as transformations } from './features/transformations/transformation-feature.js'
 
-/** The options of the features. */
+/** Options of the built-in features. */
 export interface FeatureOptions extends SnapshotOptions {
   readonly tags: DcbOptions
   readonly streams?: StreamOptions
 }
 
+/** Options of the core and of all built-in features. */
 export interface EventStoreOptions extends CoreOptions, FeatureOptions {}
 
-/** The only list of features: the order in which they are opened, and which others each one uses. */
+/**
+ * Returns the built-in features in the order in which they are opened, each wired to its dependencies. No other list of features exists.
+ */
 export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
   return [
     wire(aggregates, { snapshots, dcb, retention }),
@@ -35,7 +38,7 @@ export function builtInFeatures(options: FeatureOptions): WiredFeature[] {
   ]
 }
 
-/** Creates the event store of a node. All members of a group must have the same features, so only tests pass their own. */
+/** Creates a node's event store. All members of a group must have the same features, so only tests override `features`. */
 export function assembleEventStore(
   options: EventStoreOptions,
   ports: EventStorePorts,

@@ -53,7 +53,10 @@ t.test(
     const { file, position } = placeOf(node, JOURNAL, '.journal', `${HIT}-14/5`)
     edit(file, bytes => void bytes.fill(0, position))
     let server = await restart(t, node)
-    t.match(server.output, /the journal has lost events .* context=other transactions=1 events=10/)
+    t.match(
+      server.output,
+      /restored events .* that the journal had lost.* context=other transactions=1 events=10/
+    )
     await servesAll(t, server, NEIGHBOUR)
     await servesAll(t, server, HIT)
     await server.stop('SIGKILL')
@@ -145,7 +148,7 @@ t.test('a journal that is lost after a crash costs no event that is in the event
   const node = copyOf(t, await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' }))
   rmSync(join(node, JOURNAL), { recursive: true })
   const server = await restart(t, node)
-  t.match(server.output, /the journal is gone, and a new one was begun/)
+  t.match(server.output, /the journal is missing, so a new one was created/)
   await servesAll(t, server, NEIGHBOUR)
   await servesAll(t, server, HIT)
 })
@@ -158,7 +161,12 @@ t.test(
     rmSync(join(node, 'data/state'), { recursive: true })
     rmSync(join(node, JOURNAL), { recursive: true })
     const server = await restart(t, node)
-    await refuses(t, server, NEIGHBOUR, /holds events that neither the state store nor the journal knows/)
+    await refuses(
+      t,
+      server,
+      NEIGHBOUR,
+      /holds events that are unknown to both the state store and the journal/
+    )
     await isWarned(t, server, 'localEventStore', `${NEIGHBOUR}.damage`)
     t.same(sizes(join(node, 'data', NEIGHBOUR)), before)
   }

@@ -109,9 +109,12 @@ t.test('a list of features is rejected if it is ambiguous or incomplete', async 
   t.doesNotThrow(adding({}))
   t.throws(adding({ name: 'snapshots' }), /name snapshots is used twice/)
   t.throws(adding({ name: 'segments' }), /name segments is used twice/)
-  t.throws(adding({ entryKinds: aggregateFeature.entryKinds }), /kind of entry 1 is used twice/)
-  t.throws(adding({ keyKinds: snapshotFeature.keyKinds! }), /kind of key \d+ is used twice/)
-  t.throws(() => new FeatureSet(features), /aggregates is used by another, but is not in the list/)
+  t.throws(adding({ entryKinds: aggregateFeature.entryKinds }), /entry kind 1 is used twice/)
+  t.throws(adding({ keyKinds: snapshotFeature.keyKinds! }), /key kind \d+ is used twice/)
+  t.throws(
+    () => new FeatureSet(features),
+    /aggregates is a dependency of another feature, but is not in the feature list/
+  )
   // @ts-expect-error The API of snapshots has no `highestSequence`.
   wire(bookmarkFeature, { aggregates: snapshotFeature })
   // @ts-expect-error A need is left open.

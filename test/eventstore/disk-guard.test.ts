@@ -18,7 +18,7 @@ t.test('a disk that does not answer is asked once, and again when it has answere
   t.equal(answers.length, 2)
   answers[1]!(50)
   await eventually(() => guard.refusal !== undefined, 'the answer counts')
-  t.match(guard.refusal, /50 bytes left/)
+  t.match(guard.refusal, /50 bytes free/)
   clock.advance(1000)
   t.equal(answers.length, 3)
   guard.stop()

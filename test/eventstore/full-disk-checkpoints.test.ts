@@ -55,8 +55,8 @@ t.test(
     await eventually(() => stats.checkpoints > 0, 'a checkpoint is written after space was freed')
     await checkpointer.stop()
     t.same(told, [
-      'checkpoints are postponed, and the journal grows: the disk is full',
-      'checkpoints are written again'
+      'checkpoints are postponed because the disk is full; the journal keeps growing',
+      'checkpoints have resumed'
     ])
   }
 )

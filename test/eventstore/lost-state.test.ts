@@ -58,7 +58,7 @@ t.test('events without state store and journal are not changed, and their contex
   const before = eventFiles(options.directory)
   rmSync(join(options.directory, 'log'), { recursive: true })
   const node = await StoreFixture.open({ ...options, store: new MemoryKeyValueStore() })
-  t.match(node.eventStore.refused.get('default'), /holds events that neither/)
+  t.match(node.eventStore.refused.get('default'), /holds events that are unknown to both/)
   t.same(eventFiles(options.directory), before)
   await node.contexts.createContext({ context: 'other' })
   await node.eventStore
@@ -92,7 +92,7 @@ t.test(
     const node = await StoreFixture.open(options)
     t.equal(node.store.damage, undefined)
     await t.rejects(node.readAggregate('a1/2'), { code: 'AXONIQ-9000', message: /is corrupt/ } as never)
-    t.match(node.store.damage, /is damaged/)
+    t.match(node.store.damage, /is corrupt/)
     t.equal((await node.readAggregate('a2/0')).length, 1, 'undamaged events can be read')
     await node.eventStore.close()
   }

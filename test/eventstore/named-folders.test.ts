@@ -9,7 +9,7 @@ t.test('a context has eight folders at most, and a repair makes room for more', 
   const add = (contextId: number, n: number) =>
     folders.add(contextId, { path: `/${n}`, directories: [] }, [[n, n + 1]])
   for (let n = 0; n < 8; n++) await add(1, n)
-  await t.rejects(add(1, 8), /8 folders already.*--forget-folders/)
+  await t.rejects(add(1, 8), /already remembers 8 repair directories.*--forget-folders/)
   await add(2, 0)
   await folders.forget(1, [0, 7])
   await add(1, 8)

@@ -40,7 +40,7 @@ t.test(
     }
     t.throws(
       () => placeholderFrames({ ...FIRST, count: 2, length: 20 }, [], false),
-      /placeholders do not fit/
+      /Placeholders do not fit/
     )
   }
 )

@@ -166,7 +166,7 @@ t.test('event files that are gone, older or from another node are refused', asyn
 
   const [options, other] = [await killed(t), await killed(t, 3, 2, 'other')]
   exchange(eventsOf(options), eventsOf(other))
-  await refuses(t, options, /is corrupt|not those that the journal/)
+  await refuses(t, options, /is corrupt|do not match the journal/)
 })
 
 t.test('a state store that is missing for one start does no harm', async t => {
@@ -188,7 +188,7 @@ t.test(
     const options = await killed(t, 6, 3, 'x'.repeat(1000))
     lose(journalOf(options))
     const store = new MemoryKeyValueStore()
-    await refuses(t, { ...options, store }, /holds events that neither .*take-over-unknown/)
+    await refuses(t, { ...options, store }, /holds events that are unknown to both .*take-over-unknown/)
     await holds(t, { ...options, store, event: { ...options.event, takeOverUnknown: true } }, 9)
   }
 )
@@ -231,7 +231,7 @@ t.test(
     cpSync(journalOf(options), journal, { recursive: true })
     lose(journalOf(options))
     const { store } = options
-    await refuses(t, { ...options, store }, /is damaged at byte \d+, with valid events behind/)
+    await refuses(t, { ...options, store }, /is corrupt at byte \d+, with valid events after/)
   }
 )
 

@@ -135,7 +135,7 @@ t.test('a transfer fails with a clear message when a segment of the sender is lo
     move(leader, joined, { onPiece: async piece => (piece === 1 ? fs.remove(doomed) : undefined) }),
     {
       code: 'AXONIQ-9000',
-      message: /is damaged, and is not sent to a peer until it is repaired/
+      message: /is corrupt, and cannot be sent to a peer until it is repaired/
     }
   )
   t.equal(joined.store.lastToken(), -1)
@@ -179,7 +179,7 @@ t.test(
     const small = await Member.open(disk(history, { fs, event: { freeBytesMin: 4000 } }))
     const sink = await small.transfer.openSink()
     await t.rejects(small.transfer.openSink(), { code: 'AXONIQ-1900' })
-    await t.rejects(sink.begin(source.manifest), { code: 'AXONIQ-9100', message: /free some space/ })
+    await t.rejects(sink.begin(source.manifest), { code: 'AXONIQ-9100', message: /Free up disk space/ })
     const foreign = JSON.parse(source.manifest.toString('utf8')) as Record<string, unknown>
     const wrong = (change: object) => Buffer.from(JSON.stringify({ ...foreign, ...change }), 'utf8')
     await t.rejects(sink.begin(wrong({ contextId: 99 })), { code: 'AXONIQ-2200' })

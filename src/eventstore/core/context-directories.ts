@@ -6,34 +6,38 @@ import { isIncoming, RETURNED } from './transfer/segment-install.js'
 
 export interface ContextDirectoriesOptions {
   readonly fs: FileSystem
-  /** axoniq.axonserver.event.storage */
+  /** Root directory of the event storage (axoniq.axonserver.event.storage). */
   readonly directory: string
   readonly suffix: string
-  /** Absolute paths of files and directories that the server uses for other things, or may use later. */
+  /** Absolute paths of files and directories that the server uses, or may later use, for other purposes. */
   readonly usedPaths: readonly string[]
 }
 
-/** The name of the context, and its generation. */
+/** Captures the context name and the generation. */
 const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
 
-/** How many contexts of its name there had been when this directory was created, including its own. */
+/** Returns the generation of a context directory: 1 for the first context with its name, 2 for `orders.2`, and so on. */
 export function generationOf(directory: string): number {
   return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
 }
 
 /**
- * Chooses the directory for the events of a context: `<event storage>/<its directory>`. If this path is used for something else, it is
- * `<event storage>/context.<its directory>`. No other context can have that path, because names of contexts have no dot. Existing event
- * files are found again, so a context keeps its directory when the properties change.
+ * Chooses the directory for a context's events. This is normally `<event storage>/<name>`, or `<event storage>/context.<name>` if that path
+ * is used for something else. The fallback cannot collide with another context, because context names contain no dots. Existing event files
+ * take precedence, so a context keeps its directory when the configuration changes.
  */
 export class ContextDirectories {
   constructor(private readonly options: ContextDirectoriesOptions) {}
 
+  /** Returns the path for a `ContextDefinition.directory`. */
   async of(name: string): Promise<string> {
     return (await this.inspect(name)).directory
   }
 
-  /** `hasOtherFiles`: the directory holds more than segments. Most do not, which saves a start the search for each kind of leftover. */
+  /**
+   * Like `resolve`, but also describes the contents. `hasOtherFiles` is set if the directory holds more than segments and a label. That is
+   * rare, so startup can usually skip the checks for leftover files.
+   */
   async inspect(
     name: string
   ): Promise<{ readonly directory: string; readonly isEmpty: boolean; readonly hasOtherFiles: boolean }> {
@@ -46,13 +50,13 @@ export class ContextDirectories {
       hasOtherFiles: !names.every(file => this.#isSegment(file) || file === LABEL_FILE)
     })
     const names = await fs.list(own)
-    // A label shows that a replica was created here, so the fallback directory is not in use. This saves each context a stat.
+    // A label proves that a replica was created here, so the fallback directory is not in use. This saves one stat per context.
     if (names.includes(LABEL_FILE)) return found(own, names)
     if (await fs.exists(other)) return found(other, await fs.list(other))
     return (await this.#isFree(own, names)) ? found(own, names) : found(other, [])
   }
 
-  /** The existing directories of all contexts that have had this name, the newest first. */
+  /** Lists the existing directories of all contexts that have had this name, newest first. */
   async allOf(context: string): Promise<string[]> {
     const { fs, directory } = this.options
     return (await fs.list(directory))
@@ -62,8 +66,8 @@ export class ContextDirectories {
   }
 
   /**
-   * Reads the labels of the directories whose names are wanted. `isPreserved`: the directory holds a preserved store. An I/O error in one
-   * of them rejects, unless `onUnreadable` is given, which gets the name of that directory.
+   * Reads the labels of the directories whose names pass `filter`. `isPreserved` is set if a directory holds a preserved store. Rejects on
+   * an I/O error, unless `onUnreadable` is given, in which case it is called with the name of that directory.
    */
   async labels(
     isWanted: (name: string) => boolean = () => true,
@@ -86,7 +90,7 @@ export class ContextDirectories {
     return labels
   }
 
-  /** Where a context from a backup waits until it is created. */
+  /** Returns the directory that holds a context restored from a backup until the context is created. */
   restored(context: string): string {
     return join(this.options.directory, `${context}.from.backup`)
   }
@@ -95,7 +99,7 @@ export class ContextDirectories {
     return (await this.options.fs.list(place)).some(name => this.#isSegment(name))
   }
 
-  /** A directory with events counts as free: older versions put contexts into directories that the server also used for other things. */
+  /** A directory with events counts as available, because older releases put contexts in directories that also had other uses. */
   async #isFree(place: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
     if (
@@ -108,7 +112,7 @@ export class ContextDirectories {
     return !(await fs.exists(place)) || fs.isDirectory(place)
   }
 
-  /** Ignores upper and lower case, as some file systems do. */
+  /** Compares case-insensitively, as some file systems do. */
   #isUsed(place: string): boolean {
     const wanted = place.toLowerCase()
     return this.options.usedPaths.some(path => {

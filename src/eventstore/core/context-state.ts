@@ -18,8 +18,8 @@ import { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint, SavedFeatures } from './state-schema.js'
 
 /**
- * The replicated state of one context: its events with their index, its keys, and the state of each feature. It changes only in `apply`, which
- * depends only on this state and the entry. So every member of a replication group gives the same answers and has the same files.
+ * The replicated state of one context: its events and their index, its keys, and the state of each feature. It changes only in `apply`,
+ * which is deterministic, so every member of a replication group returns the same results and has the same files.
  */
 export class ContextState implements StateCore {
   readonly keySpace: number
@@ -51,6 +51,7 @@ export class ContextState implements StateCore {
     this.#flush = new SegmentFlush(events.segments, options)
   }
 
+  /** Opens the state as of a checkpoint, or an empty state if there is none. */
   static async open(
     options: ContextOptions,
     features: FeatureSet,
@@ -75,7 +76,7 @@ export class ContextState implements StateCore {
     )
     try {
       await manifest.update(context.segments).catch((error: unknown) => {
-        // The next start, repair or transformation writes the entries.
+        // The entries will be written by the next startup, repair or transformation.
         if (!(error instanceof StorageFullError)) throw error
       })
       await context.#openFeatures(features.savedFeatures(checkpoint))
@@ -86,7 +87,7 @@ export class ContextState implements StateCore {
     return context
   }
 
-  /** The disk is full and too many events are unwritten: a leader must refuse appends. */
+  /** Whether the disk is full and too many events are unwritten. A leader must then reject appends. */
   get isBehind(): boolean {
     return this.#flush.isBehind
   }
@@ -102,7 +103,7 @@ export class ContextState implements StateCore {
     return this.#byEntryKind[header.kind]?.prepare(header, data)
   }
 
-  /** Gives the entry to the feature that owns its kind. An entry that names another context has no effect. */
+  /** Dispatches the entry to the feature that owns its kind. An entry for a different context has no effect. */
   apply(entry: CommittedEntry): unknown {
     const header = decodeEntryHeader(entry.data)
     this.overlay.changesDigest = 0
@@ -111,7 +112,7 @@ export class ContextState implements StateCore {
     const state = this.#byEntryKind[header.kind]
     if (state === undefined)
       throw new Error(
-        `a log entry has the unknown kind ${header.kind}: a newer version wrote it, so update this node`
+        `log entry has unknown kind ${header.kind}: it was written by a newer version, so upgrade this node`
       )
     this.#hasApplied = true
     const result = state.apply(header, entry)
@@ -120,8 +121,8 @@ export class ContextState implements StateCore {
   }
 
   /**
-   * Checksum of what the last `apply` did: whether it refused the entry, the next token after it, and the keys that it changed. Files,
-   * indexes and the progress of rewrites are left out, because they may differ between replicas.
+   * Returns a checksum of the effects of the last `apply`: whether it rejected the entry, the resulting next token, and the keys that it
+   * changed. Files, indexes and rewrite progress are excluded, because they may differ between replicas.
    */
   stateDigest(): number {
     return (2 * this.segments.nextToken + (this.#wasRefused ? 1 : 0)) ^ this.overlay.changesDigest
@@ -191,7 +192,7 @@ export class ContextState implements StateCore {
     return this.#flush.endRound()
   }
 
-  /** Describes the state of this moment for a checkpoint. */
+  /** Returns the checkpoint payload for the current state. */
   save(): ContextCheckpoint {
     const saved = Object.fromEntries(
       this.features.all.map(feature => [feature.name, this.stateOf(feature).save?.()])
@@ -199,7 +200,7 @@ export class ContextState implements StateCore {
     return { segments: this.segments.checkpointPosition(), ...saved, keySpace: this.keySpace }
   }
 
-  /** Called when a result of `save` is durable. */
+  /** Called once a payload returned by `save` is durable. */
   checkpointed(checkpoint: ContextCheckpoint): void {
     for (const state of this.#opened) state.checkpointed?.(checkpoint)
   }

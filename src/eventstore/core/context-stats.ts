@@ -1,6 +1,6 @@
 import { type Clock, DurationTimer, defaultNumber, RateMeter } from '../../kernel/index.js'
 
-/** Statistics of one kind of operation: how many, how long, how many failed, and how many are running. */
+/** Statistics for one kind of operation: rate, latency, error count, and the number in flight. */
 export class OperationStats {
   readonly rate: RateMeter
   readonly timer: DurationTimer
@@ -15,7 +15,7 @@ export class OperationStats {
     this.timer = new DurationTimer(clock, windowMs)
   }
 
-  /** Measures one operation, which adds `count` to the rate. */
+  /** Runs and measures one operation. If it succeeds, `count` is added to the rate. */
   async watch<T>(operation: () => Promise<T>, count = 1): Promise<T> {
     const beganMs = this.#begin()
     try {
@@ -30,7 +30,7 @@ export class OperationStats {
     }
   }
 
-  /** Measures one operation whose answer comes in pieces. */
+  /** Measures one operation whose response is streamed. */
   async *watchPieces<T>(pieces: AsyncIterable<T>): AsyncGenerator<T> {
     const beganMs = this.#begin()
     this.rate.mark()
@@ -57,14 +57,14 @@ export class OperationStats {
 
 const WINDOW_DEFAULT_MS = defaultNumber('axoniq.axonserver.metrics-interval')
 
-/** Statistics of client requests for one context on this node. */
+/** Statistics of the client requests to one context on this node. */
 export class ContextStats {
-  /** The rate counts events; all other values count transactions. */
+  /** The rate counts events. All other values count transactions. */
   readonly appends: OperationStats
   readonly aggregateReads: OperationStats
   readonly snapshotAppends: OperationStats
   readonly snapshotReads: OperationStats
-  /** Looking up the highest sequence number of an aggregate. */
+  /** Latency of looking up an aggregate's highest sequence number. */
   readonly sequenceReads: DurationTimer
 
   constructor(clock: Clock, windowMs = WINDOW_DEFAULT_MS) {

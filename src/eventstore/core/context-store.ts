@@ -15,11 +15,11 @@ import { awaitStreamStart } from './read/stream-start.js'
 import { ReplaceableState, SelectedState } from './state/replaceable-state.js'
 import { readError, throwIfRefused, writeError } from './storage-error.js'
 
-/** A new group agrees on its feature version within a second or two. */
+/** A new group normally agrees on its feature version within a second or two. */
 const FEATURE_VERSION_WAIT_MS = 5000
 const FEATURE_VERSION_POLL_MS = 50
 
-/** One context as clients see it, without a transport. It reads events by token; all other operations belong to a `feature`. */
+/** The client-facing API of one context, independent of the transport. It reads events by token; everything else belongs to a feature. */
 export class ContextStore implements StoreCore {
   readonly name: string
   readonly options: ContextOptions
@@ -27,7 +27,7 @@ export class ContextStore implements StoreCore {
   readonly searchTurns: SearchTurns
   readonly readersAhead: ReadersAhead = new ReadersAhead(this)
   readonly #trackers = new Set<EventTracker>()
-  /** The open streams of features. */
+  /** Open event streams that belong to features. */
   readonly #otherReaders = new Set<EventReader>()
   readonly #apis: FeatureInstances<unknown>
   readonly #streams = new AbortController()
@@ -36,7 +36,7 @@ export class ContextStore implements StoreCore {
 
   constructor(
     state: ContextState,
-    /** The reason why writes are refused now, for example a nearly full disk; undefined when they are accepted. */
+    /** Returns the reason why writes are currently rejected, such as a nearly full disk, or undefined if they are accepted. */
     private readonly refuseWrites: () => string | undefined
   ) {
     this.options = state.options
@@ -51,7 +51,9 @@ export class ContextStore implements StoreCore {
     }
   }
 
-  /** Returns the public API of a feature, as in `store.feature(snapshotFeature).append(snapshot)`. It outlives state transfers. */
+  /**
+   * Returns the public API of a feature, as in `store.feature(snapshotFeature).append(snapshot)`. It stays valid across state transfers.
+   */
   feature<Api>(feature: { readonly name: string; serve(...args: never[]): Api }): Api {
     return this.#apis.get(feature) as Api
   }
@@ -68,19 +70,19 @@ export class ContextStore implements StoreCore {
     return this.options.limits
   }
 
-  /** Describes damaged data that a read or a scrub has found. Only reads that need this data fail. */
+  /** A description of the corruption that a read or a scrub has found, if any. Only reads that need the corrupt data fail. */
   get damage(): string | undefined {
     const [corrupt] = this.state.segments.integrity.corrupt
     return corrupt === undefined
       ? this.#damage
-      : `Event segment ${corrupt.path} is damaged: ${corrupt.reason}`
+      : `Event segment ${corrupt.path} is corrupt: ${corrupt.reason}`
   }
 
   get trackers(): ReadonlySet<EventTracker> {
     return this.#trackers
   }
 
-  /** The open event streams of both kinds. */
+  /** All open event streams, both classic and DCB. */
   get readers(): EventReader[] {
     return [...this.#trackers, ...this.#otherReaders]
   }
@@ -117,7 +119,7 @@ export class ContextStore implements StoreCore {
     return this.#state.read(state => state.tokenAt(instantMs))
   }
 
-  /** EventStore.ListEvents: a token before the first stored event means the first stored event. */
+  /** Opens an event stream at `fromToken`, inclusive, or at the first stored event if that is later (EventStore.ListEvents). */
   track(fromToken: number, sink: TrackerSink): EventTracker {
     const source = {
       nextToken: () => this.state.segments.nextToken,
@@ -140,12 +142,12 @@ export class ContextStore implements StoreCore {
     void this.readersAhead.check(tracker, start)
     if (this.#state.isBeingReplaced) tracker.hold()
     else if (start < this.state.segments.nextToken) void this.#startWhenCurrent(tracker)
-    // The call was opened before `endStreams`, but its first request arrives only now.
+    // The call was opened before `endStreams`, but its first request has only just arrived.
     if (this.streamsEnded.aborted) tracker.close()
     return tracker
   }
 
-  /** Reads wait and streams pause until the returned function is called with the new state. */
+  /** Blocks reads and pauses streams until the returned function is called with the new state. */
   beginReplacement(): (state: ContextState) => void {
     const finish = this.#state.beginReplacement()
     for (const tracker of this.#trackers) tracker.hold()
@@ -156,13 +158,13 @@ export class ContextStore implements StoreCore {
     }
   }
 
-  /** Ends every open stream with OK. Running reads and later calls are refused. */
+  /** Ends every open stream with status OK, and rejects in-flight reads and later calls with `reason` (AXONIQ-6000). */
   closeStreams(reason = `Context ${this.name} is being removed or the server is stopping`): void {
     this.#state.close(reason)
     this.endStreams()
   }
 
-  /** Ends every open stream with OK. Appends are still accepted until another node leads. */
+  /** Ends every open stream with status OK. Appends are still accepted until another node becomes leader. */
   endStreams(): void {
     this.#streams.abort()
     for (const tracker of [...this.#trackers]) tracker.close()
@@ -182,7 +184,7 @@ export class ContextStore implements StoreCore {
     return this.#state.read(read)
   }
 
-  /** See `LiveState.readPieces`. */
+  /** See `LiveState.readChunks`. */
   readPieces<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
     return this.#state.readPieces(read)
   }
@@ -207,7 +209,7 @@ export class ContextStore implements StoreCore {
       if (waitedMs >= FEATURE_VERSION_WAIT_MS)
         throw new ServerError(
           'AXONIQ-2311',
-          `${subject} cannot be used in context ${this.name} yet: one of its nodes runs an older version of Myelin, or has not reported its version. Nothing was changed. Update and start all its nodes; "myelin cluster" lists them`,
+          `${subject} cannot be used in context ${this.name} yet: one of the context's nodes runs an older version of Myelin, or has not reported its version. Nothing was changed. Upgrade and start all of its nodes ("myelin cluster" lists them)`,
           { status: GrpcStatus.FAILED_PRECONDITION }
         )
       await sleep(this.options.clock, FEATURE_VERSION_POLL_MS)
@@ -220,7 +222,7 @@ export class ContextStore implements StoreCore {
     if (!this.#state.isBeingReplaced) tracker.release()
   }
 
-  /** Reports damaged data to the client, and, unless a repair takes care of it, in the health of the node until a restart. */
+  /** Converts a read error for the client. Corruption that no repair handles is also reported in the node's health until a restart. */
   #readFailed(error: unknown): unknown {
     if (error instanceof StorageCorruptionError && this.damage === undefined) this.#damage = error.message
     return readError(error)

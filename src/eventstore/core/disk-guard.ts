@@ -6,15 +6,15 @@ export interface DiskGuardOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly directories: readonly string[]
-  /** myelin.storage.free-bytes-min */
+  /** Free space, in bytes, below which writes are rejected (myelin.storage.free-bytes-min). */
   readonly freeBytesMin: number
 }
 
 const CHECK_INTERVAL_MS = 1000
 
 /**
- * Refuses new writes before the disk is full, so that running ones can finish. Reads still work, and writes are accepted again as soon as
- * enough space is free.
+ * Rejects new writes before the disk fills up, so that in-flight writes can finish. Reads are unaffected, and writes are accepted again as
+ * soon as there is enough free space.
  */
 export class DiskGuard {
   #refusal: string | undefined
@@ -23,7 +23,7 @@ export class DiskGuard {
 
   constructor(private readonly options: DiskGuardOptions) {}
 
-  /** The reason why writes are refused now; undefined when they are accepted. */
+  /** The reason why writes are currently rejected, or undefined if they are accepted. */
   get refusal(): string | undefined {
     return this.#refusal
   }
@@ -37,7 +37,7 @@ export class DiskGuard {
     this.#timer?.cancel()
   }
 
-  /** Joins a check that is under way: each occupies a thread for as long as a network disk does not answer. */
+  /** Checks the free space, or joins the check in progress, because each check blocks a thread while a network disk is unresponsive. */
   check(): Promise<void> {
     return this.#checking.run(() => this.#check())
   }
@@ -46,9 +46,8 @@ export class DiskGuard {
     let refusal: string | undefined
     for (const directory of this.options.directories) refusal ??= await this.#checkDirectory(directory)
     if ((refusal === undefined) !== (this.#refusal === undefined)) {
-      if (refusal === undefined)
-        this.options.log.info('the disk has enough free space again: events are accepted')
-      else this.options.log.error({ reason: refusal }, 'events are refused')
+      if (refusal === undefined) this.options.log.info('enough disk space is free again; accepting events')
+      else this.options.log.error({ reason: refusal }, 'rejecting new events')
     }
     this.#refusal = refusal
   }
@@ -58,9 +57,9 @@ export class DiskGuard {
     try {
       const free = await fs.freeBytes(directory)
       if (free >= freeBytesMin) return undefined
-      return `The disk of ${directory} has ${free} bytes left, less than myelin.storage.free-bytes-min (${freeBytesMin}): free some space. Reads still work`
+      return `The disk that holds ${directory} has only ${free} bytes free, which is below myelin.storage.free-bytes-min (${freeBytesMin}). Free up disk space. Reads still work`
     } catch (error) {
-      return `The free space of ${directory} cannot be read: ${reasonOf(error)}`
+      return `Cannot determine the free disk space for ${directory}: ${reasonOf(error)}`
     }
   }
 }

@@ -4,8 +4,8 @@ const FORMAT = 1
 export const ENTRY_HEADER_BYTES = 12
 
 /**
- * Every log entry about a context begins with `u8 kind, u8 format, u32 context, u48 storedAtMs`. The feature that owns the kind defines the
- * body. Entries contain no tokens for their events, because `apply` assigns them.
+ * The header of every log entry for a context: `u8 kind, u8 format, u32 context, u48 storedAtMs`. The feature that owns the kind defines
+ * the body. Entries do not contain the tokens of their events, because `apply` assigns them.
  */
 export interface EntryHeader {
   readonly kind: number
@@ -30,7 +30,7 @@ export function decodeEntryHeader(data: Buffer): EntryHeader {
   const format = data.readUInt8(1)
   assert(
     format === FORMAT,
-    `a log entry has format ${format}, but this version knows only ${FORMAT}: a newer version wrote it, so update this node`
+    `log entry has format ${format}, but this version supports only format ${FORMAT}: it was written by a newer version, so upgrade this node`
   )
   return { kind: data.readUInt8(0), contextId: data.readUInt32BE(2), storedAtMs: data.readUIntBE(6, 6) }
 }

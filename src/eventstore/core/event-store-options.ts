@@ -8,49 +8,51 @@ import type { TrackerOptions } from './read/event-tracker.js'
 import type { TailNotifier } from './read/tail-notifier.js'
 import type { StateSchema } from './state-schema.js'
 
-/** The options of the event store's core. `assemble.ts` adds those of the features. */
+/** Options of the event store's core. `assemble.ts` adds the options of the features. */
 export interface CoreOptions {
-  /** axoniq.axonserver.event.storage */
+  /** Root directory of the event storage (axoniq.axonserver.event.storage). */
   readonly directory: string
-  /** axoniq.axonserver.event.events-suffix */
+  /** File name suffix of event segments (axoniq.axonserver.event.events-suffix). */
   readonly suffix: string
   readonly segmentBytesMax: number
   readonly tailBytesMax: number
-  /** Size of a segment part. Only tests set it, because they have less data. It must not change for existing data of a context. */
+  /** Extent size, in bytes. Only tests set it, because they have little data. It must not change once a context has data. */
   readonly extentBytes?: number
   readonly readCacheBytesMax: number
   readonly index?: IndexMemoryOptions
   readonly unwrittenBytesMax: number
   readonly limits: AppendLimits
   readonly tracker: TrackerOptions
-  /** axoniq.axonserver.metrics-interval */
+  /** Length of the window for latency metrics (axoniq.axonserver.metrics-interval). */
   readonly metricsWindowMs?: number
   readonly checkpointIntervalMs: number
   readonly replayBytesMax: number
   readonly freeBytesMin: number
-  /** Checked for free space, like `directory`. */
+  /** Directories whose free space is monitored in addition to `directory`. */
   readonly otherDirectories: OtherDirectories
-  /** Absolute paths of files and directories that the server uses for other things, or may use later. */
+  /** Absolute paths of files and directories that the server uses, or may later use, for other purposes. */
   readonly usedPaths?: readonly string[]
-  /** myelin.event.take-over-unknown */
+  /** Whether to adopt event files that neither the state store nor the journal has a record of (myelin.event.take-over-unknown). */
   readonly takeOverUnknown?: boolean
   readonly scrub?: ScrubOptions
-  /** How long a read waits for the repair of corrupt events: myelin.event.secondary-timeout */
+  /** How long a read waits for corrupt events to be repaired (myelin.event.secondary-timeout). */
   readonly repairWaitMs?: number
 }
 
 export interface ScrubOptions {
-  /** myelin.scrub.interval: the time that a background pass aims to take. */
+  /** Target duration of one background pass (myelin.scrub.interval). */
   readonly intervalMs: number
-  /** myelin.scrub.rate-max; also the rate of a pass that an operator has asked for. */
+  /** Maximum read rate (myelin.scrub.rate-max). A pass that an operator requests runs at this rate. */
   readonly bytesPerSecondMax: number
 }
 
+/** The directories of the state store and the journal. */
 export interface OtherDirectories {
   readonly state?: string
   readonly journal?: string
 }
 
+/** The external dependencies of the event store. */
 export interface EventStorePorts {
   readonly fs: FileSystem
   readonly store: KeyValueStore
@@ -58,41 +60,41 @@ export interface EventStorePorts {
   readonly clock: Clock
   readonly log: Logger
   readonly randomId: () => string
-  /** Called after an error of the state store. The process must end. */
+  /** Called after a state store error. The process must exit. */
   readonly onFatal: (error: unknown) => void
 }
 
-/** The ports as the core passes them around. */
+/** The ports plus the state schema, as passed around within the core. */
 export interface CorePorts extends EventStorePorts {
   readonly schema: StateSchema
 }
 
-/** A context as the cluster metadata defines it. `directory` is unique among all contexts that ever existed. */
+/** A context as defined in the cluster metadata. `directory` is unique among all contexts that have ever existed. */
 export interface ContextDefinition {
   readonly name: string
-  /** Id of the cluster. Without it, the directory gets no label. */
+  /** The cluster id. If it is absent, the directory is not labeled. */
   readonly cluster?: string | undefined
   readonly contextId: number
   readonly group: number
   readonly directory: string
-  /** True: its events have tags instead of aggregates (dynamic consistency boundary). */
+  /** Whether this is a DCB (dynamic consistency boundary) context, whose events have tags instead of aggregates. */
   readonly dcb?: boolean
-  /** Members of its group. Needed when this node has neither a log nor a checkpoint of the group yet. */
+  /** The members of the context's group. Required if this node has neither a log nor a checkpoint for the group yet. */
   readonly membership?: Membership
-  /** Replaces the position of the last checkpoint, for a new member. Later events are cut off, so other members must have them. */
+  /** Overrides the position of the last checkpoint, for a new member. Later events are truncated, so other members must have them. */
   readonly resumeAt?: GroupPosition
 }
 
-/** What the state and the features of one context work with. It stays the same when a state from a peer replaces the state. */
+/** The configuration and dependencies of one context's state and features. A state transfer does not change them. */
 export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinition {
-  /** Path of the directory with the context's event files. */
+  /** Path of the directory that holds the context's event files. */
   readonly directory: string
-  /** Becomes true when the context is converted. `DcbCalls.isActive` says whether it already serves DCB calls. */
+  /** Becomes true when the context is converted. `DcbCalls.isActive` reports whether it is serving DCB calls yet. */
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
   readonly readOffloaded?: OffloadedReader | undefined
   readonly tail: TailNotifier
-  /** Called after an I/O error that leaves the content of its event files unknown. The context stops on this node. */
+  /** Called after an I/O error that leaves the event files in an unknown state. The context then stops on this node. */
   readonly onStorageFailure: (error: unknown) => void
 }

@@ -36,26 +36,26 @@ import { hasKeys, KeySpacePurger } from './state/purge.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { UnavailableContexts } from './unavailable-contexts.js'
 
-/** All contexts together cache as many of their newest events as so many contexts may. */
+/** The node-wide budget for in-memory tails, as a multiple of the limit for one context. */
 const FULL_TAILS_MAX = 16
 
-/** All contexts of this node that store events. */
+/** Opens, closes and looks up the contexts that store events on this node. */
 export class EventStore {
   readonly checkpointer: Checkpointer
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory
-  /** Reads dropped segments from other nodes. The cluster sets it before it opens a context. */
+  /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
   readonly preserved: PreservedStores
   readonly integrity: Integrity
   readonly quarantine: Quarantine
   readonly spare: SpareSegments
-  /** The files of replicas that do not run. */
+  /** Manages the files of replicas that are not running. */
   readonly files: ReplicaFiles
   readonly removal: ContextRemoval
   readonly erasure: ResidueEraser
   readonly unavailable: UnavailableContexts
-  /** While this is set, all contexts refuse writes with it as the reason. */
+  /** While this is set, all contexts reject writes and give this value as the reason. */
   writesSuspended: string | undefined
   private readonly ports: CorePorts
   readonly #open = new Map<string, RunningContext>()
@@ -136,7 +136,7 @@ export class EventStore {
     })
   }
 
-  /** Opens the state of the last checkpoint. Returns the checkpoint of each group. */
+  /** Opens the state store as of the last checkpoint, and returns the checkpoint of each group. */
   async open(): Promise<ReadonlyMap<number, GroupCheckpoint>> {
     await this.ports.fs.createDirectory(this.options.directory)
     await this.ports.store.open()
@@ -146,7 +146,7 @@ export class EventStore {
     return restored
   }
 
-  /** Opens the log, and checks that it belongs to the state. */
+  /** Opens the log, and verifies that it belongs to the state store. */
   async openLog(): Promise<readonly OpenedGroup[]> {
     const { sequencer, store, log } = this.ports
     const { otherDirectories } = this.options
@@ -157,15 +157,16 @@ export class EventStore {
   }
 
   /**
-   * Opens a context and applies its log entries. A damaged context refuses all calls with the reason, and the others work normally. After
-   * an I/O error, it is served again only when its events since the last checkpoint have been rewritten from the log, and fsynced.
+   * Opens a context and replays its log. A corrupt context, including one for which the caller passes `corruption`, rejects all calls with
+   * the reason; other contexts are unaffected. After an I/O error, a context is served again only once its events since the last checkpoint
+   * have been rewritten from the log and fsynced.
    */
   async openContext(definition: ContextDefinition, damage?: string): Promise<void> {
     assert(
       !this.checkpointer.isBeingRemoved(definition.group),
-      'an interrupted removal is finished, not undone'
+      'a context cannot be opened while its removal is unfinished'
     )
-    assert(!this.#open.has(definition.name), 'an earlier context of the same name is closed first')
+    assert(!this.#open.has(definition.name), 'an earlier context with the same name must be closed first')
     if (damage !== undefined) return this.unavailable.markDamaged(definition, damage)
     try {
       const { fs, sequencer } = this.ports
@@ -177,7 +178,7 @@ export class EventStore {
       const isNew = !this.#hasState(definition.group)
       if (isNew) await this.files.labelIfEmpty(definition)
       const context = await this.#openContext(definition)
-      // An I/O error shows in `failure`, and a full disk is no reason to stay closed.
+      // An I/O error is reported through `failure` below, and a full disk should not keep the context closed.
       if (this.hasFailed(definition)) await context.state.syncEvents().catch(() => {})
       this.#open.set(definition.name, context)
       if (context.state.segments.failure) return this.#fail(definition, context.state.segments.failure)
@@ -192,12 +193,14 @@ export class EventStore {
     }
   }
 
-  /** True from an I/O error in the directory of a context until it has been closed, and opened successfully. */
+  /** Returns whether an I/O error has stopped the context and it has not been reopened successfully since. */
   hasFailed(context: Pick<ContextDefinition, 'name' | 'group'>): boolean {
     return this.unavailable.is('failed', context)
   }
 
-  /** Opens a context of which this node has no state. A member that joins gets its events from the leader, and quarantines any it finds. */
+  /**
+   * Opens a context for which this node has no state. A joining member quarantines any events it finds, and gets its own from the leader.
+   */
   async createContext(definition: ContextDefinition): Promise<void> {
     const replica = await this.files.locate(definition)
     await new ReturnedSegments(replica).setAside()
@@ -206,20 +209,20 @@ export class EventStore {
     await this.openContext(definition)
   }
 
-  /** Makes an open context a DCB context. Its index of tags is built in the background. Repeating it changes nothing. */
+  /** Converts an open context to a DCB context. Its tag index is built in the background. Idempotent. */
   async convertContext(definition: ContextDefinition): Promise<void> {
     const store = this.#running(definition)?.store
     if (store === undefined) return
     if (!store.options.dcb)
       this.ports.log.info(
         { context: store.name, events: store.lastToken() + 1 },
-        'the context becomes a DCB context as soon as its events are indexed by tag'
+        'converting context to DCB; the conversion completes once its events are indexed by tag'
       )
     store.options.dcb = true
     await store.read(state => state.contextConverted())
   }
 
-  /** Returns a log index up to which nothing was stored in a context, as of a fresh checkpoint; undefined if something was. */
+  /** Writes a checkpoint, and returns its log index if the context has no events or keys as of that index. Otherwise returns undefined. */
   async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
     const { group, contextId } = definition
     await this.checkpointer.reach(group, this.ports.sequencer.applied(group).index)
@@ -231,7 +234,7 @@ export class EventStore {
     })
   }
 
-  /** Closes a context and keeps its data, so that it can be opened again. `stopGroup` must end the applying of entries. */
+  /** Closes a context but keeps its data, so that it can be reopened. `stopGroup` must stop entries from being applied. */
   async closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void> {
     await this.files.labelQueue.finish(definition.group)
     await this.integrity.release(definition.group)
@@ -245,8 +248,8 @@ export class EventStore {
   }
 
   /**
-   * Keeps the newest checkpoint of these contexts readable. Must run between two checkpoints. A context that is closed, corrupt or not
-   * ready here is left out, and reported to `onSkipped`.
+   * Keeps the latest checkpoint of these contexts readable until the result is closed. Must run inside `Checkpointer.runExclusive`. A
+   * context that is closed, corrupt or not ready on this node is skipped and reported to `onSkipped`.
    */
   pin(
     definitions: readonly ContextDefinition[],
@@ -269,23 +272,26 @@ export class EventStore {
     return pinned
   }
 
-  /** The tokens of a group's newest checkpoint. The segments before `fullBefore` are full and synced. */
+  /** Returns the token range of a group's latest checkpoint. The segments before `fullBefore` are sealed and fsynced. */
   durableRange(group: number): { firstToken: number; fullBefore: number; nextToken: number } {
     const checkpoint = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
     const { segment = 0, nextToken = 0 } = checkpoint?.segments ?? {}
     return { firstToken: this.features.firstToken(checkpoint), fullBefore: segment, nextToken }
   }
 
-  /** The store of a context, if it works on this node. */
+  /** Returns the store of a context, or undefined if the context is not open or has failed on this node. */
   find(context: Pick<ContextDefinition, 'name' | 'group'>): ContextStore | undefined {
     return this.hasFailed(context) ? undefined : this.#running(context)?.store
   }
 
+  /** Returns whether this node has the context, either open or unavailable. */
   has(name: string): boolean {
     return this.#open.has(name) || this.unavailable.errorOf(name) !== undefined
   }
 
-  /** Returns the store of a context, or throws the error that its clients get. */
+  /**
+   * Returns the store of a context. Throws AXONIQ-9000 if it is corrupt, AXONIQ-9100 if it has failed, and AXONIQ-6000 if it is not here.
+   */
   get(name: string): ContextStore {
     const open = this.#open.get(name)
     if (open !== undefined && !this.hasFailed(open.store.options)) return open.store
@@ -293,36 +299,37 @@ export class EventStore {
     throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
   }
 
-  /** A token that the context has certainly reached: the next one of this node's copy, or 0 without a copy. */
+  /** Returns a lower bound for the context's next token: that of the local replica, or 0 if no replica is open. */
   knownHead(name: string): number {
     return this.#open.get(name)?.state.segments.nextToken ?? 0
   }
 
-  /** Open contexts by name. */
+  /** Returns the stores of all contexts that are being served, sorted by name. */
   stores(): ContextStore[] {
     return this.#serving.map(open => open.store).sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
-  /** Contexts that refuse to work because their data is damaged, and why. */
+  /** The contexts that are closed because their data is corrupt, each with the reason. */
   get refused(): ReadonlyMap<string, string> {
     return this.unavailable.list('damaged')
   }
 
-  /** Tells whether a context is closed because its directory is missing or empty, as it is while its volume is not mounted. */
+  /** Returns whether a context is closed because its directory is missing or empty, for example because its volume is not mounted. */
   async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
     return this.unavailable.is('damaged', definition) && this.files.isMissing(definition)
   }
 
+  /** The reason why the disk guard is rejecting writes, or undefined if there is enough free space. */
   get writesRefused(): string | undefined {
     return this.#guard.refusal
   }
 
-  /** Ends all streams, so that clients connect to other nodes. Appends are accepted until another node leads. */
+  /** Ends all event streams, so that clients reconnect to other nodes. Appends are still accepted until another node becomes leader. */
   endStreams(): void {
     for (const { store } of this.#open.values()) store.endStreams()
   }
 
-  /** Finishes running operations, writes a last checkpoint, and closes all stores. */
+  /** Waits for in-flight operations, writes a final checkpoint, and closes all stores. */
   async close(): Promise<void> {
     this.#guard.stop()
     await this.files.labelQueue.stop()
@@ -372,7 +379,7 @@ export class EventStore {
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
   }
 
-  /** Compares the group too: when an old context is removed, a newer one may already have its name. */
+  /** Also compares the group, because a newer context may already have the name of one that is being removed. */
   #running({ name, group }: Pick<ContextDefinition, 'name' | 'group'>): RunningContext | undefined {
     const open = this.#open.get(name)
     return open?.group === group ? open : undefined
@@ -385,13 +392,16 @@ export class EventStore {
     )
   }
 
-  /** Ends the calls of a context at once. The cluster then closes it, and tries to reopen it. */
+  /** Fails a context's calls immediately. The cluster layer then closes the context and tries to reopen it. */
   #fail(definition: ContextDefinition, error: unknown): void {
     this.unavailable.markFailed(definition, error)
     this.#running(definition)?.fail(this.unavailable.errorOf(definition.name)!.message)
   }
 
-  /** A context that has failed stays so, unless a repair takes over: its files may only be missing while the volume is remounted. */
+  /**
+   * Records a failed open. A context that had an I/O error stays marked as failed, not corrupt, unless a repair takes over: its files may
+   * be missing only while the volume is being remounted.
+   */
   async #notOpened(definition: ContextDefinition, error: unknown): Promise<void> {
     let isRepairable = false
     if (error instanceof UnreadableSegmentError) {

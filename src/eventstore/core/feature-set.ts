@@ -3,11 +3,11 @@ import type { Feature, FeatureState } from './feature.js'
 import { KeyKind } from './state/keys.js'
 import type { SavedFeatures, SegmentPlace, StateSchema } from './state-schema.js'
 
-/** A feature with the providers of its needs. */
+/** A feature together with its options and dependencies. */
 export interface WiredFeature {
   readonly feature: Feature
   readonly options: unknown
-  /** The other features that it uses, by the name that they have in its needs. */
+  /** The features that it depends on, keyed by their names in its `needs`. */
   readonly uses: Readonly<Record<string, Feature>>
 }
 
@@ -24,8 +24,8 @@ type ApiProviders<Needs> = {
 }
 
 /**
- * Names a provider for each need of a feature: the value itself for `options`, and another feature for anything else. The state of the
- * feature receives the state of that provider, and its API the provider's API. The compiler checks that both have what is needed.
+ * Supplies a provider for each dependency of a feature: the value itself for `options`, and another feature for everything else. The
+ * feature's state receives the provider's state, and its API receives the provider's API. The compiler checks both.
  */
 export function wire<State extends FeatureState<Saved>, Api, Saved, StateNeeds, ApiNeeds>(
   feature: Feature<State, Api, Saved, StateNeeds, ApiNeeds>,
@@ -35,7 +35,7 @@ export function wire<State extends FeatureState<Saved>, Api, Saved, StateNeeds, 
   return { feature, options, uses }
 }
 
-/** Kinds of keys that describe this node, and are not replicated. */
+/** Key kinds that are local to this node and are not replicated. */
 const NODE_KEY_KINDS: readonly number[] = [
   KeyKind.checkpoint,
   KeyKind.log,
@@ -44,13 +44,13 @@ const NODE_KEY_KINDS: readonly number[] = [
   KeyKind.manifest
 ]
 
-/** Fields of checkpoints and manifests that belong to the core. */
+/** Fields of checkpoints and transfer manifests that are reserved for the core. */
 const CORE_FIELDS = ['segments', 'keySpace', 'installed', 'format', 'contextId', 'dropped']
 
-/** The features of an event store, in the order in which they are opened. Throws if two of them use the same name or kind. */
+/** The features of an event store, in the order in which they are opened. The constructor throws if two share a name or a kind. */
 export class FeatureSet implements StateSchema {
   readonly all: readonly Feature[]
-  /** The newest feature version that this build knows. */
+  /** The highest feature version that this build supports. */
   readonly featureVersionMax: number
   readonly keyKinds: readonly number[]
   readonly eventKeyKinds: readonly number[]
@@ -61,20 +61,23 @@ export class FeatureSet implements StateSchema {
       Object.values<number>(keyKinds)
     )
     assertDistinct('name', [...CORE_FIELDS, ...all.map(({ name }) => name)])
-    assertDistinct('kind of key', keyKinds)
+    assertDistinct('key kind', keyKinds)
     assertDistinct(
-      'kind of entry',
+      'entry kind',
       all.flatMap(({ entryKinds }) => Object.values(entryKinds))
     )
     for (const used of wired.flatMap(({ uses }) => Object.values(uses)))
-      assert(all.includes(used), `the feature ${used.name} is used by another, but is not in the list`)
+      assert(
+        all.includes(used),
+        `the feature ${used.name} is a dependency of another feature, but is not in the feature list`
+      )
     this.all = all
     this.featureVersionMax = Math.max(...all.map(({ featureVersion = 1 }) => featureVersion))
     this.keyKinds = keyKinds.filter(kind => !NODE_KEY_KINDS.includes(kind)).sort((a, b) => a - b)
     this.eventKeyKinds = all.flatMap(({ eventKeyKinds = [] }) => eventKeyKinds)
   }
 
-  /** Returns an empty container for the states, or for the APIs, of one context. */
+  /** Returns an empty container for the feature states, or the feature APIs, of one context. */
   instances<T>(): FeatureInstances<T> {
     return new FeatureInstances(this.wired)
   }
@@ -100,7 +103,7 @@ export class FeatureSet implements StateSchema {
   }
 }
 
-/** One object for each feature of a context, by feature. Adding one hands it to the features that need it. */
+/** Holds one instance (a state or an API) for each feature of a context. Adding an instance injects it into the features that need it. */
 export class FeatureInstances<T> {
   readonly #byFeature = new Map<unknown, T>()
   readonly #needs: Record<string, unknown>[]
@@ -109,7 +112,7 @@ export class FeatureInstances<T> {
     this.#needs = wired.map(({ options }) => ({ options }))
   }
 
-  /** Returns the object through which a feature reaches the others. It fills up as they are added, so features may need each other. */
+  /** Returns a feature's `needs` object. It is filled in as instances are added, so features can depend on each other. */
   needsOf(feature: Feature): unknown {
     return this.#needs[this.wired.findIndex(one => one.feature === feature)]
   }
@@ -132,6 +135,6 @@ function assertDistinct(what: string, values: readonly (string | number)[]): voi
   const repeated = values.find((value, i) => values.indexOf(value) !== i)
   assert(
     repeated === undefined,
-    `the ${what} ${repeated} is used twice among the core and the features of the event store`
+    `the ${what} ${repeated} is used twice: it must be unique across the core and all features of the event store`
   )
 }

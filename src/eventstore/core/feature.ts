@@ -17,10 +17,10 @@ import type { ContextCheckpoint, SegmentPlace } from './state-schema.js'
 
 /**
  * One feature of the event store (ADR 11). Every context has every feature that `assemble.ts` lists, as two objects: a `State`, which is
- * replicated and which a state transfer replaces, and an `Api`, which lives as long as the context is open.
+ * replicated and is replaced by a state transfer, and an `Api`, which lives as long as the context is open.
  *
- * `Saved` is a small JSON value that checkpoints and transfers carry. `StateNeeds` and `ApiNeeds` declare what the two objects use of the
- * states and the APIs of other features, and their `options`; see `wire`.
+ * `Saved` is a small JSON value that is included in checkpoints and transfers. `StateNeeds` and `ApiNeeds` declare what the two objects
+ * require from the states and APIs of other features, plus their `options`; see `wire`.
  */
 export interface Feature<
   State = FeatureState<unknown>,
@@ -29,76 +29,83 @@ export interface Feature<
   StateNeeds = unknown,
   ApiNeeds = unknown
 > {
-  /** The field of checkpoints and manifests that holds its saved value. It must never change. */
+  /** The field that holds the feature's saved value in checkpoints and transfer manifests. It must never change. */
   readonly name: string
-  /** First bytes of its log entries. No other feature may use them. */
+  /** The first byte of each kind of log entry that the feature owns. No other feature may use these values. */
   readonly entryKinds: Readonly<Record<string, number>>
-  /** First bytes of its keys in `StateCore.overlay`. Checkpoints store these keys, transfers send them, and a removal deletes them. */
+  /** The first byte of each kind of key that it keeps in `StateCore.overlay`. Checkpoints, transfers and removals cover these keys. */
   readonly keyKinds?: Readonly<Record<string, number>>
-  /** Those of `keyKinds` whose values contain events. Erasing the old content of events compacts them. */
+  /** The subset of `keyKinds` whose values contain events. These keys are compacted when old event content is erased. */
   readonly eventKeyKinds?: readonly number[]
-  /** The newest feature version that its entries need. Default: 1. */
+  /** The highest feature version that its entries require. Defaults to 1. */
   readonly featureVersion?: number
-  /** The oldest format of a transfer manifest that may carry its saved value. Releases that only know older formats reject the state. */
+  /** The minimum transfer manifest format that can carry its saved value. Releases that support only older formats reject the state. */
   readonly manifestFormat?: number
-  /** Stands in for the saved value in a new context, and in a checkpoint from before the feature existed. */
+  /** The default saved value, for a new context or a checkpoint that predates the feature. */
   readonly initial?: Saved
-  /** Opens its state at a checkpoint: at startup, and after a transfer. Until this returns, `needs` has only the earlier features. */
+  /** Opens its state as of a checkpoint, at startup or after a transfer. During this call, `needs` contains only the earlier features. */
   open(context: StateCore, saved: Saved, needs: StateNeeds): State | Promise<State>
-  /** Creates its public API, which callers get from `ContextStore.feature`. Until this returns, `needs` has only the earlier features. */
+  /** Creates the public API that `ContextStore.feature` returns. During this call, `needs` contains only the earlier features. */
   serve(store: StoreCore, state: LiveState<State>, needs: ApiNeeds): Api
-  /** Starts the work that only the leader does. After a transfer, it is stopped and started again with the new state. */
+  /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
   lead?(running: { readonly store: StoreCore; readonly state: State; readonly api: Api }): LeaderWork
-  /** Deletes its own files in the directory of a context. It must be able to rebuild them from the event files. */
+  /** Deletes the feature's own files from a context's directory. It must be able to rebuild them from the event files. */
   removeFiles?(place: SegmentPlace): Promise<void>
-  /** For a feature that deletes events: returns the token before which they are deleted. */
+  /** Returns the token before which events are deleted. Only for features that delete events. */
   firstToken?(saved: Saved): number
-  /** For a feature that deletes events: returns its value for a context whose state is lost, and whose event files start at this token. */
+  /**
+   * Returns the saved value for a context whose state is lost and whose files start at `firstToken`. Only for features that delete events.
+   */
   recoverDeleted?(firstToken: number): Saved
-  /** For a feature whose entries store events and change something else too. Resolves with undefined if it has nothing to recover. */
+  /**
+   * Starts recovering entries that the log has lost, or resolves with undefined if there is nothing to recover. Only for features whose
+   * entries both store events and make other changes.
+   */
   recover?(lost: LostEntries, saved: Saved): Promise<FeatureRecovery<Saved> | undefined>
-  /** Returns an entry that only stores this transaction. Recovery needs one such feature, for the transactions that none claims. */
+  /** Returns an entry that stores this transaction and does nothing else. Recovery needs one such feature, for unclaimed transactions. */
   restoreTransaction?(record: TransactionRecord): RestoredEntry
 }
 
-/** Infers the type parameters of a feature from its `open` and `serve`. */
+/** Returns its argument. It exists to infer the feature's type parameters from `open` and `serve`. */
 export function defineFeature<State extends FeatureState<Saved>, Api, Saved, StateNeeds, ApiNeeds>(
   feature: Feature<State, Api, Saved, StateNeeds, ApiNeeds>
 ): Feature<State, Api, Saved, StateNeeds, ApiNeeds> {
   return feature
 }
 
-/** The replicated state of a feature. It receives only entries of its own kinds. The core calls each hook in the order of the features. */
+/** The replicated state of a feature. It receives only entries of its own kinds. The core calls each hook in feature order. */
 export interface FeatureState<Saved = undefined> {
-  /** Loads what `apply` will read. Returns undefined if all of it is in memory. */
+  /** Loads the data that `apply` will read. Returns undefined if it is all in memory already. */
   prepare(header: EntryHeader, data: Buffer): Promise<void> | undefined
-  /** Depends only on applied state and the entry. Returns the result for the proposer, even an error: a throw stops the group. */
+  /**
+   * Applies an entry deterministically, and returns the result for the proposer. Errors must be returned, because a throw stops the group.
+   */
   apply(header: EntryHeader, entry: CommittedEntry): unknown
-  /** Returns its value for a checkpoint that is taken now, between two entries. */
+  /** Returns the value to save in a checkpoint. Called between two entries. */
   save?(): Saved
-  /** Called within `apply` for each transaction that any feature stores. */
+  /** Called during `apply` for each transaction that any feature stores. */
   eventsStored?(record: TransactionRecord, at: RecordLocation): void
-  /** Called within `apply` when the first token has advanced. */
+  /** Called during `apply` when the first token has advanced. */
   eventsDeleted?(): void
-  /** Called before placeholders replace lost events at or after this token. Resolves when all that was derived from them is discarded. */
+  /** Called before placeholders replace lost events at or after `fromToken`. Must discard all data that was derived from those events. */
   eventsLost?(fromToken: number): Promise<void>
-  /** Called when `options.dcb` has become true, and possibly again later. */
+  /** Called when `options.dcb` has become true. May be called more than once. */
   contextConverted?(): Promise<void>
-  /** Called when a checkpoint is durable: files that only earlier states need may be deleted. */
+  /** Called once a checkpoint is durable. Files that only earlier states need can then be deleted. */
   checkpointed?(checkpoint: ContextCheckpoint): void
-  /** Reads its own files for a scrub, and repairs them. */
+  /** Verifies and repairs the feature's own files during a scrub. */
   verifyFiles?(throttle: BeforeRead): Promise<void>
-  /** For a feature that changes events: whether it still has to replace segment files of this replica. */
+  /** Whether the feature still has to rewrite segment files of this replica. Only for features that modify events. */
   readonly isRewritingSegments?: boolean
-  /** For a feature that changes events: returns the first token whose timestamp it may have raised to `instantMs` or later, if any. */
+  /** Returns the first token whose timestamp may have been raised to `instantMs` or later, if any. Only for features that modify events. */
   firstPostdated?(instantMs: number): number | undefined
-  /** Called when the context runs and takes part in checkpoints. Starts the work that every member does on its own disk. */
+  /** Starts the background work that every member does on its own disk. Called once the context is running and included in checkpoints. */
   beginWork?(services: MemberServices): void
-  /** Stops its work. Called before the event files are closed. */
+  /** Stops all background work. Called before the event files are closed. */
   close?(): Promise<void>
 }
 
-/** What the core offers to the state of a feature. Each class picks the members that it uses. */
+/** The services that the core provides to a feature's state. Consumers should `Pick` only the members that they use. */
 export interface StateCore {
   readonly options: ContextOptions
   readonly segments: EventSegments
@@ -108,98 +115,106 @@ export interface StateCore {
   readonly keySpace: number
   /** The feature version that the group has adopted, as of the entry being applied. */
   readonly featureVersion: number
-  /** Assigns tokens to the events, and stores them. Call this at most once per entry, within `apply`. */
+  /** Assigns tokens to the events and stores them. Call it during `apply`, at most once per entry. */
   storeEvents(entry: CommittedEntry, transaction: Transaction): AppendResult
-  /** Seals the active segment, which must have events. */
+  /** Seals the active segment, which must not be empty. */
   sealSegment(): void
-  /** Deletes the events before this token. Call this within `apply`, and report the token in `Feature.firstToken`. */
+  /** Deletes the events before `token`. Call it during `apply`, and return the same token from `Feature.firstToken`. */
   deleteEventsBefore(token: number): void
-  /** Finds the first event whose timestamp is at least `instantMs`: the next token if all are older, −1 if there never was an event. */
+  /**
+   * Returns the token of the first event whose timestamp is at least `instantMs`, the next token if all events are older, or -1 if the
+   * context has never had an event.
+   */
   tokenAt(instantMs: number): Promise<number>
 }
 
-/** What the core offers to the API of a feature. Each class picks the members that it uses. */
+/** The services that the core provides to a feature's API. Consumers should `Pick` only the members that they use. */
 export interface StoreCore {
   readonly name: string
   readonly options: ContextOptions
   readonly limits: AppendLimits
   readonly stats: ContextStats
-  /** The feature version that the group has adopted, as far as this node has applied its log. */
+  /** The feature version that the group has adopted, as of the last entry that this node has applied. */
   readonly featureVersion: number
-  /** Aborted when all streams must end, because the node stops or the context is removed. */
+  /** Aborted when all streams must end, because the node is stopping or the context is being removed. */
   readonly streamsEnded: AbortSignal
-  /** Returns the header for an entry that is proposed now. */
+  /** Returns the header for a new entry, stamped with the current time. */
   header(kind: number): EntryHeader
-  /** Resolves with the result of `apply`, when the entry is durable and applied on this node. A full disk fails with AXONIQ-9100. */
+  /**
+   * Proposes an entry, and resolves with the result of `apply` once it is durable and applied here. Fails with AXONIQ-9100 on a full disk.
+   */
   propose(entry: Buffer): Promise<unknown>
-  /** Waits up to 5 s until the group has adopted a feature version, and otherwise rejects with AXONIQ-2311. `subject` starts the message. */
+  /** Waits up to 5 s for the group to adopt a feature version, then rejects with AXONIQ-2311. The error message starts with `subject`. */
   requireFeatureVersion(version: number, subject: string): Promise<void>
   /**
-   * The read barrier: resolves when this node has applied everything that any node confirmed before the call, which makes the next read
-   * linearizable. A backup node without a leader reads from its own replica.
+   * The read barrier. Resolves once this node has applied everything that any node acknowledged before the call, which makes the next read
+   * linearizable. A backup node without a leader skips the barrier and reads from its own replica.
    */
   caughtUp(): Promise<void> | undefined
   firstToken(): number
-  /** Returns the last token that this node has applied; −1 for an empty store. */
+  /** Returns the last token that this node has applied, or -1 if the store is empty. */
   lastToken(): number
-  /** EventStore.GetLastToken: `lastToken` after a read barrier. */
+  /** Returns `lastToken` after a read barrier (EventStore.GetLastToken). */
   currentLastToken(): Promise<number>
-  /** EventStore.GetTokenAt: `StateCore.tokenAt` after a read barrier. */
+  /** Returns `StateCore.tokenAt` after a read barrier (EventStore.GetTokenAt). */
   tokenAt(instantMs: number): Promise<number>
-  /** Returns the pace for one long search, which shares its time with the other searches of the context. */
+  /** Creates a time slicer for one long search, which shares CPU time with the context's other searches. */
   pace(caller: Caller): Pace
-  /** Lists an open stream among the readers of the context, until the returned function is called. */
+  /** Registers an open stream as a reader of the context. Call the returned function to unregister it. */
   addReader(reader: EventReader, fromToken: number): () => void
 }
 
-/** What the state of a feature needs for the work that every member does on its own disk. */
+/** The services that a feature's state uses for the background work that every member does on its own disk. */
 export interface MemberServices {
   readonly store: StoreCore
   readonly checkpointer: Checkpointer
-  /** Removes what earlier transfers have left: the data of an interrupted one, and the keys of a replaced state. */
+  /** Removes the leftovers of earlier transfers: the staged data of an interrupted transfer, and the keys of a replaced state. */
   readonly discardReceived: () => Promise<void>
-  /** Returns whether a backup or a transfer of any context is using files and keys of this node. */
+  /** Returns whether a backup or a transfer of any context is using this node's files and keys. */
   readonly isCopying: () => boolean
   /** Returns the sources from which a corrupt or outdated segment can be rebuilt. */
   readonly repairSources: () => Promise<RepairSources>
 }
 
+/** A handle to work that a feature does only on the leader. */
 export interface LeaderWork {
   stop(): void
 }
 
-/** Events that are stored together. */
+/** Events that are stored atomically. */
 export interface Transaction {
   readonly storedAtMs: number
   readonly frames: Buffer
   readonly scan: TransactionScan
 }
 
+/** The tokens that were assigned to a transaction: `count` consecutive tokens, starting at `firstToken`. */
 export interface AppendResult {
   readonly firstToken: number
   readonly count: number
 }
 
-/** What is left when the log has lost entries whose events are still in the event files (docs/recovery.md). */
+/** The input to recovery when the log has lost entries whose events are still in the event files (docs/recovery.md). */
 export interface LostEntries {
   readonly keySpace: number
-  /** The keys at the checkpoint. Changes are stored only after `FeatureRecovery.finish`. */
+  /** The keys as of the checkpoint. Changes are persisted only after `FeatureRecovery.finish`. */
   readonly overlay: StateOverlay
-  /** The entries after the checkpoint that the log still has. */
+  /** Iterates over the entries after the checkpoint that are still in the log. */
   readonly remaining: () => AsyncIterable<CommittedEntry>
-  /** When the newest lost transaction was stored. */
+  /** The time at which the newest lost transaction was stored, in milliseconds since the epoch. */
   readonly newestAtMs: number
 }
 
-/** A log entry without its header, rebuilt from the transaction that it stored. */
+/** The kind and body of a log entry, reconstructed from the transaction that the entry stored. */
 export interface RestoredEntry {
   readonly kind: number
   readonly body: Buffer
 }
 
+/** One feature's share of recovering lost log entries. */
 export interface FeatureRecovery<Saved> {
-  /** Receives the lost transactions in order. Returns the entry that stored one, if it was an entry of this feature. */
+  /** Called for each lost transaction, in order. Returns the entry that stored it if that entry belonged to this feature. */
   claim(record: TransactionRecord): RestoredEntry | undefined
-  /** Called when the claimed entries will not be applied again: makes their other changes, and returns the value to save. */
+  /** Applies the other effects of the claimed entries, and returns the value to save. Called only if those entries will not be replayed. */
   finish(): Promise<Saved>
 }

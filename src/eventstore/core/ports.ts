@@ -1,62 +1,64 @@
 import type { CommittedEntry, GroupPosition, OpenedGroup, StateMachine } from '../../consensus/index.js'
 import { token } from '../../kernel/index.js'
 
-/** The log at the start of the node, before any group runs. The event store compares its own files with it. */
+/** The log as found at startup, before any group runs. The event store checks its own files against it. */
 export interface RecoveredLog {
-  /** A number that identifies this log; 0 when it has none. */
+  /** A number that identifies this log, or 0 if it has none. */
   readonly identity: number
-  /** Nothing was ever written to it. */
+  /** Whether the log has never been written to. */
   readonly isNew: boolean
   lastIndex(group: number): number
   lastTerm(group: number): number
-  /** Entries `from` to `to` that are meant for the state machine, without those that only Raft uses. */
+  /** Yields the state machine entries from `from` to `to`, inclusive. Entries that only Raft uses are skipped. */
   entries(group: number, from: number, to: number): AsyncIterable<CommittedEntry>
   /**
-   * True when this node is the only member of the group, whose state is at `position`. Then no other node relies on entries that the log
-   * has lost.
+   * Returns whether this node is the group's only member as of `position`. If so, no other node relies on entries that the log has lost.
    */
   isSingleMember(position: GroupPosition): boolean
-  /** Lets a group have a log again if one with its number was removed. `Sequencer.start` does this too. */
+  /** Allows a group to have a log again after one with the same id was removed. `Sequencer.start` also does this. */
   reuse?(group: number): Promise<void>
-  /** Stores durably that the entries up to this one, which the log has, are committed. */
+  /** Durably records that the entries up to and including `index`, which must be in the log, are committed. */
   markCommitted(group: number, index: number): Promise<void>
-  /** Appends entries that the log has lost, and marks them as committed. Indexes that `entries` leaves out get empty entries. */
+  /** Appends entries that the log has lost, and marks them as committed. Gaps in `entries` are filled with empty entries. */
   restore(group: number, entries: readonly CommittedEntry[]): Promise<void>
 }
 
-/** Orders proposals and gives the committed entries to the state machines. `src/consensus` implements it with Raft. */
+/** Orders proposals and delivers committed entries to the state machines. `src/consensus` implements it with Raft. */
 export interface Sequencer {
-  /** Opens the log. `checkpoints` gives, by group, the last log position that the state already contains. */
+  /** Opens the log. `checkpoints` maps each group to the last log position that its state already includes. */
   open(checkpoints: ReadonlyMap<number, GroupPosition>): Promise<readonly OpenedGroup[]>
-  /** Available once the log is open. Absent when the log cannot be older or newer than the state. */
+  /** Available once the log is open. Absent in implementations whose log cannot get out of step with the state. */
   readonly recoveredLog?: RecoveredLog
-  /** Applies the log entries after `applied`, then accepts proposals. */
+  /** Replays the log entries after `applied`, then starts accepting proposals. */
   start(group: number, machine: StateMachine, applied: GroupPosition): Promise<void>
-  /** Resolves with the result of `apply`. Rejects when the entry was certainly not stored, or when its outcome stays unknown. */
+  /** Proposes an entry, and resolves with the result of `apply`. Rejects if the entry was not stored, or if its outcome is unknown. */
   propose(group: number, data: Buffer): Promise<unknown>
-  /** Stops a group for good. Its log stays readable until `remove`. */
+  /** Stops a group permanently. Its log stays readable until `remove`. */
   halt?(group: number): void
   /** Stops a group and deletes its log. */
   remove(group: number): void
-  /** The checkpoint is durable: entries up to it are not needed any more. */
+  /** Reports that a checkpoint is durable, so the entries up to `position` are no longer needed. */
   checkpointed(group: number, position: GroupPosition): void
   /** See `LogStorage.beginErasure`. */
   beginErasure?(group?: number): Promise<() => Promise<boolean>> | undefined
   applied(group: number): GroupPosition
-  /** True while the first entries of a new group count as applied, and are not on disk yet. */
+  /** Returns whether a new group's bootstrap entries count as applied but are not on disk yet. */
   isBootstrapPending?(group: number): boolean
   /**
-   * Resolves when this node has applied everything that any node confirmed before the call. Rejects, on every role, unless a quorum has
-   * confirmed the read index. Absent where there are no other nodes.
+   * Resolves once this node has applied everything that any node acknowledged before the call. Rejects, whatever this node's role, unless a
+   * quorum confirms the read index. Absent in single-node implementations.
    */
   readBarrier?(group: number): Promise<void>
-  /** Name of the node that leads the group, as far as this node knows. */
+  /** Returns the name of the group's leader, as far as this node knows. */
   leaderOf?(group: number): string | undefined
-  /** True on a backup node that has had no leader for as long as a read waits for one. It then answers reads from its own copy. */
+  /**
+   * Returns whether this is a backup node that has had no leader for longer than a read would wait. It then serves reads from its own
+   * replica.
+   */
   isLeaderlessBackup?(group: number): boolean
-  /** Bytes of log that a restart would have to read again. */
+  /** Number of log bytes that a restart would have to replay. */
   readonly replayBytes: number
-  /** Finishes running operations and closes the log. */
+  /** Waits for in-flight operations, and closes the log. */
   close(): Promise<void>
 }
 

@@ -31,9 +31,9 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly features: FeatureSet
   readonly integrity: Integrity
   readonly definition: ContextDefinition
-  /** Directory of its event files. */
+  /** Directory of the context's event files. */
   readonly directory: string
-  /** The directory holds more than segments. */
+  /** Whether the directory holds more than segments and a label. */
   readonly hasOtherFiles: boolean
   readonly store: CoreOptions
   readonly ports: CorePorts
@@ -41,21 +41,21 @@ export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'>
   readonly indexMemory: IndexMemory
   readonly checkpointer: Checkpointer
   readonly readOffloaded: OffloadedReader | undefined
-  /** The reason why writes to all contexts are refused now; undefined when they are accepted. */
+  /** Returns the reason why writes to all contexts are currently rejected, or undefined if they are accepted. */
   readonly refuseWrites: () => string | undefined
   /**
-   * Called after an I/O error in its directory, also while it opens or closes, and when a received state is corrupt: the context must be
-   * closed, and may be reopened.
+   * Called after an I/O error in the context's directory, even while it is opening or closing, and when a received state is corrupt. The
+   * context must then be closed, and may be reopened.
    */
   readonly onStorageFailure: (error: unknown) => void
-  /** Removes the keys of a former state. Contexts do this together, so that a start opens few iterators. */
+  /** Deletes the keys of a previous state. Purges are batched across contexts, so that startup opens few iterators. */
   readonly purge: (keySpace: number) => Promise<void>
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
 const REPAIR_POLL_MS = 1000
 
-/** A running context, and the state machine of its group. It connects the state with the log, checkpoints, transfers and clients. */
+/** The state machine of an open context. It connects the replicated state to the log, checkpoints, state transfers and clients. */
 export class RunningContext implements StateMachine {
   readonly featureVersionMax: number
   readonly store: ContextStore
@@ -64,10 +64,10 @@ export class RunningContext implements StateMachine {
   readonly #participant: ContextParticipant
   #phase: 'opening' | 'running' | 'stopped' = 'opening'
   #isLeader = false
-  /** The next entry needs an event that is corrupt, and was not repaired in time. */
+  /** Whether the next entry is blocked on a corrupt event that was not repaired in time. */
   #awaitsRepair = false
   #leaderWork: readonly LeaderWork[] = []
-  /** Last log index that a state received from a peer already contains. */
+  /** The last log index that is already included in a state received from a peer. */
   #containedIndex = 0
   #purging: Promise<void> = Promise.resolve()
 
@@ -84,7 +84,7 @@ export class RunningContext implements StateMachine {
     this.files = new OpenFiles(definition, this.store, checkpointer)
   }
 
-  /** Opens the state of the last checkpoint and applies the log entries after it. */
+  /** Opens the state as of the last checkpoint, and replays the log entries after it. */
   static async open(
     options: RunningContextOptions,
     restored: GroupCheckpoint | undefined
@@ -148,7 +148,7 @@ export class RunningContext implements StateMachine {
     return this.store.state
   }
 
-  /** Makes a leader hand over, which one that cannot apply its log must do too. */
+  /** When true, a leader transfers its leadership. It is also true while the log cannot be applied, which calls for the same response. */
   get isLowOnDiskSpace(): boolean {
     return this.#writeRefusal !== undefined || this.#awaitsRepair
   }
@@ -183,8 +183,8 @@ export class RunningContext implements StateMachine {
   }
 
   /**
-   * Replaces the state with one received from a peer. One synced batch switches: before it the old state is valid, after it the new one,
-   * also after a restart. Client calls wait meanwhile, and streams continue at their token.
+   * Replaces the state with one received from a peer. A single fsynced batch commits the switch, so a restart finds either the old state or
+   * the new one. Client calls wait in the meantime, and streams continue at their token.
    */
   async install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     await this.#decide(position, checkpoint)
@@ -199,7 +199,7 @@ export class RunningContext implements StateMachine {
     } catch (error) {
       this.#participant.hold()
       replaced(old)
-      // Reopening finishes the install once there is space, and has corrupt files repaired.
+      // Reopening the context completes the install once there is space, and triggers the repair of corrupt files.
       if ([StorageCorruptionError, StorageIoError, StorageFullError].some(kind => error instanceof kind))
         this.options.onStorageFailure(error)
       else this.options.ports.onFatal(error)
@@ -210,14 +210,14 @@ export class RunningContext implements StateMachine {
     this.#purge(old.keySpace)
   }
 
-  /** Ends event streams and the work that features do on the leader. */
+  /** Ends all event streams, and stops the features' leader-only work. */
   stop(): void {
     this.store.endStreams()
     this.#phase = 'stopped'
     this.#renewLeaderWork()
   }
 
-  /** Like `stop`, and refuses running and later calls with this reason. */
+  /** Like `stop`, but also rejects in-flight and later calls with `reason`. */
   fail(reason: string): void {
     this.store.closeStreams(reason)
     this.stop()
@@ -235,13 +235,13 @@ export class RunningContext implements StateMachine {
     const { refuseWrites, store } = this.options
     return (
       refuseWrites() ??
-      (this.state.isBehind ? `The disk of ${store.directory} is full: free some space` : undefined)
+      (this.state.isBehind ? `The disk that holds ${store.directory} is full. Free up disk space` : undefined)
     )
   }
 
   /**
-   * A client's read may fail. The log cannot, because a failure would stop the group on this node until its restart. So it waits for the
-   * repair of a corrupt event, and has the replica reopened after an I/O error.
+   * Handles a failed `prepare`. A client read may simply fail, but a failure here would stop the group on this node until it restarts. So
+   * it waits for a corrupt event to be repaired, and has the replica reopened after an I/O error.
    */
   async #recoverFromFailedPrepare(data: Buffer, error: unknown): Promise<void> {
     const isRunning = () => this.#phase === 'running'
@@ -251,7 +251,7 @@ export class RunningContext implements StateMachine {
     const { clock, log } = this.options.ports
     log.warn(
       { context: this.store.name, error },
-      'the replica applies no log entries until a corrupt event is repaired'
+      'replica cannot apply log entries until a corrupt event is repaired'
     )
     const describeCorruption = () => JSON.stringify(this.files.corrupt)
     const before = describeCorruption()
@@ -292,7 +292,7 @@ export class RunningContext implements StateMachine {
     const { segments } = this.state
     this.#participant.hold()
     try {
-      // The new state keeps full segments of this node, which may not be synced yet.
+      // The new state reuses this node's sealed segments, which may not have been fsynced yet.
       await this.state.syncEvents()
       await this.options.checkpointer.replace(this.group, { position, payload: checkpoint })
     } catch (error) {
@@ -316,15 +316,16 @@ export class RunningContext implements StateMachine {
       .catch((error: unknown) =>
         this.options.ports.log.warn(
           { context: this.store.name, error },
-          'the keys of a former state could not be removed; the next start removes them'
+          'failed to delete the keys of a previous state; will retry at the next startup'
         )
       )
   }
 }
 
 /**
- * Stores the membership before this node takes part in the group. A log that is empty, or ends before this member was added, does not
- * contain it. After a crash the node would then believe that it founded the group, lead it, and give its empty state to all others.
+ * Persists the membership before this node participates in the group. A log that is empty, or that ends before this member was added, does
+ * not contain the membership. Without this step, a node that crashed would believe that it had bootstrapped the group, become leader, and
+ * replicate its empty state to all other members.
  */
 async function beginAsMember(
   { definition, checkpointer }: RunningContextOptions,

@@ -1,31 +1,31 @@
 import type { FileSystem, SegmentCheckpoint } from '../../storage/index.js'
 
-/** The value that each feature has saved in a checkpoint or a transfer manifest, under the name of the feature. */
+/** The values that the features have saved in a checkpoint or a transfer manifest, keyed by feature name. */
 export type SavedFeatures = Readonly<Record<string, unknown>>
 
-/** The checkpoint of a context, without the fields that only make sense on the node that wrote it. */
+/** A context's checkpoint payload without the fields that are meaningful only on the node that wrote it. */
 export interface PortableCheckpoint extends SavedFeatures {
   readonly segments: SegmentCheckpoint
 }
 
-/** What a checkpoint stores about a context, in addition to the context's keys. */
+/** The payload that a checkpoint stores for a context, in addition to the context's keys. Stored as JSON. */
 export interface ContextCheckpoint extends PortableCheckpoint {
-  /** The key space that holds the state; absent: the first one of the context. */
+  /** The key space that holds the state. Defaults to the context's first key space. */
   readonly keySpace?: number
-  /** Set when the state came from a peer. Some of its files may still have to be moved to the directory of the context. */
+  /** Set if the state came from a peer. Some of its files may not have been moved to the context's directory yet. */
   readonly installed?: InstalledSegments
 }
 
 /**
- * Stored in a checkpoint whose state came from a peer. The files were received in a separate directory, and some may still have to be moved
- * to the directory of the context.
+ * Describes the files of a state that came from a peer. They were received into a staging directory, and some may not have been moved to
+ * the context's directory yet.
  */
 export interface InstalledSegments {
-  /** Name below the directory of the context. */
+  /** Name of the staging directory within the context's directory. */
   readonly directory: string
-  /** First tokens of all segments of the state. */
+  /** First token of each segment in the state. */
   readonly segments: readonly number[]
-  /** Those of them that are taken from the folder `RETURNED`. */
+  /** The subset of `segments` that is taken from the `returned` subdirectory. */
   readonly returned?: readonly number[]
 }
 
@@ -36,17 +36,17 @@ export interface SegmentPlace {
   readonly suffix: string
 }
 
-/** Describes what the features store, so that the core can copy, transfer and remove the state of a context, even one that is not open. */
+/** Describes what the features store, so that the core can back up, transfer and remove a context's state even when it is not open. */
 export interface StateSchema {
-  /** Every kind of key that carries a key space and belongs to the replicated state, ascending. */
+  /** All key kinds that are scoped to a key space and belong to the replicated state, in ascending order. */
   readonly keyKinds: readonly number[]
-  /** The kinds of keys whose values contain events. */
+  /** The key kinds whose values contain events. */
   readonly eventKeyKinds: readonly number[]
-  /** Picks the values of all features from a checkpoint or a manifest. A missing value is replaced by the feature's initial one. */
+  /** Extracts the value of every feature from a checkpoint or a manifest. A missing value defaults to the feature's initial value. */
   savedFeatures(from: SavedFeatures | undefined): SavedFeatures
-  /** Returns the token before which the events of a checkpoint are deleted. */
+  /** Returns the first retained token as of a checkpoint. Earlier events have been deleted. */
   firstToken(checkpoint: SavedFeatures | undefined): number
-  /** Returns the oldest manifest format that can carry the values of a checkpoint; 0 if any can. */
+  /** Returns the minimum transfer manifest format that can carry a checkpoint's values, or 0 if any format can. */
   manifestFormat(checkpoint: SavedFeatures): number
   /** Deletes the files that features have derived from the event files in a directory. */
   removeFiles(place: SegmentPlace): Promise<void>

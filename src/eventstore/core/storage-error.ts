@@ -6,7 +6,9 @@ import {
 } from '../../storage/index.js'
 import { ServerError } from '../../wire/index.js'
 
-/** The error for a client whose data could not be stored. */
+/**
+ * Converts a failed write into a client error: AXONIQ-9100 if storage is full or corrupt, AXONIQ-1900 if it is busy. Others pass through.
+ */
 export function writeError(error: unknown): unknown {
   if (error instanceof StorageFullError || error instanceof StorageCorruptionError)
     return new ServerError('AXONIQ-9100', error.message, { cause: error })
@@ -15,14 +17,14 @@ export function writeError(error: unknown): unknown {
   return error
 }
 
-/** The error for a client when stored data could not be read. */
+/** Converts a failed read into a client error: AXONIQ-9000 if the data is corrupt or deleted. Other errors pass through. */
 export function readError(error: unknown): unknown {
   return error instanceof StorageCorruptionError || error instanceof EventDeletedError
     ? new ServerError('AXONIQ-9000', error.message, { cause: error })
     : error
 }
 
-/** Checks and `apply` return their refusals. This throws one, so that it reaches the client. */
+/** Throws `result` if it is a `ServerError`. Validation and `apply` return their errors instead of throwing them. */
 export function throwIfRefused(result: unknown): void {
   if (result instanceof ServerError) throw result
 }

@@ -6,14 +6,20 @@ type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
 interface Outage {
   readonly group: number
-  /** `damaged`: its data is corrupt, and is left as it is. `failed`: an I/O error has stopped it, and it may be reopened. */
+  /**
+   * `corrupt` means that the data is corrupt and is left untouched. `failed` means that an I/O error stopped the context, which may be
+   * reopened.
+   */
   readonly kind: 'damaged' | 'failed'
   readonly reason: string
 }
 
-/** The contexts that this node stores and does not serve, and why. The group tells a context from an earlier one of the same name. */
+/**
+ * Tracks the contexts that this node stores but does not serve, and why. The group distinguishes a context from an earlier one with the
+ * same name.
+ */
 export class UnavailableContexts {
-  /** How often an I/O error has stopped a context since the start. Attempts to reopen it do not count. */
+  /** Number of times that an I/O error has stopped a context since startup. Failed attempts to reopen it are not counted. */
   failureCount = 0
   /** Called when an I/O error has stopped a context. */
   onFailure: () => void = () => {}
@@ -21,7 +27,7 @@ export class UnavailableContexts {
 
   constructor(private readonly log: Logger) {}
 
-  /** The reasons by context name. */
+  /** Returns the reason for each outage of one kind, by context name. */
   list(kind: Outage['kind']): ReadonlyMap<string, string> {
     const outages = [...this.#outages].filter(([, outage]) => outage.kind === kind)
     return new Map(outages.map(([name, { reason }]) => [name, reason]))
@@ -32,20 +38,20 @@ export class UnavailableContexts {
     return outage?.group === group && outage.kind === kind
   }
 
-  /** The error that clients of the context get; undefined if it is not listed here. */
+  /** Returns the error that the context's clients receive, or undefined if the context has no outage. */
   errorOf(name: string): ServerError | undefined {
     const outage = this.#outages.get(name)
     if (outage === undefined) return undefined
     if (outage.kind === 'damaged') return new ServerError('AXONIQ-9000', outage.reason)
     return new ServerError(
       'AXONIQ-9100',
-      `Context ${name} has stopped on this node, because its event storage has failed: ${outage.reason}. It resumes by itself when the storage works again`
+      `Context ${name} has stopped on this node because its event storage failed: ${outage.reason}. It will resume automatically when the storage recovers`
     )
   }
 
   markDamaged({ name, group }: ContextName, reason: string): void {
     this.#outages.set(name, { group, kind: 'damaged', reason })
-    this.log.error({ context: name, reason }, 'the context refuses all calls, because its data is damaged')
+    this.log.error({ context: name, reason }, 'context refuses all calls because its data is corrupt')
   }
 
   markFailed(context: ContextName, error: unknown): void {
@@ -54,7 +60,7 @@ export class UnavailableContexts {
       this.failureCount++
       this.log.error(
         { context: name, error },
-        'the context stops on this node, because its event storage has failed. It resumes when the storage works again'
+        'context stopped on this node because its event storage failed; it will resume when the storage recovers'
       )
     }
     this.#outages.set(name, { group, kind: 'failed', reason: reasonOf(error) })

@@ -59,7 +59,7 @@ t.test('a folder of another context is refused, also if a record header is lost 
   const { cluster, disk } = tiered.nodes.node('a')
   await write(disk.fs, fileOf(0).replace(`/events/${CONTEXT}/`, '/monday/'), foreign)
   t.same(await scrub(tiered, 'a'), ['3-5'])
-  await t.rejects(cluster.repair.acceptLoss(CONTEXT, '/monday'), /another transaction at token/)
+  await t.rejects(cluster.repair.acceptLoss(CONTEXT, '/monday'), /different transactions at token/)
   t.notOk(disk.fs.contentOf(fileOf(0)).includes('other'))
   t.same(await cluster.repair.acceptLoss(CONTEXT), [[3, 6]])
 })

@@ -99,7 +99,7 @@ t.test('the status counts intact replicas, and a replica does not vouch for corr
   ])
   await t.rejects(
     cluster.repair.acceptLoss(CONTEXT),
-    /a member may still have the events \(c: it is not connected\)/
+    /an unavailable member may still have the events \(c: it is not connected\)/
   )
   await tiered.nodes.start('c', ofC)
   await untilHealed(tiered, 'a', 'b')

@@ -84,7 +84,7 @@ for (const hasState of [true, false])
     )
     disk.fs.injectFault(undefined)
     const restoring = cluster.quarantine.restore((await cluster.quarantine.list())[0]!.id, 'again')
-    if (!hasState) return void (await t.rejects(restoring, /cannot begin with a gap/))
+    if (!hasState) return void (await t.rejects(restoring, /cannot be restored with a gap/))
     await restoring
     await tiered.admin.createContext({ context: 'again', dcbContext: true })
     await until('the events are back', () => eventStore.knownHead('again') === 16)

@@ -62,7 +62,10 @@ for (const preserved of [true, false])
     await tiered.fill(15)
     const events = await streamOf(tiered.store('a'))
     const fs = await loseState(tiered)
-    await t.rejects(takeOver(t, fs, { takeOverUnknown: false }), /orders\.3 holds events that neither/)
+    await t.rejects(
+      takeOver(t, fs, { takeOverUnknown: false }),
+      /orders\.3 holds events that are unknown to both/
+    )
 
     await writeSynced(fs, file(0), [fs.contentOf(file(0, 'orders.3'))])
     await t.rejects(takeOver(t, fs), /Both \/events\/orders and \/events\/orders\.3 have files/)
@@ -127,7 +130,7 @@ t.test('a primary with stubs goes on with the files of the SECONDARY, and so doe
   const primary = await loseState(tiered, 'a')
   await t.rejects(
     takeOver(t, primary),
-    /offloaded the events of .*0\.events to a SECONDARY.*replace that file/
+    /offloaded the events in .*0\.events to a SECONDARY.*replace that file/
   )
   for (const token of [0, 10, 20]) await writeSynced(primary, file(token), [secondary.contentOf(file(token))])
   for (const fs of [primary, secondary]) t.same(await streamOf(await takeOver(t, fs)), events)
@@ -158,7 +161,7 @@ t.test('a founder with peers is not told to take unknown events over, because it
   await disk.fs.syncDirectory('/events/other')
   await tiered.admin.createContext({ context: 'other', replicationGroup: CONTEXT })
   await until('it refuses the context', () => eventStore.refused.has('other'))
-  t.match(eventStore.refused.get('other'), /move the directory away, and start the node/)
+  t.match(eventStore.refused.get('other'), /move the directory away, and restart the node/)
   t.notMatch(eventStore.refused.get('other'), /take-over-unknown/)
 
   nodes.crash('p')

@@ -235,5 +235,5 @@ t.test('a damaged table of shifts fails reads and transfers', async t => {
     code: 'AXONIQ-9000',
     message: /its shift table does not match/
   })
-  await t.rejects(move(leader, await open()), /is damaged, and is not sent to a peer/)
+  await t.rejects(move(leader, await open()), /is corrupt, and cannot be sent to a peer/)
 })

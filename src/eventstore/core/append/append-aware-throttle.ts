@@ -1,19 +1,20 @@
 import { type Clock, Throttle } from '../../../kernel/index.js'
 
-/** Leaves the work a fifth of the time. */
+/** Limits the throttled work to 20% of the elapsed time. */
 const PAUSE_MS_PER_WORKED_MS = 4
-/** On a busy node, a step takes long because it waits. The work must still make progress there. */
+/** Caps each pause. On a busy node a step takes long mostly because it waits, and the work must still make progress. */
 const PAUSE_MS_MAX = 20
 const RECENT_APPEND_MS = 100
 
+/** The context whose appends take priority over the throttled work. */
 export interface ThrottledContext {
   readonly options: { readonly clock: Clock }
   lastToken(): number
 }
 
 /**
- * Creates a throttle that is charged with milliseconds of work. While the context receives appends, it limits the work to a fifth of the
- * time, so that most appends are not delayed by it. Otherwise the work runs at full speed.
+ * Creates a throttle that is charged in milliseconds of work. While the context is receiving appends, the work is limited to 20% of the
+ * time, so that most appends are not delayed. Otherwise it runs at full speed.
  */
 export function appendAwareThrottle(context: ThrottledContext, signal?: AbortSignal): Throttle {
   const { clock } = context.options

@@ -3,29 +3,33 @@ import { AGGREGATE_ID_BYTES_MAX } from '../state/keys.js'
 import type { TransactionScan } from './transaction-scan.js'
 
 export interface AppendLimits {
-  /** axoniq.axonserver.max-events-per-transaction */
+  /** Maximum number of events in a transaction (axoniq.axonserver.max-events-per-transaction). */
   readonly eventsMax: number
-  /** myelin.event.max-transaction-size */
+  /** Maximum size of a transaction, in bytes (myelin.event.max-transaction-size). */
   readonly transactionBytesMax: number
 }
 
-/** Called for each event that arrives, so that a transaction over the limits is refused before all of it is received. */
+/**
+ * Returns an error if a transaction has too many events (AXONIQ-2002) or bytes (AXONIQ-2001). Call it as each event arrives, so that an
+ * oversized transaction is rejected before it has been received in full.
+ */
 export function checkSize(count: number, bytes: number, limits: AppendLimits): ServerError | undefined {
   if (count > limits.eventsMax) {
     return new ServerError(
       'AXONIQ-2002',
-      `A transaction may have at most ${limits.eventsMax} events (axoniq.axonserver.max-events-per-transaction); split it`
+      `A transaction may have at most ${limits.eventsMax} events (axoniq.axonserver.max-events-per-transaction); split it into smaller transactions`
     )
   }
   if (bytes > limits.transactionBytesMax) {
     return new ServerError(
       'AXONIQ-2001',
-      `A transaction may have at most ${limits.transactionBytesMax} bytes (myelin.event.max-transaction-size); split it or raise the limit`
+      `A transaction may have at most ${limits.transactionBytesMax} bytes (myelin.event.max-transaction-size); split it into smaller transactions, or raise the limit`
     )
   }
   return undefined
 }
 
+/** Runs `checkAggregate` on each aggregate in a transaction, and returns the first error. */
 export function checkAggregates(scan: TransactionScan): ServerError | undefined {
   for (const [aggregateId, range] of scan.ranges) {
     const problem = checkAggregate(aggregateId, range.first)
@@ -34,6 +38,9 @@ export function checkAggregates(scan: TransactionScan): ServerError | undefined 
   return undefined
 }
 
+/**
+ * Returns an error if the aggregate id is too long (AXONIQ-2001), or the sequence number is not a non-negative safe integer (AXONIQ-2000).
+ */
 export function checkAggregate(aggregateId: string, sequenceNumber: number): ServerError | undefined {
   if (
     aggregateId.length > AGGREGATE_ID_BYTES_MAX / 3 &&
@@ -41,7 +48,7 @@ export function checkAggregate(aggregateId: string, sequenceNumber: number): Ser
   ) {
     return new ServerError(
       'AXONIQ-2001',
-      `An aggregate identifier may have at most ${AGGREGATE_ID_BYTES_MAX} bytes; this one begins with ${aggregateId.slice(0, 40)}`
+      `An aggregate identifier may have at most ${AGGREGATE_ID_BYTES_MAX} bytes; the identifier that starts with ${aggregateId.slice(0, 40)} is too long`
     )
   }
   if (!Number.isSafeInteger(sequenceNumber) || sequenceNumber < 0) {
@@ -53,7 +60,7 @@ export function checkAggregate(aggregateId: string, sequenceNumber: number): Ser
   return undefined
 }
 
-/** False when the identifier is too long: such an aggregate was never stored, and its id does not fit in a key. */
+/** Returns whether an aggregate id is short enough to fit in a key. An aggregate with a longer id cannot have been stored. */
 export function mayExist(aggregateId: string): boolean {
   return checkAggregate(aggregateId, 0) === undefined
 }

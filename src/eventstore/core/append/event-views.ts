@@ -8,12 +8,12 @@ import {
 } from '../../../wire/index.js'
 import { isClassic, isTagged, withoutMark, withoutTags } from './stored-event.js'
 
-/** event.proto: protobuf tag of `Event.aggregate_sequence_number`. */
+/** Protobuf tag of `Event.aggregate_sequence_number` (event.proto). */
 const SEQUENCE_TAG = 24
 
 /**
- * Any stored event as an `Event` of event.proto. One that a DCB context has stored shows its token as its sequence number. Later changes
- * of tags do not count, so an event always has the same aggregate.
+ * Converts a stored event of any form to an `Event` of event.proto. An event that was stored by a DCB context gets its token as its
+ * sequence number. Later tag changes are ignored, so an event always belongs to the same aggregate.
  */
 export function asClassicEvent(stored: Buffer, token: number): Buffer {
   if (isClassic(stored)) return stored
@@ -22,7 +22,9 @@ export function asClassicEvent(stored: Buffer, token: number): Buffer {
   return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
 }
 
-/** Like `asClassicEvent`, for an event that was found by the tag of this aggregate. It may have the tags of others too. */
+/**
+ * Like `asClassicEvent`, but attributes the event to the aggregate by whose tag it was found. It may carry tags of other aggregates too.
+ */
 export function asEventOf(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
   const event = withoutMark(stored)
   if (isTagged(stored)) return toClassicEvent(event, token, aggregate)
@@ -30,7 +32,7 @@ export function asEventOf(aggregate: AggregateKey, stored: Buffer, token: number
   return Buffer.concat([event, encodeAggregateFields(aggregate, token)])
 }
 
-/** Any stored event as an `Event` of dcb.proto. */
+/** Converts a stored event of any form to an `Event` of dcb.proto. */
 export function asDcbEvent(stored: Buffer): Buffer {
   return isTagged(stored) ? withoutTags(stored) : toDcbEvent(withoutMark(stored))
 }

@@ -10,58 +10,59 @@ import {
 } from '../../../wire/index.js'
 
 /**
- * An event file holds three forms of events. A classic one is an `Event` of event.proto. A DCB context stores the other two, which begin
- * with a mark: a byte with which no protobuf message begins. After this one, a `TaggedEvent` of dcb.proto follows.
+ * Marks a *tagged* event: a `TaggedEvent` of dcb.proto. Events are stored in three forms. A *classic* event is a plain `Event` of
+ * event.proto. DCB contexts store the other two forms, which start with a marker byte that cannot start a protobuf message.
  */
 const TAGGED = 0
-/** An `Event` of event.proto follows, as an aggregate call has sent it. Readers get its token as its sequence number. */
+/** Marks a *positioned* event: an `Event` of event.proto from the aggregate API. Readers see its token as its sequence number. */
 const POSITIONED = 1
-/** dcb.proto: `TaggedEvent.event`, as field number and as protobuf tag, and the protobuf tag of `Event.timestamp`. */
+/** The field number and protobuf tag of `TaggedEvent.event`, and the protobuf tag of `Event.timestamp` (dcb.proto). */
 const EVENT_FIELD = 1
 const EVENT_TAG = 10
 const TIMESTAMP_TAG = 16
 const NOTHING = Buffer.alloc(0)
 
-/** Whether the stored event between `start` and `end` has tags instead of an aggregate. */
+/** Returns whether the stored event in `[start, end)` has tags instead of an aggregate. */
 export function isTagged(bytes: Buffer, start = 0, end = bytes.length): boolean {
   return start < end && bytes[start] === TAGGED
 }
 
-/** Whether the stored event between `start` and `end` has no mark. Only such events are in the index of aggregates. */
+/** Returns whether the stored event in `[start, end)` has no marker byte. The aggregate index covers only such events. */
 export function isClassic(bytes: Buffer, start = 0, end = bytes.length): boolean {
   return start === end || bytes[start]! > POSITIONED
 }
 
+/** Returns whether a stored event was appended to a DCB context through the aggregate API. */
 export function isPositioned(stored: Buffer): boolean {
   return stored[0] === POSITIONED
 }
 
-/** The stored form of an encoded `TaggedEvent`. */
+/** Returns the stored form of an encoded `TaggedEvent`. */
 export function storeTagged(taggedEvent: Buffer): Buffer {
   return withMark(TAGGED, taggedEvent)
 }
 
-/** The form in which a DCB context stores an `Event` of event.proto. */
+/** Returns the form in which a DCB context stores an `Event` of event.proto. */
 export function storePositioned(event: Buffer): Buffer {
   return withMark(POSITIONED, event)
 }
 
-/** The protobuf message of a stored event of any form. */
+/** Returns the protobuf message of a stored event of any form. */
 export function withoutMark(stored: Buffer): Buffer {
   return isClassic(stored) ? stored : stored.subarray(1)
 }
 
-/** The stored form of an `Event` of dcb.proto that has no tags. */
+/** Returns the stored form of an `Event` of dcb.proto that has no tags. */
 export function storeWithoutTags(event: Buffer): Buffer {
   return storeTagged(wrapMessage(EVENT_FIELD, event))
 }
 
-/** The `Event` of dcb.proto within a stored event with tags, in the bytes that the client sent. */
+/** Extracts the `Event` of dcb.proto from a tagged event, byte for byte as the client sent it. */
 export function withoutTags(stored: Buffer): Buffer {
   return readEmbeddedMessage(stored.subarray(1), EVENT_FIELD) ?? NOTHING
 }
 
-/** A stored event with the same tags, and this `Event` of dcb.proto. */
+/** Returns a copy of a tagged event with the same tags, but a different `Event` of dcb.proto. */
 export function withEvent(stored: Buffer, event: Buffer): Buffer {
   return storeTagged(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
 }
@@ -71,7 +72,7 @@ export function scanStored(stored: Buffer): EventHead {
   return isClassic(stored) ? scanEvent(stored) : scanMarked(stored, 0, stored.length)
 }
 
-/** An event with a mark is not in the index of aggregates, so only its timestamp is read. */
+/** Scans a tagged or positioned event. These are not in the aggregate index, so only the timestamp is read. */
 export function scanMarked(bytes: Buffer, start: number, end: number): EventHead {
   const reader = new FieldReader(bytes, start + 1, end)
   let timestampMs = 0
@@ -83,7 +84,7 @@ export function scanMarked(bytes: Buffer, start: number, end: number): EventHead
   return { aggregateIdentifier: '', sequenceNumber: 0, isDomainEvent: false, timestampMs, snapshot: false }
 }
 
-/** A scheduled event of any form as it is published. */
+/** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */
 export function publishedAt(stored: Buffer, timestampMs: number): Buffer {
   if (isClassic(stored)) return withTimestamp(stored, timestampMs)
   if (isPositioned(stored)) return storePositioned(withTimestamp(withoutMark(stored), timestampMs))

@@ -1,23 +1,24 @@
 import { type EventHead, EventScanner } from '../../../wire/index.js'
 import { isClassic, scanMarked } from './stored-event.js'
 
+/** A range of sequence numbers, inclusive at both ends. */
 export interface SequenceRange {
   readonly first: number
   last: number
 }
 
-/** The fields of a transaction's events that checks and indexes need. Depends only on the bytes of the events. */
+/** The fields of a transaction's events that validation and indexing need. It depends only on the bytes of the events. */
 export interface TransactionScan {
   readonly count: number
-  /** Undefined for an event that belongs to no aggregate (no aggregate type): not checked, not indexed. */
+  /** The aggregate of each event, or undefined for an event without an aggregate type, which is neither validated nor indexed. */
   readonly aggregateIds: readonly (string | undefined)[]
   readonly sequenceNumbers: readonly number[]
   readonly timestampsMs: readonly number[]
-  /** Byte offset of each event's frame within the frames. */
+  /** Byte offset of each event's frame, relative to the first frame. */
   readonly frameOffsets: readonly number[]
-  /** First and last sequence number per aggregate. */
+  /** First and last sequence number of each aggregate. */
   readonly ranges: ReadonlyMap<string, SequenceRange>
-  /** Set when an aggregate's sequence numbers do not follow each other within the transaction. */
+  /** Set if an aggregate's sequence numbers are not consecutive within the transaction. */
   readonly conflict: SequenceConflict | undefined
 }
 
@@ -29,7 +30,7 @@ export interface SequenceConflict {
 
 const FRAME_HEADER_BYTES = 8
 
-/** Scans frames (`u32 length, u32 crc, bytes`). */
+/** Scans the `count` event frames (`u32 length, u32 crc, bytes`) of a transaction. */
 export function scanFrames(frames: Buffer, count: number): TransactionScan {
   const scan = new ScanBuilder(count)
   const events = new EventScanner(frames)
@@ -43,7 +44,7 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   return scan
 }
 
-/** Whether the frames hold classic events. All events of a transaction have the same form. */
+/** Returns whether the frames hold classic events. Only the first is checked, because all events of a transaction have the same form. */
 export function areClassic(frames: Buffer): boolean {
   return isClassic(frames, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frames.readUInt32BE(0))
 }

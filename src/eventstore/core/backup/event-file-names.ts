@@ -1,9 +1,9 @@
 import { parseSegmentFileName } from '../../../storage/index.js'
 
-/** Backups name their event files like this, whatever the node's suffix is. */
+/** Suffix of the event files in a backup, regardless of the suffix that the node is configured with. */
 export const BACKUP_SUFFIX = '.events'
 
-/** Returns the first token of an event file that a node with this suffix or a backup has named; undefined for any other file. */
+/** Parses the first token from the name of an event file that has `suffix` or `BACKUP_SUFFIX`. Returns undefined for any other name. */
 export function parseEventFileName(name: string, suffix: string): number | undefined {
   return parseSegmentFileName(name, suffix) ?? parseSegmentFileName(name, BACKUP_SUFFIX)
 }

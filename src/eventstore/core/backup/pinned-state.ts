@@ -5,30 +5,31 @@ import type { PortableCheckpoint } from '../state-schema.js'
 import { encodeItem } from '../transfer/pieces.js'
 import { relativeKey } from '../transfer/state-walk.js'
 
-/** A context at a checkpoint. The files only grow after the lengths that are named here. */
+/** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
 export interface PinnedContext {
   readonly group: number
   readonly position: GroupPosition
   readonly checkpoint: PortableCheckpoint
   readonly keySpace: number
-  /** Full segments in order, then the active one. */
+  /** The sealed segments in token order, followed by the active segment. */
   readonly segments: readonly PinnedSegment[]
-  /** Keeps retention from the files until the returned function is called. Must be called in the same turn as the pin. */
+  /** Stops retention from removing the files until the returned function is called. Call it in the same event loop tick as `pin`. */
   readonly hold: () => () => void
 }
 
+/** One event file of a pinned context. */
 export interface PinnedSegment {
   readonly path: string
   readonly summary: SegmentSummary
-  /** Set if the file is a stub. Gives the bytes of the segment from another node, from this position on. */
+  /** Streams the segment from another node, starting at byte `from`. Set only if the local file is a stub. */
   readonly fetch?: (from: number) => AsyncIterable<Buffer>
-  /** False while the file is known to be corrupt. */
+  /** Returns false while the file is known to be corrupt. */
   readonly isIntact: () => boolean
-  /** Reads the whole file, and waits for its repair if it is corrupt. */
+  /** Verifies the whole file and, if it is corrupt, waits for the repair. */
   readonly verify: () => Promise<'intact' | 'repaired' | 'corrupt'>
 }
 
-/** Keys of one context with their values, encoded as in a transfer. */
+/** A batch of one context's keys and values, encoded with `encodeItem`. */
 export interface KeyChunk {
   readonly group: number
   readonly items: Buffer
@@ -37,13 +38,16 @@ export interface KeyChunk {
 const CHUNK_BYTES = 2 * 1024 * 1024
 const KEYS_PER_PAUSE = 512
 
-/** Contexts as they were at one checkpoint of the node, while appends go on. Must be closed. */
+/** A consistent view of several contexts as of one checkpoint, unaffected by later appends. The caller must close it. */
 export class PinnedState {
   readonly #iterator: AsyncIterator<readonly [key: Buffer, value: Buffer]>
   readonly #keyKinds: readonly number[]
   readonly #releases: readonly (() => void)[]
 
-  /** Must run between two checkpoints. One iterator serves all contexts, because a store allows fewer iterators than contexts. */
+  /**
+   * Must not run concurrently with a checkpoint. All contexts share one iterator, because the state store allows fewer iterators than a
+   * node can have contexts.
+   */
   constructor(
     { store, schema }: Pick<CorePorts, 'store' | 'schema'>,
     readonly contexts: readonly PinnedContext[],
@@ -55,7 +59,7 @@ export class PinnedState {
     this.#releases = contexts.map(({ hold }) => hold())
   }
 
-  /** The keys of all contexts. Can be read once. `pause` is awaited every few milliseconds of work. */
+  /** Yields the keys of all pinned contexts, and awaits `pause` after every few milliseconds of work. Can be iterated only once. */
   async *keys(pause: () => Promise<void>): AsyncGenerator<KeyChunk> {
     const groups = new Map(this.contexts.map(({ keySpace, group }) => [keySpace, group]))
     let chunk = { group: 0, items: [] as Buffer[], bytes: 0 }

@@ -5,30 +5,32 @@ import { firstKeySpace, KeyKind } from '../state/keys.js'
 import { decodeItems } from '../transfer/pieces.js'
 import { absoluteKey } from '../transfer/state-walk.js'
 
-/** Fills the empty state store of a node that does not run. */
+/** Populates the empty state store of a stopped node from a backup. */
 export class StateImport {
   readonly #chain = new CheckpointChain(Buffer.of(KeyKind.checkpoint))
 
   constructor(private readonly store: KeyValueStore) {}
 
-  /** Opens the store, which the caller closes. Throws if it has a state already. */
+  /** Opens the store, which the caller must close. Throws if the store already has a checkpoint. */
   async open(): Promise<void> {
     await this.store.open()
     if ((await this.#chain.open(this.store)) !== undefined)
-      throw new Error(`The state store (${this.store.info.engine}) holds data already: use an empty one`)
+      throw new Error(
+        `The state store (${this.store.info.engine}) already contains data; restore into an empty store`
+      )
   }
 
-  /** `items`: those of a `KeyChunk`. */
+  /** Durably adds the `items` of a `KeyChunk` to a context. */
   addKeys(contextId: number, items: Buffer): Promise<void> {
     return importKeys(this.store, contextId, items)
   }
 
-  /** Records what the sealed event files of a context hold. */
+  /** Writes the segment manifest for a context's sealed event files. */
   addSegments(contextId: number, sealed: readonly SegmentSummary[]): Promise<void> {
     return SegmentManifest.create(this.store, firstKeySpace(contextId), sealed)
   }
 
-  /** Writes the first checkpoint, by group. The event files that it names must be synced. */
+  /** Writes the first checkpoint, given the state of each group. The event files that it refers to must already be fsynced. */
   finish(groups: ReadonlyMap<number, GroupCheckpoint>): Promise<void> {
     const batch = this.store.batch()
     this.#chain.append(batch, encodeCheckpoints(groups))
@@ -36,7 +38,7 @@ export class StateImport {
   }
 }
 
-/** Durably adds keys, encoded as in a transfer, to the state of a context that has never run. */
+/** Durably adds keys, encoded with `encodeItem`, to the state of a context that has never been opened. */
 export function importKeys(store: KeyValueStore, contextId: number, items: Buffer): Promise<void> {
   const batch = store.batch()
   for (const [key, value] of decodeItems(items)) batch.put(absoluteKey(key, firstKeySpace(contextId)), value)

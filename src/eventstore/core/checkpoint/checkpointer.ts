@@ -18,36 +18,38 @@ import {
 } from '../../../storage/index.js'
 import type { Sequencer } from '../ports.js'
 
-/** A group's state at one moment, taken between two applies. */
+/** A consistent cut of a group's state, taken between two log entries. */
 export interface CheckpointCut {
-  /** The last entry that the state contains. */
+  /** The last log entry that the state includes. */
   readonly position: GroupPosition
-  /** Stored as JSON and returned by `restore`; all other data is in `changes`. */
+  /** A small value that is stored as JSON and returned by `restore`. All other data goes through `changes`. */
   readonly payload: unknown
-  /** Syncs the files that the payload refers to. A participant that rejects with `StorageIoError` reports that itself. */
+  /** Fsyncs the files that the payload refers to. The participant itself must report any `StorageIoError` that this rejects with. */
   sync(): Promise<void>
   changes(): Iterable<(batch: KeyValueBatch) => void>
-  /** Called when the checkpoint is durable. */
+  /** Called once the checkpoint is durable. */
   done(): void
 }
 
+/** A state machine whose state is included in checkpoints. */
 export interface CheckpointParticipant {
   readonly group: number
-  /** Undefined when nothing changed since the last checkpoint. */
+  /** Captures the current state. Returns undefined if nothing has changed since the last checkpoint. */
   cut(): CheckpointCut | undefined
 }
 
+/** One group's entry in a checkpoint. Stored as JSON. */
 export interface GroupCheckpoint {
   readonly position: GroupPosition
   readonly payload: unknown
 }
 
-/** A checkpoint of one group that does not come from a cut. */
+/** A group checkpoint that is supplied by the caller instead of being cut from a running participant. */
 interface Replacement {
   readonly group: number
   readonly checkpoint: GroupCheckpoint
   readonly changes: Iterable<(batch: KeyValueBatch) => void>
-  /** Asked right before the write. */
+  /** Evaluated just before the write. If it returns false, the replacement is skipped. */
   readonly isWanted?: () => boolean
 }
 
@@ -62,7 +64,7 @@ export interface CheckpointerOptions {
   readonly clock: Clock
   readonly log: Logger
   readonly intervalMs: number
-  /** After this many log bytes since the last checkpoint, the next one is written early. This bounds the time of a start after a crash. */
+  /** Log growth, in bytes, that triggers an early checkpoint. This bounds the recovery time after a crash. */
   readonly replayBytesMax: number
   readonly onFatal: (error: unknown) => void
 }
@@ -75,33 +77,33 @@ export interface CheckpointStats {
 }
 
 const SLICE_MS = 2
-/** A running checkpoint may have begun before the wanted entry was applied, so that a second one is needed. */
+/** A checkpoint in progress may have started before the requested entry was applied, so one run is not always enough. */
 const REACH_RUNS_MAX = 3
 
 /**
- * Writes the state of the node to disk. First the files of the participants are synced. Then one batch stores all changes, the positions in
- * the log, and the link to the previous checkpoint. Only after that may the log delete the entries up to these positions. Appends do not
- * wait for a checkpoint.
+ * Writes the node's state to disk. A checkpoint first fsyncs the participants' files. It then writes one batch with all changes, the log
+ * positions, and the link to the previous checkpoint. Only then may the log discard the entries up to those positions. Appends never wait
+ * for a checkpoint.
  */
 export class Checkpointer {
   readonly stats: CheckpointStats = { checkpoints: 0, failures: 0, lastDurationMs: 0, lastChanges: 0 }
   readonly #participants = new Map<number, CheckpointParticipant>()
-  /** The newest checkpoint of each group. For groups that do not run, the next checkpoint repeats the last one. */
+  /** The latest checkpoint of each group. A group that is not running carries its entry over to the next checkpoint. */
   readonly #groups = new Map<number, GroupCheckpoint>()
   #timer: Timer | undefined
   readonly #checkpointing = new SingleFlight()
-  /** The last run left out a group, or all of them, because a disk was full. */
+  /** Whether the last run skipped any group because a disk was full. */
   #isDiskFull = false
-  /** Log bytes that the last run did not free, such as those of a group that has stopped. */
+  /** Log bytes that the last run could not release, such as those of a stopped group. */
   #keptBytes = 0
-  /** Checkpoints are written and opened for transfers one after another. */
+  /** Serializes writing checkpoints and pinning them for transfers. */
   readonly #mutex = new Mutex()
-  /** Each batch repeats the checkpoints of all groups, so groups that wait at the same time share one. */
+  /** Every batch rewrites the checkpoints of all groups, so concurrent replacements share one batch. */
   readonly #replace = batched<Replacement>(this.#mutex, all => this.#replaceAll(all))
 
   constructor(private readonly options: CheckpointerOptions) {}
 
-  /** Reads the newest checkpoint and verifies that it follows the ones before it. */
+  /** Loads the latest checkpoint, verifies the checkpoint chain, and returns the checkpoint of each group. */
   async restore(): Promise<ReadonlyMap<number, GroupCheckpoint>> {
     const newest = await this.options.chain.open(this.options.store)
     if (newest !== undefined) {
@@ -115,28 +117,28 @@ export class Checkpointer {
     this.#participants.set(participant.group, participant)
   }
 
-  /** The newest durable checkpoint of a group. */
+  /** Returns a group's latest durable checkpoint. */
   newest(group: number): GroupCheckpoint | undefined {
     return this.#groups.get(group)
   }
 
-  /** Log positions of the newest durable checkpoint, by group. */
+  /** Returns each group's log position in the latest durable checkpoint. */
   positions(): ReadonlyMap<number, GroupPosition> {
     return new Map([...this.#groups].map(([group, { position }]) => [group, position]))
   }
 
-  /** From now on, the newest checkpoint of the group and its keys stay as they are. */
+  /** Stops checkpointing a group. Its latest checkpoint and its keys remain unchanged from then on. */
   async freeze(group: number): Promise<void> {
     await this.between(() => this.#participants.delete(group))
   }
 
-  /** Stores durably that the group is being removed. After a crash before `remove`, the next start finishes the removal. */
+  /** Durably marks a group as being removed. If the node crashes before `remove`, the removal is completed at the next startup. */
   async beginRemoval(group: number): Promise<void> {
     this.#participants.delete(group)
     const position = this.newest(group)?.position ?? { index: 0, term: 0 }
     const payload: RemovalPayload = { isBeingRemoved: true }
     await this.put(group, { position, payload }, []).catch((error: unknown) => {
-      // When the disk is full, the removal continues without this mark, because it frees space.
+      // On a full disk, continue without the marker, because the removal frees space.
       if (!(error instanceof StorageFullError)) throw error
     })
   }
@@ -145,12 +147,13 @@ export class Checkpointer {
     return (this.newest(group)?.payload as Partial<RemovalPayload> | undefined)?.isBeingRemoved === true
   }
 
+  /** Forgets a group, so that the next checkpoint omits it. */
   remove(group: number): void {
     this.#participants.delete(group)
     this.#groups.delete(group)
   }
 
-  /** Checkpoints are taken regularly, which means that the start of the node is over. */
+  /** Whether periodic checkpoints have started, which means that the node has finished starting up. */
   get isStarted(): boolean {
     return this.#timer !== undefined
   }
@@ -171,9 +174,7 @@ export class Checkpointer {
     await this.#mutex.idle()
   }
 
-  /**
-   * Writes a checkpoint, or waits for the one that is being written. A full disk is no error: the next run writes the same changes again.
-   */
+  /** Writes a checkpoint, or joins the one in progress. A full disk is not an error: the next run retries the same changes. */
   run(): Promise<void> {
     return this.#checkpointing.run(() =>
       this.between(() => this.#run()).finally(() => {
@@ -182,7 +183,7 @@ export class Checkpointer {
     )
   }
 
-  /** Takes checkpoints until the newest of a group contains the log index, but only a limited number. */
+  /** Writes checkpoints until the group's latest one includes log index `index`. Gives up silently after three attempts. */
   async reach(group: number, index: number): Promise<void> {
     for (let i = 0; i < REACH_RUNS_MAX; i++) {
       if ((this.newest(group)?.position.index ?? 0) >= index) return
@@ -190,7 +191,7 @@ export class Checkpointer {
     }
   }
 
-  /** Takes a checkpoint, and lets the log drop all that it can: also entries of idle groups that it has kept for a transfer. */
+  /** Writes a checkpoint and lets the log discard as much as it can, including entries of idle groups that it retained for catch-up. */
   async releaseLog(): Promise<void> {
     await this.run()
     await this.between(() => {
@@ -200,23 +201,23 @@ export class Checkpointer {
     })
   }
 
-  /** Runs the task while no checkpoint is being written, so that the content of the store matches `newest`. */
+  /** Runs `task` while no checkpoint is being written, so that the contents of the store match `newest`. */
   between<T>(task: () => T | Promise<T>): Promise<T> {
     return this.#mutex.run(task)
   }
 
   /**
-   * Replaces a group's checkpoint with a state received from a peer, in one synced batch. The keys of this state are already in the store,
-   * but they are not read before this batch.
+   * Replaces a group's checkpoint with a state received from a peer, in one fsynced batch. The keys of that state must already be in the
+   * store, where they are not read until this batch is written.
    */
   async replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
     let isThere = false
     const isWanted = () => (isThere = this.#participants.has(group))
     await this.#replace({ group, checkpoint, changes: [], isWanted })
-    assert(isThere, `group ${group} was removed`)
+    assert(isThere, `group ${group} was removed before its state could be replaced`)
   }
 
-  /** Like `replace`, for a group that does not run, and with these changes in the same batch. */
+  /** Like `replace`, but for a group that is not running. Writes `changes` in the same batch. */
   put(
     group: number,
     checkpoint: GroupCheckpoint,
@@ -225,7 +226,7 @@ export class Checkpointer {
     return this.#replace({ group, checkpoint, changes })
   }
 
-  /** The log of a group that cannot be checkpointed must not cause one early checkpoint after the other. */
+  /** Ignores log bytes that the last run could not release, so that a stuck group does not trigger back-to-back checkpoints. */
   #isLogLong(): boolean {
     const { sequencer, replayBytesMax } = this.options
     const { replayBytes } = sequencer
@@ -253,7 +254,7 @@ export class Checkpointer {
       const { synced, full } = await syncAll(cuts)
       if (synced.length > 0) await this.#write(synced)
       if (full !== undefined) throw full
-      if (this.#isDiskFull) this.options.log.info('checkpoints are written again')
+      if (this.#isDiskFull) this.options.log.info('checkpoints have resumed')
       this.#isDiskFull = false
       this.stats.checkpoints++
       this.stats.lastDurationMs = this.options.clock.monotonicMs() - startedMs
@@ -263,7 +264,7 @@ export class Checkpointer {
       if (!this.#isDiskFull)
         this.options.log.warn(
           { reason: error.message },
-          'checkpoints are postponed, and the journal grows: the disk is full'
+          'checkpoints are postponed because the disk is full; the journal keeps growing'
         )
       this.#isDiskFull = true
     }
@@ -288,7 +289,7 @@ export class Checkpointer {
     }
     const groups = new Map(this.#groups)
     for (const [group, cut] of cuts) {
-      // A group that was removed meanwhile must not come back.
+      // Do not resurrect a group that was removed in the meantime.
       if (this.#participants.has(group)) groups.set(group, { position: cut.position, payload: cut.payload })
     }
     await this.#writeBatch(batch, groups)
@@ -313,7 +314,8 @@ export class Checkpointer {
   }
 
   /**
-   * Works in short slices: a full segment brings hundreds of thousands of index entries, and client calls must not wait for all of them.
+   * Adds the changes to the batch in short time slices. A full segment produces hundreds of thousands of index entries, and client calls
+   * must not wait for all of them.
    */
   async #collect(cuts: readonly [number, CheckpointCut][], batch: KeyValueBatch): Promise<number> {
     let changes = 0
@@ -332,8 +334,8 @@ export class Checkpointer {
 }
 
 /**
- * A group whose disk is full or has failed is left out, and keeps its last checkpoint and its log. The others may be on other disks, or have
- * nothing to write.
+ * Fsyncs the cuts, and skips any group whose disk is full or has failed. Such a group keeps its last checkpoint and its log. The other
+ * groups can proceed, because they may be on other disks or have nothing to write.
  */
 async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   const synced: [group: number, cut: CheckpointCut][] = []
@@ -350,10 +352,10 @@ async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
   return { synced, full }
 }
 
-/** Most checkpoints of a node repeat those of idle groups, which are encoded only once. */
+/** Caches the JSON of each group checkpoint, because idle groups repeat theirs in every node checkpoint. */
 const texts = new WeakMap<GroupCheckpoint, string>()
 
-/** The payload of a node's checkpoint in the `CheckpointChain`. */
+/** Encodes the checkpoints of all groups as the payload of one `CheckpointChain` record. */
 export function encodeCheckpoints(groups: ReadonlyMap<number, GroupCheckpoint>): Buffer {
   const fields = Array.from(groups, ([group, checkpoint]) => {
     if (!texts.has(checkpoint)) texts.set(checkpoint, JSON.stringify(checkpoint))

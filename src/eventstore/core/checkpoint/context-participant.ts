@@ -6,7 +6,7 @@ import type { Sequencer } from '../ports.js'
 import { contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
 import type { CheckpointCut, CheckpointParticipant } from './checkpointer.js'
 
-/** What a context gives to a checkpoint: changed keys, indexes of complete segment parts, and the length of the active segment. */
+/** Contributes a context to checkpoints: its changed keys, the indexes of completed extents, and the length of the active segment. */
 export class ContextParticipant implements CheckpointParticipant {
   #lastIndex: number
   #held = false
@@ -20,7 +20,7 @@ export class ContextParticipant implements CheckpointParticipant {
     this.#lastIndex = restored?.index ?? 0
   }
 
-  /** Takes part in no checkpoint until `replaced` or `release`, because the whole state is about to be replaced. */
+  /** Excludes the context from checkpoints until `replaced` or `release` is called, because its whole state is about to be replaced. */
   hold(): void {
     this.#held = true
   }
@@ -41,11 +41,11 @@ export class ContextParticipant implements CheckpointParticipant {
     // After a replacement, the sequencer may still report the position of the old state.
     if (this.#held || position.index < this.#lastIndex) return undefined
     if (position.index === this.#lastIndex && pending.length === 0) return undefined
-    // After a crash, a checkpoint without any log would look like a lost journal.
+    // Wait until the bootstrap entries are on disk. After a crash, a checkpoint without a log would look like a lost journal.
     if (this.#lastIndex === 0 && this.sequencer.isBootstrapPending?.(this.group)) return undefined
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
-    // Only parts of the active segment are stored: a full segment has this data in its footer.
+    // Only the extents of the active segment are stored here. A sealed segment has this data in its footer.
     const parts = new Map(segments.activeExtents().map(part => [part.firstToken, part]))
     const payload = state.save()
     const manifest = state.manifest.cut(segments, payload.segments.segment)

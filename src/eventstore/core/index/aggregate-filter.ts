@@ -10,9 +10,9 @@ export interface AggregateFilterOptions {
 }
 
 /**
- * Tells from memory that a context has never seen an aggregate. A wrong answer would allow a sequence number twice. So the filter is never
- * stored, where it could differ from the index: it is built from the index in the background, and says nothing until it is complete. It is
- * built only for a context that gets new aggregates, so it costs a start and an idle context nothing.
+ * An in-memory Bloom filter that answers "has this context never seen this aggregate?". A wrong answer would allow a duplicate sequence
+ * number, so the filter is never persisted, where it could diverge from the index. It is built from the index in the background and is not
+ * used until it is complete. Only contexts that receive new aggregates build one, so it costs nothing at startup or for idle contexts.
  */
 export class AggregateFilter {
   #state: 'waiting' | 'building' | 'ready' | 'closed' = 'waiting'
@@ -21,16 +21,16 @@ export class AggregateFilter {
 
   constructor(
     private readonly options: AggregateFilterOptions,
-    /** Lists at least the aggregates that exist at the time of the call, in short slices. */
+    /** Lists, in short batches, at least all aggregates that exist at the time of the call. */
     private readonly listIds: () => AsyncIterator<readonly string[]>
   ) {}
 
-  /** False also when the filter does not know. */
+  /** Returns true if the aggregate definitely does not exist. Always returns false until the filter is complete. */
   hasNeverSeen(aggregateId: string): boolean {
     return this.#state === 'ready' && !this.#ids.mayHave(aggregateId)
   }
 
-  /** Must be called for every aggregate that gets its first event. */
+  /** Adds an aggregate. Must be called whenever an aggregate gets its first event. */
   add(aggregateId: string): void {
     if (this.#state === 'waiting' || this.#state === 'closed') return
     const { stats, filterBytesMax } = this.options.indexMemory
@@ -40,11 +40,11 @@ export class AggregateFilter {
     if (isAdded) return
     this.#giveUp(
       { filterBytesMax },
-      'new aggregates are stored more slowly, because the memory for filters of aggregates is used up: raise myelin.event.aggregate-filter-size to 4 bytes for each aggregate on this node'
+      'aggregate filter memory is exhausted, so new aggregates are stored more slowly; raise myelin.event.aggregate-filter-size to 4 bytes per aggregate on this node'
     )
   }
 
-  /** The store was asked for an aggregate that it does not have. */
+  /** Records a state store lookup for an aggregate that does not exist. After enough such misses, the filter is built. */
   searchedInVain(): void {
     const { stats, searchesBeforeFilter, filterBytesMax } = this.options.indexMemory
     stats.searchesInVain++
@@ -53,12 +53,12 @@ export class AggregateFilter {
     this.#build().catch((error: unknown) =>
       this.#giveUp(
         { error },
-        'new aggregates are stored more slowly, because the state store could not list the existing ones: check its disk, then restart this node'
+        "failed to list existing aggregates, so new aggregates are stored more slowly; check the state store's disk, then restart this node"
       )
     )
   }
 
-  /** Ends a build and frees the memory. */
+  /** Cancels any build in progress, and frees the memory. */
   close(): void {
     const { stats } = this.options.indexMemory
     if (this.#state === 'ready') stats.filtersReady--
@@ -68,7 +68,7 @@ export class AggregateFilter {
   }
 
   async #build(): Promise<void> {
-    // These two happen at the same moment, so each aggregate is either listed or reaches `add`.
+    // These two statements run in the same tick, so every aggregate is either listed or passed to `add`.
     this.#state = 'building'
     const slices = this.listIds()
     while (this.#state === 'building')

@@ -4,28 +4,28 @@ import { type AggregateRun, SegmentIndex } from './segment-index.js'
 import { StoredIndex, type StoredIndexOptions } from './stored-index.js'
 
 export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilterOptions {
-  /** Maximum number of aggregates whose highest sequence number stays in memory after it was read from the store. */
+  /** Maximum number of aggregates whose highest sequence number is cached after being read from the state store. */
   readonly knownMax: number
 }
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
-/** Reading so many ids and adding them to the filter takes about two milliseconds. */
+/** Reading this many ids and adding them to the filter takes about 2 ms. */
 const IDS_PER_SLICE = 500
 
 /**
- * Finds the events of each aggregate, by segment part. Checkpoints write the index of every complete part to the key-value store. Indexes
- * of the active segment also stay in memory, if this process has built them. The newest events of an aggregate are in the first of these
- * places that has any: active part, older parts in memory, key-value store.
+ * Locates the events of each aggregate, extent by extent. Checkpoints write the index of each completed extent to the state store. The
+ * indexes of the active segment also stay in memory if this process built them. Lookups go from newest to oldest: the active extent, older
+ * extents in memory, then the state store.
  */
 export class AggregateIndex {
   #active: SegmentIndex
-  /** Complete parts that are in memory, in order. The store already has the first `#written` of them. */
+  /** Indexes of the completed extents that are in memory, oldest first. The first `#written` of them are also in the state store. */
   #complete: SegmentIndex[] = []
   #written = 0
-  /** Highest sequence numbers read from the store, for aggregates that are not in memory; oldest first. */
+  /** Cache of highest sequence numbers read from the state store, for aggregates that no in-memory index has. Oldest first. */
   readonly #known = new Map<string, number>()
   readonly #emptyKnown = () => this.#known.clear()
-  /** Highest sequence numbers that the next entry needs. They stay until an event is added, even when other caches drop them. */
+  /** The highest sequence numbers that the next entry needs. They are pinned until an event is added, even if the caches evict them. */
   #prepared: ReadonlyMap<string, number> = NOTHING
   #forgotten = 0
   readonly #stored: StoredIndex
@@ -34,7 +34,7 @@ export class AggregateIndex {
   constructor(
     private readonly options: AggregateIndexOptions,
     active: SegmentIndex,
-    /** False while memory has the indexes of all parts: then an aggregate that is not in memory does not exist. */
+    /** Whether some extents are indexed only in the state store. If not, an aggregate that is not in memory does not exist. */
     private storeHasRuns: boolean
   ) {
     this.#active = active
@@ -46,12 +46,12 @@ export class AggregateIndex {
     return this.#active
   }
 
-  /** Complete parts that no checkpoint has written yet. */
+  /** Indexes of the completed extents that no checkpoint has written yet. */
   get pending(): readonly SegmentIndex[] {
     return this.#complete.slice(this.#written)
   }
 
-  /** −1 for an aggregate that does not exist; undefined when `load` must read the number from the store first. */
+  /** Returns an aggregate's highest sequence number, -1 if it does not exist, or undefined if `load` must read the number first. */
   highestSequence(aggregateId: string): number | undefined {
     const active = this.#active.highestSequence(aggregateId)
     if (active !== undefined) return active
@@ -64,19 +64,19 @@ export class AggregateIndex {
     return this.#known.get(aggregateId) ?? this.#prepared.get(aggregateId)
   }
 
-  /** Loads the sequence numbers that the next entry needs, and keeps them until it is applied. */
+  /** Loads the sequence numbers that the next entry needs, and pins them until it is applied. */
   async prepare(aggregateIds: readonly string[]): Promise<void> {
     while (!this.#keep(aggregateIds)) await this.load(aggregateIds)
   }
 
-  /** Reads the highest sequence numbers that are not in memory. */
+  /** Reads any highest sequence numbers that are not in memory from the state store. */
   async load(aggregateIds: readonly string[]): Promise<void> {
     for (;;) {
       const generation = this.#forgotten
       const missing = aggregateIds.filter(id => this.highestSequence(id) === undefined)
       if (missing.length === 0) return
       const values = await this.#stored.highestSequences(missing)
-      // During this read, a part may have moved from memory to the store. Then the values may be out of date.
+      // If an extent was evicted from memory during the read, the values may be stale.
       if (generation !== this.#forgotten) continue
       missing.forEach((id, i) => {
         if (values[i] === -1) this.#filter.searchedInVain()
@@ -87,10 +87,11 @@ export class AggregateIndex {
     }
   }
 
+  /** Evicts the oldest cached sequence numbers if the cache is over its limit. */
   trim(): void {
     const { knownMax } = this.options
     if (this.#known.size <= knownMax) return
-    // Removes many at once, because each new iteration of a Map first steps over the entries that were deleted before.
+    // Evict in bulk, because each new Map iterator has to skip over previously deleted entries.
     const keep = knownMax - Math.floor(knownMax / 16)
     for (const id of this.#known.keys()) {
       if (this.#known.size <= keep) return
@@ -107,32 +108,32 @@ export class AggregateIndex {
     this.#active.add(aggregateId, sequenceNumber, timestampMs, position)
   }
 
-  /** The active part is complete. The next one begins with token `part` and belongs to `segment`. */
+  /** Completes the active extent, and starts the next one at token `extent` in `segment`. */
   roll(part: number, segment = part): void {
-    assert(part > this.#active.part, 'parts follow each other')
+    assert(part > this.#active.part, 'each extent must start after the previous one')
     this.#complete.push(this.#active)
     this.#active = new SegmentIndex(part, this.#active.timestampMaxMs, segment)
     this.#forgetWritten()
   }
 
-  /** Called at the start, when the indexes of older parts were written to the store. */
+  /** Records that the indexes of older extents were written directly to the state store during startup. */
   storeHasOlder(): void {
     this.storeHasRuns = true
   }
 
-  /** A checkpoint has written the oldest `count` pending indexes. */
+  /** Records that a checkpoint has written the oldest `count` pending indexes. */
   written(count: number): void {
     this.#written += count
     this.#forgetWritten()
   }
 
-  /** Frees the memory of filter and cache for other contexts. */
+  /** Releases the memory of the filter and the cache for other contexts. */
   close(): void {
     this.#filter.close()
     this.options.indexMemory.known.remove(this.#emptyKnown)
   }
 
-  /** Drops the indexes that the store has from memory, except those of the active segment. */
+  /** Evicts the indexes that are already in the state store, except those of the active segment. */
   #forgetWritten(): void {
     const written = this.#complete.slice(0, this.#written)
     const count = written.filter(({ segment }) => segment !== this.#active.segment).length
@@ -143,7 +144,7 @@ export class AggregateIndex {
     this.#forgotten++
   }
 
-  /** All runs that hold a sequence number of at least `from`, and possibly earlier ones, in order. */
+  /** Returns, oldest first, every run that holds a sequence number of at least `from`. Earlier runs may be included. */
   async runs(aggregateId: string, from: number): Promise<AggregateRun[]> {
     const inMemory = this.#memoryRuns(aggregateId)
     const first = inMemory[0]
@@ -154,7 +155,7 @@ export class AggregateIndex {
     return [...stored, ...inMemory]
   }
 
-  /** Holds on to the parts, because a checkpoint may move them to keys that the listing of the store has already passed. */
+  /** Keeps references to the in-memory indexes, because a checkpoint may move them to keys that the store scan has already passed. */
   async *#listIds(inMemory: SegmentIndex[]): AsyncGenerator<string[]> {
     const slice: string[] = []
     while (inMemory.length > 0) {
@@ -164,7 +165,7 @@ export class AggregateIndex {
     yield* this.#stored.aggregateIds(IDS_PER_SLICE)
   }
 
-  /** Keeps the sequence numbers for the next entry. Returns false when one of them must be loaded first. */
+  /** Pins the sequence numbers for the next entry. Returns false if any of them must be loaded first. */
   #keep(aggregateIds: readonly string[]): boolean {
     const prepared = new Map<string, number>()
     for (const id of aggregateIds) {

@@ -1,18 +1,18 @@
-/** With 16 bits and 8 probes for each id, a full layer wrongly answers "maybe" for 0.06 % of other ids. */
+/** With 16 bits and 8 probes per id, a full layer has a false positive rate of 0.06%. */
 const BYTES_PER_ID = 2
 const PROBES = 8
 const LAYER_BYTES_MIN = 1024
-/** The number of a bit must fit in 31 bits. */
+/** A bit index must fit in 31 bits. */
 const LAYER_BYTES_MAX = 128 * 1024 * 1024
 
 /**
- * A set of ids that may wrongly say that it has an id, but never that it lacks one. It doubles its size with a new layer whenever it is full,
- * so it takes 2 to 4 bytes for each id (Almeida et al., Scalable Bloom Filters, 2007).
+ * A scalable Bloom filter of ids: it can return false positives, but never false negatives. Whenever it is full, it doubles in size by
+ * adding a layer, so it uses 2 to 4 bytes per id (Almeida et al., Scalable Bloom Filters, 2007).
  */
 export class BloomFilter {
   readonly #layers: Uint8Array[] = []
   #bytes = 0
-  /** Ids that still fit in the newest layer. */
+  /** Number of ids that still fit in the newest layer. */
   #room = 0
 
   get bytes(): number {
@@ -23,7 +23,7 @@ export class BloomFilter {
     return this.#mayHave(hashesOf(id))
   }
 
-  /** Grows by at most `freeBytes`. Returns false, and adds nothing, when that is not enough. */
+  /** Adds an id, growing by at most `freeBytes`. Returns false, without adding it, if that is not enough. */
   add(id: string, freeBytes: number): boolean {
     const hashes = hashesOf(id)
     if (this.#mayHave(hashes)) return true
@@ -47,12 +47,13 @@ export class BloomFilter {
   }
 }
 
-/** Two hashes give all probes (Kirsch and Mitzenmacher, Less Hashing, Same Performance, 2006). */
+/** All probes are derived from two hashes (Kirsch and Mitzenmacher, Less Hashing, Same Performance, 2006). */
 interface Hashes {
   readonly first: number
   readonly step: number
 }
 
+/** Sets the bit of every probe in a Bloom filter layer. */
 export function setBits(layer: Uint8Array, hashes: Hashes): void {
   for (let probe = 0; probe < PROBES; probe++) {
     const bit = bitOf(layer, hashes, probe)
@@ -60,6 +61,7 @@ export function setBits(layer: Uint8Array, hashes: Hashes): void {
   }
 }
 
+/** Returns whether the bit of every probe is set in a Bloom filter layer. */
 export function hasAllBits(layer: Uint8Array, hashes: Hashes): boolean {
   for (let probe = 0; probe < PROBES; probe++) {
     const bit = bitOf(layer, hashes, probe)
@@ -72,7 +74,10 @@ function bitOf(layer: Uint8Array, { first, step }: Hashes, probe: number): numbe
   return ((first + Math.imul(probe, step)) >>> 1) % (layer.length * 8)
 }
 
-/** FNV-1a with two different multipliers. Tables of tags store these bits, so other hashes or probes need a new `FORMAT` of tables. */
+/**
+ * Hashes an id with FNV-1a, using two different multipliers. Tag tables persist the resulting bits, so changing the hashes or the probes
+ * requires a new table `FORMAT`.
+ */
 export function hashesOf(id: string): Hashes {
   let first = 0x811c9dc5 | 0
   let step = first
@@ -84,7 +89,7 @@ export function hashesOf(id: string): Hashes {
   return { first: mix(first), step: mix(step) }
 }
 
-/** The last step of MurmurHash3: ids that differ only at their end get unrelated hashes. */
+/** The MurmurHash3 finalizer, which gives unrelated hashes to ids that differ only in their last characters. */
 function mix(hash: number): number {
   const once = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
   const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35)

@@ -4,15 +4,17 @@ import { encodeMarker, encodeRun, type SegmentIndex } from './segment-index.js'
 
 type Change = (batch: KeyValueBatch) => void
 
-/** All changes that store the index of a complete part. The marker comes last: without it the index counts as missing. */
+/**
+ * Yields the writes that persist the index of a completed extent. The marker comes last, because an index without one counts as missing.
+ */
 export function* indexChanges(keySpace: number, complete: SegmentIndex): Iterable<Change> {
   yield* runChanges(keySpace, complete)
   yield markerChange(keySpace, complete)
 }
 
 /**
- * Writes the indexes of all parts of a full segment that a checkpoint contains. The markers are written last, so that a start after a crash
- * in the middle builds these indexes again.
+ * Writes the indexes of all extents of a sealed, checkpointed segment. The markers are written last, so that the indexes are rebuilt at the
+ * next startup if the node crashes partway through.
  */
 export async function writeIndexes(
   store: KeyValueStore,
@@ -20,7 +22,7 @@ export async function writeIndexes(
   parts: readonly SegmentIndex[]
 ): Promise<void> {
   for (const part of parts) {
-    // One batch per part, because engines limit the size of a batch.
+    // One batch per extent, because storage engines limit the size of a batch.
     const batch = store.batch()
     for (const change of runChanges(keySpace, part)) change(batch)
     await batch.write({ sync: false })

@@ -15,21 +15,22 @@ import { writeIndexes } from './index-changes.js'
 import { decodeMarker, NO_TIMESTAMP, type PartMarker, SegmentIndex } from './segment-index.js'
 import type { TimeIndex } from './time-index.js'
 
+/** A context's event segments together with their aggregate and time indexes. */
 export interface IndexedSegments {
   readonly segments: EventSegments
   readonly index: AggregateIndex
   readonly times: TimeIndex
 }
 
-/** Adds the next transaction. Begins a new part of the index where the segment file begins a new part. */
+/** Indexes the next transaction, and starts a new extent index wherever the segment file starts a new extent. */
 export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
   if (at.extent !== index.active.part) index.roll(at.extent, at.segment)
   addEvents(index, scan, at)
 }
 
 /**
- * Builds the indexes that the key-value store has lost, from the files of full segments without a marker. Each is written as soon as it is
- * built: all indexes of a large context together would not fit in memory or in one checkpoint.
+ * Rebuilds the indexes that are missing from the state store by scanning the sealed segments that have no marker. Each index is written as
+ * soon as it is built, because all indexes of a large context would not fit in memory or in one checkpoint.
  */
 export async function rebuildMissing(
   { index, segments, times }: IndexedSegments,
@@ -85,7 +86,7 @@ function addEvents(index: EventIndex, scan: TransactionScan, at: RecordLocation)
   }
 }
 
-/** The markers of all complete parts, in order. */
+/** Reads the markers of all completed extents, in token order. */
 export async function readMarkers(store: KeyValueStore, keySpace: number): Promise<PartMarker[]> {
   const bucket = contextBucket(KeyKind.partMarker, keySpace)
   const markers: PartMarker[] = []
@@ -95,7 +96,9 @@ export async function readMarkers(store: KeyValueStore, keySpace: number): Promi
   return markers
 }
 
-/** The stored complete parts of a segment that is not full, up to the first invalid one. The rest is read from the file again. */
+/**
+ * Reads the stored extents of the active segment, stopping at the first invalid one. The rest of the segment is rescanned from its file.
+ */
 export async function readParts(
   store: KeyValueStore,
   keySpace: number,

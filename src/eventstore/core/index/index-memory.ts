@@ -5,21 +5,21 @@ import { createRunCache, type RunCache } from './run-cache.js'
 const SEARCHES_AT_ONCE_MAX = 128
 
 export interface IndexMemoryOptions {
-  /** myelin.event.index-cache-size. Default 32 MiB. */
+  /** Size of the run cache, in bytes (myelin.event.index-cache-size). Defaults to 32 MiB. */
   readonly cacheBytesMax?: number
-  /** myelin.event.aggregate-filter-size. Default 64 MiB. */
+  /** Total size of all aggregate filters, in bytes (myelin.event.aggregate-filter-size). Defaults to 64 MiB. */
   readonly filterBytesMax?: number
-  /** Aggregates of all contexts whose highest sequence number, or whether they have a snapshot, is cached. Default 400,000. */
+  /** Maximum number of aggregates, across all contexts, whose highest sequence number or snapshot status is cached. Defaults to 400,000. */
   readonly knownMax?: number
-  /** A context builds its filter after it has searched the store in vain for so many aggregates. Default 256. */
+  /** Number of state store lookups for nonexistent aggregates after which a context builds its filter. Defaults to 256. */
   readonly searchesBeforeFilter?: number
 }
 
-/** The memory that the aggregate indexes of all contexts of a node share. Nothing is allocated before it is needed. */
+/** The caches and memory budgets that the aggregate indexes of all contexts on a node share. Memory is allocated on demand. */
 export class IndexMemory {
   readonly cache: RunCache
   readonly known: CacheBudget
-  /** A store refuses iterations beyond its limit. Readers of aggregates wait here, so that they leave enough for applying entries. */
+  /** Limits concurrent aggregate reads. The state store caps its open iterators, and enough must remain for applying entries. */
   readonly searchSlots = new Semaphore(SEARCHES_AT_ONCE_MAX)
   readonly filterBytesMax: number
   readonly searchesBeforeFilter: number
@@ -27,9 +27,9 @@ export class IndexMemory {
     cacheHits: 0,
     cacheMisses: 0,
     filterBytes: 0,
-    /** Filters that are complete and answer. */
+    /** Number of filters that are complete and in use. */
     filtersReady: 0,
-    /** Aggregates that the store was asked for and did not have. A filter saves nearly all of these searches. */
+    /** Number of state store lookups for aggregates that did not exist. A filter avoids nearly all of them. */
     searchesInVain: 0
   }
   readonly #filterSteps = new Mutex()
@@ -45,12 +45,12 @@ export class IndexMemory {
     this.searchesBeforeFilter = options.searchesBeforeFilter ?? 256
   }
 
-  /** Runs a step of building a filter. The contexts take turns, and client calls are served between any two steps. */
+  /** Runs one step of building a filter. Steps of all contexts run one at a time, and client calls are served between them. */
   runFilterStep<T>(step: () => Promise<T>): Promise<T> {
     return this.#filterSteps.run(() => yieldToEventLoop(this.clock).then(step))
   }
 
-  /** Returns a unique prefix for the cache keys of one opened index. The key space is not unique: a later state of the context reuses it. */
+  /** Returns a unique cache key prefix for one open index. The key space would not do, because a later state of the context reuses it. */
   newKeyPrefix(): string {
     return `${++this.#lastIndexId}:`
   }

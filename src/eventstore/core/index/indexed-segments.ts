@@ -20,6 +20,7 @@ import type { IndexMemory } from './index-memory.js'
 import { NO_TIMESTAMP, type PartMarker, SegmentIndex } from './segment-index.js'
 import { TimeIndex } from './time-index.js'
 
+/** Maximum number of aggregates in each per-context cache. */
 export const KNOWN_AGGREGATES_MAX = 100_000
 
 interface Options extends EventSegmentsOptions {
@@ -35,8 +36,8 @@ interface Stored {
 }
 
 /**
- * Opens a context's events. Stored data about the active segment saves reading its whole file. When it does not match the file, the whole
- * file is read.
+ * Opens a context's event segments and their indexes. The stored extents of the active segment avoid a scan of its whole file. If they do
+ * not match the file, the whole file is scanned.
  */
 export async function openIndexed(
   options: Options,
@@ -54,7 +55,7 @@ export async function openIndexed(
     if (!(error instanceof StorageCorruptionError) || parts.length === 0) throw error
     log.warn(
       { context: name, error },
-      'the newest event segment does not match the stored data about it: it is read from its beginning'
+      'active event segment does not match its stored extents; rescanning it from the start'
     )
     return open(options, checkpoint, { keySpace, markers, parts: [] })
   }
@@ -87,7 +88,7 @@ async function open(
   return indexed
 }
 
-/** Finds missing files at the beginning. They leave no gap between files, but the index markers prove that they existed. */
+/** Detects missing leading segments. They leave no gap between files, but the index markers prove that they existed. */
 async function refuseWithoutBeginning(
   segments: EventSegments,
   [first]: readonly PartMarker[],
@@ -97,6 +98,6 @@ async function refuseWithoutBeginning(
   if (first === undefined || Math.max(first.part, deletedBefore) >= firstToken) return
   await segments.close()
   throw new StorageCorruptionError(
-    `Event segments are missing: the files begin with event ${firstToken}, and event ${Math.max(first.part, deletedBefore)} was stored. Stop this node and restore the files below axoniq.axonserver.event.storage from a backup, or from another node of this context`
+    `Event segments are missing: the files start at token ${firstToken}, but events were stored from token ${Math.max(first.part, deletedBefore)}. Stop this node and restore the files under axoniq.axonserver.event.storage from a backup, or from another node of this context`
   )
 }

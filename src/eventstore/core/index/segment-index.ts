@@ -1,19 +1,19 @@
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 
 /**
- * The file positions of one aggregate's events in one part of a segment. Sequence numbers have no gaps: event `firstSequence + i` is at
- * byte `positions[i]` of the segment's file.
+ * The file positions of one aggregate's events within one extent. Sequence numbers have no gaps, so event `firstSequence + i` is at byte
+ * `positions[i]` of the segment file.
  */
 export interface AggregateRun {
-  /** First token of the part. */
+  /** First token of the extent. */
   readonly part: number
   readonly firstSequence: number
   readonly positions: readonly number[]
-  /** Set by readers. It lasts as long as the run is cached. */
+  /** The most recent read of this run. Readers set it, and it lasts as long as the run is cached. */
   lastRead?: RunRead
 }
 
-/** Which `positions` of a run were read (`to` is exclusive), and at what monotonic time. */
+/** The range `[from, to)` of a run's `positions` that was read, and the monotonic time of the read. */
 export interface RunRead {
   readonly from: number
   readonly to: number
@@ -25,7 +25,7 @@ interface MutableRun {
   readonly positions: number[]
 }
 
-/** A point of the time index: every event before `token` has a timestamp of at most `timestampMaxMs`. */
+/** A sample in the time index: every event before `token` has a timestamp of at most `timestampMaxMs`. */
 export interface TimePoint {
   readonly token: number
   readonly timestampMaxMs: number
@@ -33,7 +33,7 @@ export interface TimePoint {
 
 const EVENTS_PER_TIME_POINT = 4096
 
-/** The index of one extent of a segment in memory (`storage/segments/format/segment-extent.ts`). */
+/** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
 export class SegmentIndex {
   readonly #runs = new Map<string, MutableRun>()
   readonly #timePoints: TimePoint[] = []
@@ -41,7 +41,7 @@ export class SegmentIndex {
   #nextToken: number
 
   constructor(
-    /** First token of the part. */
+    /** First token of the extent. */
     readonly part: number,
     timestampMaxBeforeMs: number,
     readonly segment = part
@@ -50,7 +50,7 @@ export class SegmentIndex {
     this.#nextToken = part
   }
 
-  /** Highest timestamp of all events up to the end of this part. */
+  /** The highest timestamp of all events up to the end of this extent. */
   get timestampMaxMs(): number {
     return this.#timestampMaxMs
   }
@@ -91,7 +91,7 @@ export class SegmentIndex {
   }
 }
 
-/** Value of a run in the key-value store: varints of first sequence, count, then the gaps between positions. */
+/** Encodes a run for the state store as varints: the first sequence number, the count, then the deltas between positions. */
 export function encodeRun(run: {
   readonly firstSequence: number
   readonly positions: readonly number[]
@@ -120,7 +120,7 @@ export function decodeRun(part: number, value: Buffer): AggregateRun {
   return { part, firstSequence, positions }
 }
 
-/** What a checkpoint stores about a part in addition to its runs. */
+/** The time index of a completed extent. Its presence in the state store also shows that the extent's runs have been written. */
 export interface PartMarker {
   readonly part: number
   readonly timestampMaxMs: number
@@ -146,7 +146,7 @@ export function decodeMarker(part: number, value: Buffer): PartMarker {
   return { part, timestampMaxMs: fromOrdered(decodeOrdered(value)), timePoints }
 }
 
-/** The value for "no timestamp yet". Clients set the timestamps, and these may be negative. */
+/** Sentinel for "no timestamp yet". It is very low because clients set the timestamps, which may be negative. */
 export const NO_TIMESTAMP = -(2 ** 52)
 
 const TIMESTAMP_MAX = 2 ** 52 - 1

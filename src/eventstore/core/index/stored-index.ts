@@ -17,7 +17,7 @@ export interface StoredIndexOptions {
   readonly indexMemory: IndexMemory
 }
 
-/** Reads the indexes that checkpoints have written to the key-value store (`index-changes.ts`), and caches the runs that it finds. */
+/** Reads the indexes that checkpoints have written to the state store (see `index-changes.ts`), and caches the runs that it finds. */
 export class StoredIndex {
   readonly #keyPrefix: string
 
@@ -25,7 +25,7 @@ export class StoredIndex {
     this.#keyPrefix = options.indexMemory.newKeyPrefix()
   }
 
-  /** −1 for each aggregate that the store does not have. */
+  /** Returns the highest stored sequence number of each aggregate, or -1 for one that is not in the store. */
   async highestSequences(aggregateIds: readonly string[]): Promise<number[]> {
     const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
     const keys = aggregateIds.map(id => Buffer.concat([bucket, Buffer.from(id, 'utf8')]))
@@ -34,8 +34,9 @@ export class StoredIndex {
   }
 
   /**
-   * The runs in the parts before `beforePart`, in order: all with a sequence number of at least `from`, and possibly earlier ones. The
-   * store must have all of these parts. A cached answer for another `beforePart` is not used, so nothing needs to be invalidated.
+   * Returns, oldest first, an aggregate's runs in the extents before `beforeExtent`: all that hold a sequence number of at least `from`,
+   * and possibly earlier ones. All of those extents must be in the store. A cached result is used only for the same `beforeExtent`, so the
+   * cache never needs to be invalidated.
    */
   async runs(aggregateId: string, from: number, beforePart: number): Promise<readonly AggregateRun[]> {
     const { cache, stats, searchSlots } = this.options.indexMemory
@@ -51,7 +52,7 @@ export class StoredIndex {
     return found.runs
   }
 
-  /** The ids of all aggregates. No iterator of the store stays open between two slices. */
+  /** Yields the ids of all aggregates in batches. No iterator stays open between batches. */
   async *aggregateIds(idsPerSlice: number): AsyncGenerator<string[]> {
     const bucket = contextBucket(KeyKind.highestSequence, this.options.keySpace)
     const lt = prefixEnd(bucket)
@@ -67,7 +68,7 @@ export class StoredIndex {
   async #readRuns(aggregateId: string, from: number, beforePart: number): Promise<FoundRuns> {
     const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
     const lt = Buffer.concat([gte, encodeOrdered(beforePart)])
-    // Engines iterate faster forwards, but a read that follows a snapshot needs only the last runs.
+    // Forward iteration is faster, but a read that starts from a snapshot needs only the last runs.
     const reverse = from > 0
     const runs: AggregateRun[] = []
     for await (const [key, value] of this.options.store.iterate({ gte, lt, reverse })) {
@@ -75,7 +76,7 @@ export class StoredIndex {
       runs.push(run)
       if (reverse && run.firstSequence <= from) break
     }
-    // The copy has no spare capacity, which would count in the cache.
+    // Copy the array to drop its spare capacity, which would take up memory in the cache.
     return { beforePart, from, runs: reverse ? runs.toReversed() : runs.slice() }
   }
 }

@@ -1,13 +1,13 @@
 import type { PartMarker, SegmentIndex, TimePoint } from './segment-index.js'
 
 /**
- * Finds a token by time, although timestamps of clients may go backwards. It uses the running maximum of the timestamps. The first event
- * with a timestamp of at least an instant is also the first at which this maximum reaches the instant.
+ * Maps a time to a token. Client timestamps can go backwards, so the index tracks their running maximum. The first event whose timestamp is
+ * at or after an instant is also the first at which the running maximum reaches that instant.
  */
 export class TimeIndex {
   readonly #stored: PartMarker[]
 
-  /** `stored` in order. */
+  /** `stored` must be in token order. */
   constructor(stored: readonly PartMarker[]) {
     this.#stored = [...stored]
   }
@@ -16,7 +16,7 @@ export class TimeIndex {
     return this.#stored.at(-1)?.timestampMaxMs
   }
 
-  /** First token of the newest part that is stored. */
+  /** First token of the newest stored extent. */
   get lastPart(): number | undefined {
     return this.#stored.at(-1)?.part
   }
@@ -25,7 +25,10 @@ export class TimeIndex {
     this.#stored.push(marker)
   }
 
-  /** A token at or before the one wanted, at most one index step away; undefined when every event is older than `instantMs`. */
+  /**
+   * Returns the token at which to start scanning for `instantMs`, at most one sample before the match, or undefined if all events are
+   * older.
+   */
   searchFrom(instantMs: number, inMemory: readonly SegmentIndex[]): number | undefined {
     const part =
       this.#stored.find(marker => marker.timestampMaxMs >= instantMs) ??

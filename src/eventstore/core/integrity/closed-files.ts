@@ -25,15 +25,15 @@ import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files
 export interface ClosedFilesOptions extends ReplicaDirectory, Pick<CorePorts, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
-  /** The segment that a start has to read: the active one, or a sealed one whose index is missing. */
+  /** The segment that must be read to open the replica: the active segment, or a sealed one whose index is missing. */
   readonly expected: SegmentSummary
-  /** Opens the replica again. */
+  /** Reopens the replica. */
   readonly reopen: () => Promise<void>
 }
 
 /**
- * The event files of a replica that could not be opened, because a segment that a start has to read is corrupt. They serve as a source all
- * the same, so that replicas which are all corrupt in different events repair each other without a leader.
+ * The event files of a replica that failed to open because a segment that must be read at startup is corrupt. The files still serve as a
+ * repair source, so replicas that are each corrupt in different events can repair one another without a leader.
  */
 export class ClosedFiles implements ReplicaFiles {
   readonly isClosed = true
@@ -56,7 +56,7 @@ export class ClosedFiles implements ReplicaFiles {
     )
   }
 
-  /** Undefined when the file is intact, so that a repair would not help. */
+  /** Scans the expected segment for corruption. Returns undefined if the file is intact, in which case a repair would not help. */
   static async survey(options: ClosedFilesOptions): Promise<ClosedFiles | undefined> {
     const corruption = await findCorruption(options.fs, pathOf(options), options.expected)
     return corruption && new ClosedFiles(options, corruption)
@@ -94,7 +94,7 @@ export class ClosedFiles implements ReplicaFiles {
     if (checkpoint.segments.segment !== expected.segment)
       throw new ServerError(
         'AXONIQ-9000',
-        `Event segment ${expected.segment} of ${definition.name} has lost its index too: repair it from a backup`
+        `The index of event segment ${expected.segment} of ${definition.name} is also lost, so the loss cannot be accepted. Repair the segment from a backup`
       )
     return this.#restore(async path => {
       const rebuilding = { ...this.#rebuilding(path, sources), deletedBefore: this.firstToken, stubs }
@@ -105,14 +105,14 @@ export class ClosedFiles implements ReplicaFiles {
       )
       const { recordsCrc, dataLength: length } = await rebuildSegment(fs, { ...rebuilding, fill })
       await this.options.schema.removeFiles(this.options)
-      // After a crash before the file is patched, it is still corrupt, and the same command gives the same result.
+      // If the node crashes before the file is patched, the file is still corrupt, and repeating the command gives the same result.
       const segments = { ...checkpoint.segments, length, recordsCrc }
       await checkpointer.put(definition.group, { position, payload: { ...checkpoint, segments } }, [])
       return lost
     })
   }
 
-  /** Ends a running repair. Afterwards the files are not touched, and the replica is not opened. */
+  /** Cancels any repair in progress and waits for it. After that, the files are not modified and the replica is not reopened. */
   async release(): Promise<void> {
     this.#isReleased = true
     await this.#work
@@ -128,7 +128,7 @@ export class ClosedFiles implements ReplicaFiles {
       return write()
     }
     await repairRecords(fs, { path, expected, corruption: this.corruption, sources, change })
-    // If nothing is left, the next attempt opens the replica.
+    // If no corruption remains, the next attempt opens the replica.
     if (isChanged) this.corruption = (await findCorruption(fs, path, expected)) ?? this.corruption
   }
 

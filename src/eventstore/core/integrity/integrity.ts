@@ -29,34 +29,34 @@ export interface IntegrityOptions extends Pick<CoreOptions, 'suffix' | 'scrub' |
   readonly ports: CorePorts
   readonly checkpointer: Checkpointer
   readonly spare: Pick<SpareSegments, 'sources'>
-  /** The files of the running replicas. */
+  /** Returns the files of all running replicas. */
   readonly open: () => OpenFiles[]
 }
 
-/** A replica of this node that has corrupt files. */
+/** A replica on this node that has corrupt files. */
 export interface CorruptReplica extends ContextName {
   readonly isClosed: boolean
   readonly segments: readonly (CorruptSegment & {
-    /** Why the last attempt to repair the file has failed. */
+    /** The reason why the last attempt to repair the file failed. */
     readonly problem: string | undefined
     readonly supply: Supply | undefined
   })[]
 }
 
-/** Finds and repairs corruption in the replicas of one node (ADR 28). */
+/** Detects and repairs corruption in the replicas on one node (ADR 28). */
 export class Integrity {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
-  /** `checks`: files that `check` has read, outside a scrub. */
+  /** `checks` counts the files that `check` has verified outside a scrub. */
   readonly stats = { checks: 0 }
-  /** The other members of a context, as sources for one attempt. The cluster sets it. */
+  /** Returns the other members of a context as sources for one repair attempt. The cluster layer sets it. */
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
   readonly #folders: NamedFolders
-  /** By group. */
+  /** Replicas that corruption keeps closed, by group. */
   readonly #closed = new Map<number, ClosedFiles>()
-  /** The running checks of stubs, by group and segment. */
+  /** Stub checks in progress, by group and segment. */
   readonly #stubChecks = new Map<string, Promise<void>>()
 
   constructor(private readonly options: IntegrityOptions) {
@@ -78,7 +78,7 @@ export class Integrity {
     })
   }
 
-  /** Call this when the replicas are open. */
+  /** Starts the scrubber. Call it once the replicas are open. */
   async start(): Promise<void> {
     await this.#folders.load()
     this.onChange()
@@ -98,17 +98,17 @@ export class Integrity {
     }))
   }
 
-  /** The records of this node's replica, also if corruption keeps it closed. */
+  /** Returns the local replica as a source of records, even if corruption keeps it closed. */
   sourceOf(context: ContextName): RecordSource | undefined {
     return this.#find(context)?.source
   }
 
-  /** Everything that a repair of the context can use now, beginning with the event files in these directories. */
+  /** Returns all sources that a repair of the context can use, in order of preference: `directories`, spare files, then other members. */
   async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
     const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
       this.options.ports.log.warn(
         { context: context.name, error },
-        'a repair cannot look for spare event files'
+        'failed to list spare event files for a repair'
       )
       return []
     })
@@ -121,7 +121,7 @@ export class Integrity {
     return names.some(name => parseEventFileName(name, suffix) !== undefined)
   }
 
-  /** For the segments of a running replica. */
+  /** Returns the hooks through which a running replica's segments report corruption and wait for repairs. */
   repairsOf(replica: OpenFiles): RepairCoordinator {
     return {
       changed: () => this.changed(),
@@ -129,7 +129,7 @@ export class Integrity {
     }
   }
 
-  /** Takes care of a replica that could not be opened, and opens it when its file is repaired. False: the file is intact. */
+  /** Schedules the repair of a replica that failed to open, and reopens it afterwards. Returns false if the file is in fact intact. */
   async keepClosed(
     definition: ContextDefinition,
     options: Pick<ClosedFilesOptions, 'expected' | 'reopen'> & { readonly place: ReplicaDirectory }
@@ -138,7 +138,7 @@ export class Integrity {
     const { ports, checkpointer } = this.options
     const reopen = async () => {
       await options.reopen()
-      // The next corrupt file may have taken its place.
+      // Reopening may have found another corrupt file and replaced this entry.
       if (this.#closed.get(group) === closed) this.#closed.delete(group)
     }
     const closed: ClosedFiles | undefined = await ClosedFiles.survey({
@@ -154,7 +154,7 @@ export class Integrity {
     return closed !== undefined
   }
 
-  /** Call this before a replica is closed or removed. Resolves when no repair will open it any more. */
+  /** Stops repairing a closed replica, and resolves once no repair can reopen it. Call it before a replica is closed or removed. */
   async release(group: number): Promise<void> {
     for (let closed = this.#closed.get(group); closed !== undefined; closed = this.#closed.get(group)) {
       await closed.release()
@@ -163,13 +163,13 @@ export class Integrity {
     }
   }
 
-  /** Call this when a replica has found corruption, or was opened with it. */
+  /** Refreshes the repair queue and notifies listeners. Call it when a replica has found corruption or was opened with corrupt files. */
   changed(): void {
     this.repairer.refresh()
     this.#announce()
   }
 
-  /** Reads the files of a running replica that hold these tokens, and records what is corrupt. Stubs go through `checkStub` too. */
+  /** Verifies the files of a running replica that overlap `ranges`, and records any corruption. Stubs are also passed to `checkStub`. */
   async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
     const segments = this.#stateOf(context)?.segments
     for (const { segment, nextToken } of segments?.summaries() ?? []) {
@@ -180,13 +180,13 @@ export class Integrity {
     }
   }
 
-  /** The segments with any of these tokens that this node has offloaded. */
+  /** Returns the locally offloaded segments that overlap a token range. */
   stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
     const stubs = this.#stateOf(context)?.segments.retention.offloaded ?? []
     return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
   }
 
-  /** Updates a stub if the members that have its file have given up events in it. Never rejects. */
+  /** Updates a stub if the members that hold its file have accepted the loss of events in it. Never rejects. */
   checkStub(context: ContextName, segment: number): Promise<void> {
     const { log } = this.options.ports
     const state = this.#stateOf(context)
@@ -200,13 +200,13 @@ export class Integrity {
           if (isAdopted)
             log.warn(
               fields,
-              'other members have given up offloaded events: this node reads their placeholders now'
+              'other members have accepted the loss of offloaded events; this node now reads their placeholders'
             )
         })
         .catch((error: unknown) =>
           log.warn(
             { ...fields, reason: reasonOf(error) },
-            'a stub could not be compared with the files of other members; the next read tries again'
+            'failed to compare a stub with the files of other members; the next read will retry'
           )
         )
         .finally(() => this.#stubChecks.delete(key))
@@ -214,7 +214,10 @@ export class Integrity {
     return checking
   }
 
-  /** Tries at once to repair the corrupt files of a context, also from this folder and those named before. Returns the repaired tokens. */
+  /**
+   * Immediately tries to repair a context's corrupt files, also using `directory` and any repair directories that were given earlier.
+   * Returns the repaired token ranges.
+   */
   repairNow(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
     return this.repairer.runExclusive(async () => {
@@ -234,7 +237,7 @@ export class Integrity {
     })
   }
 
-  /** What the folders that operators have named on this node had of the events that are still corrupt. */
+  /** Returns the events that are still corrupt here but were found intact in this node's repair directories, if any. */
   async supplyOf(context: ContextName): Promise<Supply | undefined> {
     await this.#folders.load()
     const replica = this.#find(context)
@@ -242,15 +245,15 @@ export class Integrity {
     return replica && this.#folders.supplyOf(replica.definition.contextId, corrupt)
   }
 
-  /** From now on, accepting a loss neither uses nor misses the folders that were named so far. */
+  /** Forgets a context's repair directories, so that accepting a loss neither uses nor requires them. */
   forgetFolders(contextId: number): Promise<void> {
     return this.repairer.runExclusive(() => this.#folders.forget(contextId))
   }
 
   /**
-   * Puts placeholders in the place of the events that are intact neither here, nor on another member, nor in this folder or one named
-   * before, and returns their tokens. Refuses while a member cannot be asked, because it may have them. Also refuses to give up an event
-   * that such a folder, on any member, has had.
+   * Replaces with placeholders the events that have no intact copy here, on another member, in `directory` or in an earlier repair
+   * directory, and returns their token ranges. Rejects with AXONIQ-7000 while a member is unreachable, because it may have the events, or
+   * if one of them was found earlier in a repair directory on any member.
    */
   acceptLoss(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
@@ -272,13 +275,13 @@ export class Integrity {
       if (lost.length > 0)
         this.options.ports.log.warn(
           { context: context.name, tokens: formatRanges(lost) },
-          'an operator has accepted the loss of events: placeholders are in their place'
+          'an operator accepted the loss of events; they have been replaced with placeholders'
         )
       return joinRanges(lost)
     })
   }
 
-  /** Replaces the stub of a partly deleted segment by a file, which other members may not have any more. */
+  /** Replaces the stub of a partially deleted segment with a rebuilt file, because other members may no longer have the original. */
   restoreStub(context: ContextName, segment: number): Promise<void> {
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
@@ -286,7 +289,7 @@ export class Integrity {
     })
   }
 
-  /** Ends scrubbing and repairing. Resolves when closed replicas stay closed. */
+  /** Stops scrubbing and repairs. Resolves once no closed replica can be reopened. */
   async stop(): Promise<void> {
     this.repairer.stop()
     await this.scrubber.stop()
@@ -317,7 +320,10 @@ export class Integrity {
     return [...new Set(folders.flatMap(one => one?.directories ?? []))]
   }
 
-  /** After a failure with this folder. If it has all the events, and they were not the right ones, it is of another history. */
+  /**
+   * Records which events a repair directory had after a failed repair. A directory that has all the missing events, but fails the checksum,
+   * belongs to a different history and is not recorded.
+   */
   async #remember(
     folder: NamedFolder | undefined,
     { replica, segment, error }: { replica: ReplicaFiles; segment: number; error: unknown }
@@ -329,12 +335,14 @@ export class Integrity {
     await this.#folders.add(replica.definition.contextId, folder, supplied)
   }
 
-  /** If this fails, the folders count again when the same events become corrupt once more. */
+  /** A failure is harmless: the directories would only matter again if the same events became corrupt a second time. */
   async #forgetFoldersOf(replica: ReplicaFiles, segment: number): Promise<void> {
     const { nextToken = segment } = replica.expected(segment) ?? {}
     await this.#folders
       .forget(replica.definition.contextId, [segment, nextToken])
-      .catch((error: unknown) => this.options.ports.log.debug({ error }, 'a named folder was not forgotten'))
+      .catch((error: unknown) =>
+        this.options.ports.log.debug({ error }, 'failed to forget a repair directory')
+      )
   }
 
   #stateOf({ group }: ContextName) {

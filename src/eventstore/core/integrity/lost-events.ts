@@ -25,7 +25,7 @@ export interface LossOptions {
   readonly scope: LossScope
 }
 
-/** Room for a placeholder, apart from its aggregate id. */
+/** Bytes to reserve for the last placeholder, not counting its aggregate id. */
 const LAST_BYTES = 128
 
 interface Loss {
@@ -33,15 +33,16 @@ interface Loss {
   readonly identities: LostIdentity[]
 }
 
-/** An event that its aggregate lacks. It was between these two positions of the file. */
+/** An event that is missing from its aggregate's sequence. It was located between the file positions `after` and `before`. */
 interface Gap extends LostIdentity {
   readonly after: number
   readonly before: number
 }
 
 /**
- * Finds the events of a segment that no source has, and the aggregates that they belonged to, so that sequence numbers keep no gap. Returns
- * their tokens, without the deleted ones, and the `fill` for the rebuild. It assembles the segment once on trial, and reads the whole aggregate index of the context.
+ * Determines which events of a segment no source has, and which aggregates they belonged to, so that sequence numbers stay contiguous.
+ * Returns their token ranges, excluding deleted events, and the `fill` function for the rebuild. This is expensive: it does a trial rebuild
+ * of the segment, and scans the context's whole aggregate index.
  */
 export async function planPlaceholders(
   options: LossOptions,
@@ -73,7 +74,7 @@ export async function planPlaceholders(
     fill: frames => {
       const { identities = [] } = byToken.get(frames.firstToken) ?? {}
       const last = identities.at(-1)
-      // The index has the positions from before any transformation, which may have made the segment shorter.
+      // The index holds the positions from before any transformation, which may have shortened the segment.
       const end =
         isAll(frames, trial) && trial.version
           ? (last?.position ?? 0) + LAST_BYTES + Buffer.byteLength(last?.aggregateId ?? '')
@@ -91,7 +92,9 @@ function isAll({ count }: LostFrames, { segment, nextToken }: SegmentSummary): b
   return count === nextToken - segment
 }
 
-/** Returns a function that gives the highest sequence number of an aggregate in the stored index; −1 when it has none. */
+/**
+ * Identifies lost events from the stored index. Returns a lookup for an aggregate's highest indexed sequence number (-1 if it has none).
+ */
 async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
   const gte = contextBucket(KeyKind.aggregateRun, keySpace)
   for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) })) {
@@ -118,7 +121,9 @@ async function identifyByIndex({ store, keySpace }: LossOptions, summary: Segmen
   }
 }
 
-/** The newest events are in no stored index. There, a jump in the sequence numbers of an aggregate shows what it has lost. */
+/**
+ * Finds lost events from gaps in sequence numbers. This is needed for the active segment, whose newest events are not in the stored index.
+ */
 async function findGaps(
   fs: FileSystem,
   path: string,
@@ -155,7 +160,7 @@ async function findGaps(
   return gaps
 }
 
-/** Where several aggregates could claim a lost event, the one whose next event comes first gets it. */
+/** If a lost event could belong to several aggregates, it is assigned to the one whose next event comes first. */
 function identifyByGaps(gaps: readonly Gap[], losses: readonly Loss[]): void {
   for (const { aggregateId, sequenceNumber, after, before } of gaps.toSorted((a, b) => a.before - b.before)) {
     losses

@@ -3,14 +3,14 @@ import { ServerError } from '../../../wire/index.js'
 import { KeyKind } from '../state/keys.js'
 import { intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
-/** A folder that an operator has named as a source. */
+/** A directory, such as a backup, that an operator has given as a repair source. Stored as JSON. */
 export interface NamedFolder {
   readonly path: string
-  /** Where it may have event files of the context. */
+  /** The directories at or below `path` that may hold the context's event files. */
   readonly directories: readonly string[]
 }
 
-/** Corrupt events that named folders have intact, but that no repair could keep. */
+/** Corrupt events that are intact in repair directories (`folders`), but that no repair could verify. Sent to peers as JSON. */
 export interface Supply {
   readonly folders: readonly string[]
   readonly ranges: readonly TokenRange[]
@@ -22,12 +22,12 @@ interface Entry extends NamedFolder {
 }
 
 const KEY = Buffer.of(KeyKind.scrub, 1)
-/** For each context. */
+/** Maximum number of repair directories per context. */
 const FOLDERS_MAX = 8
 
 /**
- * Remembers, across restarts, the folders with events that no repair could keep, because only the checksum of the whole file would prove
- * them. So a later command that accepts the loss does not give them up (ADR 28). The caller makes one change at a time.
+ * Durably records the repair directories that hold events which a repair could not use, because only the checksum of the complete file
+ * could have verified them. This stops a later `--accept-loss` from discarding those events (ADR 28). The caller must serialize changes.
  */
 export class NamedFolders {
   #entries: readonly Entry[] = []
@@ -42,12 +42,12 @@ export class NamedFolders {
     return this.#loading
   }
 
-  /** Empty until `load` has resolved. */
+  /** Returns a context's repair directories. The list is empty until `load` has resolved. */
   of(contextId: number): Entry[] {
     return this.#entries.filter(entry => entry.contextId === contextId)
   }
 
-  /** What the folders had of these tokens; undefined if nothing. */
+  /** Returns the tokens in `requested` that the recorded directories had intact, or undefined if they had none. */
   supplyOf(contextId: number, wanted: readonly TokenRange[]): Supply | undefined {
     const entries = this.of(contextId)
       .map(({ path, ranges }) => ({ path, ranges: intersectRanges(wanted, ranges) }))
@@ -66,13 +66,13 @@ export class NamedFolders {
     if (known === undefined && this.of(contextId).length >= FOLDERS_MAX)
       throw new ServerError(
         'AXONIQ-2100',
-        `The node remembers ${FOLDERS_MAX} folders already, and so will not use ${folder.path} later: repeat this with --forget-folders`
+        `This node already remembers ${FOLDERS_MAX} repair directories, so it cannot remember ${folder.path} for later repairs. Repeat the command with --forget-folders`
       )
     const added = { ...folder, contextId, ranges: joinRanges([...(known?.ranges ?? []), ...ranges]) }
     await this.#save([...this.#entries.filter(entry => entry !== known), added])
   }
 
-  /** These tokens, or all, need no folder any more. */
+  /** Removes a token range (by default, all tokens) from a context's records, and drops the directories that have no tokens left. */
   async forget(contextId: number, tokens: TokenRange = [0, Number.POSITIVE_INFINITY]): Promise<void> {
     await this.load()
     if (this.supplyOf(contextId, [tokens]) === undefined) return

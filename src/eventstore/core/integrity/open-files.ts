@@ -54,7 +54,7 @@ export class OpenFiles implements ReplicaFiles {
     if (wanted === undefined)
       throw new ServerError(
         'AXONIQ-9000',
-        `Nothing says what event segment ${segment} of ${options.name} should hold, because its footer was already corrupt when this release first saw it: repair it from a backup`
+        `The expected content of event segment ${segment} of ${options.name} is unknown, because its footer was already corrupt when this release first opened it. Repair the segment from a backup`
       )
     const path = join(options.directory, REPAIR_FILE)
     const sources = [...segments.integrity.ownSources(segment), ...others]
@@ -62,7 +62,7 @@ export class OpenFiles implements ReplicaFiles {
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
-      // Also placeholders that another member has made. Those of deleted events are no reason to index the whole context again.
+      // This also catches placeholders from other members. Placeholders for deleted events do not justify reindexing the whole context.
       let hasLostTags = false
       await verifySegment(options.fs, path, summary, record => {
         hasLostTags ||= placeholdersIn(record).some(token => token >= deletedBefore)
@@ -80,25 +80,27 @@ export class OpenFiles implements ReplicaFiles {
     const { fs, directory, freeBytesMin } = options
     const { fileLength } = segments.segmentOf(segment)
     if ((await fs.freeBytes(directory)) - fileLength < freeBytesMin)
-      throw new Error(`the repair needs ${fileLength} bytes on the disk of ${directory}: free some space`)
+      throw new Error(
+        `the repair needs ${fileLength} bytes on the disk that holds ${directory}; free up disk space`
+      )
   }
 
   /**
-   * The checksum of the active segment is part of every checkpoint, so only a sealed one can get other content. Returns the token before
-   * which events stay deleted after a crash.
+   * Seals and checkpoints a segment so that its content can be replaced, since every checkpoint includes the active segment's checksum.
+   * Returns the token before which events are durably deleted.
    */
   async #makeSealed(segment: number): Promise<number> {
     const { state } = this.store
     const { group } = this.definition
     if (state.segments.activeSegment === segment) state.sealSegment()
     const { firstToken } = state.segments
-    // A checkpoint that is already running may have begun before the seal, so it may take two.
+    // A checkpoint in progress may have started before the seal, so two runs may be needed.
     for (let runs = 0; ; runs++) {
       const newest = this.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
       const deletedBefore = state.features.firstToken(newest)
       if ((newest?.segments.segment ?? 0) > segment && deletedBefore >= firstToken) return deletedBefore
       if (runs === 2)
-        throw new ServerError('AXONIQ-9100', 'No checkpoint can be written: free some space, and try again')
+        throw new ServerError('AXONIQ-9100', 'Cannot write a checkpoint. Free up disk space and try again')
       await this.checkpointer.run()
     }
   }

@@ -5,9 +5,9 @@ import { placeholdersIn } from './placeholders.js'
 import type { RepairSources } from './replica-files.js'
 
 /**
- * A stub names its segment by checksum, so nobody can serve it once the members with the file have given up one of its events. This makes
- * the stub stand for their new file. Returns false, and changes nothing, unless the old file is gone and the new one has placeholders: a
- * file that differs for another reason may have erased content, or another history.
+ * Points a stub at the new version of its segment after the members that hold the file have accepted the loss of one of its events. A stub
+ * identifies its segment by checksum, so no member could serve the old one. Returns false and changes nothing unless the old file is gone
+ * and the new one has placeholders: a file that differs for any other reason may hold erased content or a different history.
  */
 export async function adoptLoss(
   state: ContextState,
@@ -17,7 +17,7 @@ export async function adoptLoss(
   const { segments, manifest, options } = state
   const findStub = () => segments.retention.offloaded.find(stub => stub.segment === segment)
   const stub = findStub()
-  // A transformation adopts the files of other members itself.
+  // A transformation in progress adopts the other members' files itself.
   if (stub === undefined || state.isRewritingSegments) return false
   const copies = await summaries(segment, stub.nextToken)
   if (copies.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false

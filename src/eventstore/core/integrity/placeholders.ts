@@ -8,31 +8,32 @@ import {
 import { ServerError, withInt64, wrapMessage } from '../../../wire/index.js'
 import { storeWithoutTags } from '../append/stored-event.js'
 
-/** The place of a lost event in its aggregate. */
+/** The aggregate and sequence number of a lost event. */
 export interface LostIdentity {
   readonly aggregateId: string
   readonly sequenceNumber: number
-  /** The byte of the file at which the index expects its frame; absent when no index has the event. */
+  /** The file position at which the index expects the event's frame. Absent if the event is not indexed. */
   readonly position?: number
 }
 
-/** Clients know a deleted event by this payload type, and a lost one is no different to them. */
+/** Clients recognize a deleted event by this payload type, and they treat a lost event the same way. */
 const EMPTY = Buffer.from('empty')
-// Field numbers are those of `Event` in event.proto and dcb.proto.
+// The field numbers below are those of `Event` in event.proto and dcb.proto.
 const EMPTY_PAYLOAD = wrapMessage(6, wrapMessage(1, EMPTY))
 const EMPTY_NAME = wrapMessage(3, EMPTY)
-/** Only an event with an aggregate type counts as one of an aggregate. */
+/** An event belongs to an aggregate only if it has an aggregate type. */
 const LOST_TYPE = wrapMessage(4, Buffer.from('lost'))
-/** What marks a placeholder that has no room for its identifier. */
+/** The byte patterns that identify a placeholder that is too short to include its identifier. */
 const SHORT_OF_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
 const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, storeWithoutTags(EMPTY_NAME)]
-/** An unknown field, number 15, whose length takes five bytes. So it can fill any gap of six bytes or more. */
+/** Tag of the unused field 15. Its length is encoded in five bytes, so it can pad any gap of six bytes or more. */
 const PADDING_TAG = 0x7a
 const PADDING_BYTES_MIN = 6
 
 /**
- * Frames that take the place of lost ones: as many and as long, so that the positions of all other events stay valid. Each identity gets
- * one, at its position if it has one. The others belong to no aggregate.
+ * Builds placeholder frames with the same count and total length as the lost frames, so that the positions of all other events stay valid.
+ * Each identity gets one placeholder, at its position if that is known; the remaining placeholders belong to no aggregate. Throws
+ * AXONIQ-9000 if they do not fit.
  */
 export function placeholderFrames(
   lost: LostFrames,
@@ -45,10 +46,10 @@ export function placeholderFrames(
   const fixed = identities.filter(({ position }) => position !== undefined)
   const free: (LostIdentity | undefined)[] = identities.filter(({ position }) => position === undefined)
   free.length = lost.count - fixed.length
-  // They are taken from the end, because a whole file may have millions.
+  // Reversed so that `pop` can be used instead of `shift`, because a whole file may have millions of events.
   free.reverse()
   let position = lost.position
-  // Each stretch begins with a fixed frame, except the first. Free frames go wherever there is room.
+  // Each stretch except the first starts with a frame at a fixed position. The other frames go wherever they fit.
   for (let i = -1; i < fixed.length; i++) {
     const end = fixed[i + 1]?.position ?? lost.position + lost.length
     if (i < 0 && end === position) continue
@@ -68,7 +69,7 @@ export function placeholderFrames(
   return encodeEventFrames(events)
 }
 
-/** Returns the tokens of the placeholders among the frames of a record. */
+/** Returns the tokens of the placeholders in a record. */
 export function placeholdersIn({
   firstToken,
   events
@@ -79,7 +80,7 @@ export function placeholdersIn({
   )
 }
 
-/** The beginning of the event is enough. A client's event that looks the same counts too. */
+/** Returns whether an event is a placeholder, judging by its first bytes. A client event that looks identical also counts as one. */
 export function isPlaceholder(event: Buffer, token: number): boolean {
   return (
     event.includes(identifierOf(token)) ||
@@ -92,7 +93,7 @@ function identifierOf(token: number): Buffer {
   return wrapMessage(1, Buffer.from(`lost-${token}`))
 }
 
-/** The complete placeholder, and the shortest that serves. */
+/** Returns two encodings of a placeholder: the full one, and the shortest valid one. */
 function encodings(
   { storedAtMs }: LostFrames,
   token: number,
@@ -124,6 +125,6 @@ function padded(choices: readonly Buffer[], length: number, lost: LostFrames): B
 function noRoom({ firstToken, count }: LostFrames): ServerError {
   return new ServerError(
     'AXONIQ-9000',
-    `Nothing was changed, because placeholders do not fit where the events ${firstToken} to ${firstToken + count - 1} were: repair them from a backup`
+    `Placeholders do not fit in the space of events ${firstToken} to ${firstToken + count - 1}. Nothing was changed. Repair these events from a backup`
   )
 }

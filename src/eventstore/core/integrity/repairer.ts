@@ -7,42 +7,42 @@ import { repairSegment } from './unproven-repair.js'
 export interface RepairerOptions {
   readonly clock: Clock
   readonly log: Logger
-  /** The replicas that have corrupt files now. */
+  /** Returns the replicas that currently have corrupt files. */
   readonly corruptReplicas: () => readonly ReplicaFiles[]
   readonly sourcesOf: (replica: ReplicaFiles) => Promise<RepairSources>
   /** How long a read waits for a repair. */
   readonly waitMs: number
-  /** Must not reject. */
+  /** Called after a segment has been repaired. Must not reject. */
   readonly onRepaired: (replica: ReplicaFiles, segment: number) => Promise<void>
-  /** A repair has succeeded or failed. */
+  /** Called after every repair attempt, successful or not. */
   readonly onAttempt: () => void
 }
 
-/** The repair of one segment. */
+/** The pending repair of one segment. */
 interface Task {
   readonly replica: ReplicaFiles
   readonly segment: number
-  /** Monotonic. */
+  /** Monotonic time of the next attempt. */
   dueMs: number
-  /** Since the last reason to hope for a better result. */
+  /** Number of attempts since the backoff was last reset. */
   failures: number
-  /** Why the last attempt has failed. */
+  /** The reason why the last attempt failed. */
   problem?: string
-  /** Every member has answered in the last attempt, and none had the events, so waiting for the next one is useless. */
+  /** Whether every member responded to the last attempt and none had the events, so that reads should not wait for the next attempt. */
   isHopeless: boolean
   readonly waiters: Set<(isRepaired: boolean) => void>
 }
 
 const RETRY_MS_MIN = 250
-/** An attempt may write most of a segment before it fails. */
+/** The maximum backoff is long because an attempt may write most of a segment before it fails. */
 const RETRY_MS_MAX = 10 * 60_000
 
-/** Repairs the corrupt segments of all replicas of a node, one at a time, and tries again with exponential backoff. */
+/** Repairs the corrupt segments of all replicas on a node, one at a time, and retries with exponential backoff. */
 export class Repairer {
   readonly stats = { found: 0, repaired: 0, failedAttempts: 0, waitingReads: 0 }
   #tasks: Task[] = []
   readonly #nextAttempt: DelayedTask
-  /** Attempts and operators' commands run one after the other. */
+  /** Serializes automatic attempts and operator commands. */
   readonly #mutex = new Mutex()
   #isWorking = false
 
@@ -50,12 +50,12 @@ export class Repairer {
     this.#nextAttempt = new DelayedTask(options.clock, () => void this.#work())
   }
 
-  /** Why the last attempt to repair a segment has failed; undefined when there was none. */
+  /** Returns the reason why the last attempt to repair a segment failed, or undefined if no attempt has failed. */
   problemOf(replica: ReplicaFiles, segment: number): string | undefined {
     return this.#find(replica, segment)?.problem
   }
 
-  /** Call this when the corrupt segments have changed. */
+  /** Updates the repair queue. Call it whenever the set of corrupt segments changes. */
   refresh(): void {
     const before = this.#tasks
     this.#tasks = (this.#nextAttempt.isStopped ? [] : this.options.corruptReplicas()).flatMap(replica =>
@@ -65,7 +65,7 @@ export class Repairer {
         this.stats.found++
         this.options.log.error(
           { context: replica.definition.name, file: path, reason, tokens: formatRanges(ranges) },
-          'an event segment is damaged: the node repairs it from other replicas'
+          'event segment is damaged; repairing it from other replicas'
         )
         return { replica, segment, dueMs: 0, failures: 0, isHopeless: false, waiters: new Set() }
       })
@@ -75,13 +75,13 @@ export class Repairer {
     this.#schedule()
   }
 
-  /** There may be a new source, so all repairs are due again. */
+  /** Resets the backoff of all repairs. Call it when a new source may have become available. */
   retryNow(): void {
     for (const task of this.#tasks) Object.assign(task, { dueMs: 0, failures: 0, isHopeless: false })
     this.#schedule()
   }
 
-  /** Resolves with true once the segment is not corrupt any more, and with false when that is not to be expected soon. */
+  /** Waits for a segment to be repaired. Resolves with false on a timeout, when `closing` is aborted, or if no source has the events. */
   async wait(replica: ReplicaFiles, segment: number, closing: AbortSignal): Promise<boolean> {
     this.refresh()
     const task = this.#find(replica, segment)
@@ -102,7 +102,7 @@ export class Repairer {
     })
   }
 
-  /** Runs the work while no attempt does. */
+  /** Runs `work` while no repair attempt is in progress. */
   runExclusive<T>(work: () => Promise<T>): Promise<T> {
     return this.#mutex.run(async () => {
       try {
@@ -114,30 +114,27 @@ export class Repairer {
     })
   }
 
-  /** One attempt. Resolves with its error, if it fails. Call it inside `runExclusive`. */
+  /** Makes one repair attempt, and resolves with its error, or with undefined on success. Must run inside `runExclusive`. */
   async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<unknown> {
     const { log, clock } = this.options
     const fields = { context: replica.definition.name, segment }
     const task = this.#find(replica, segment)
     if (task === undefined) return undefined
     let failure: unknown
-    // Set before the attempt, so that a `retryNow` during it is not lost.
+    // Set before the attempt, so that a concurrent `retryNow` is not lost.
     const delayMs = Math.min(RETRY_MS_MIN * 2 ** task.failures++, RETRY_MS_MAX)
     task.dueMs = Number.POSITIVE_INFINITY
     try {
       await repairSegment(replica, segment, sources)
       this.stats.repaired++
-      log.info(fields, 'an event segment is repaired')
+      log.info(fields, 'event segment repaired')
       await this.options.onRepaired(replica, segment)
     } catch (error) {
       failure = error
       this.stats.failedAttempts++
       const problem = [reasonOf(error), ...sources.unavailable()].join('; ')
       if (problem !== task.problem && !this.#nextAttempt.isStopped)
-        log.warn(
-          { ...fields, reason: problem },
-          'an event segment cannot be repaired yet; the node tries again'
-        )
+        log.warn({ ...fields, reason: problem }, 'event segment cannot be repaired yet; will retry')
       const ranges = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
       if (
         problem !== task.problem &&

@@ -2,23 +2,25 @@ import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '.
 import type { ContextDefinition } from '../event-store-options.js'
 import type { Supply } from './named-folders.js'
 
-/** The event files of one replica, whether it runs or corruption keeps it closed. */
+/** The event files of one replica, which is either running or kept closed by corruption. */
 export interface ReplicaFiles {
   readonly definition: ContextDefinition
-  /** It takes no part in its replication group until it is repaired. */
+  /** Whether the replica is closed. A closed replica does not participate in its replication group until it is repaired. */
   readonly isClosed: boolean
   readonly corrupt: readonly CorruptSegment[]
-  /** The events before this token are deleted. */
+  /** The first retained token. Earlier events have been deleted. */
   readonly firstToken: number
-  /** Its records, for the repair of other replicas. */
+  /** The replica's records, as a source for repairing other replicas. */
   readonly source: RecordSource
-  /** Restores a corrupt file. Unless each of its events is intact somewhere, it keeps what it can prove, and throws a StorageCorruptionError. */
+  /**
+   * Repairs a corrupt file. If some event has no intact copy, it keeps the records that it can verify, and throws a StorageCorruptionError.
+   */
   repair(segment: number, sources: RepairSources): Promise<void>
-  /** What the file of a segment should hold; undefined if nothing says. */
+  /** Returns the expected summary of a segment's file, or undefined if it is unknown. */
   expected(segment: number): SegmentSummary | undefined
   /**
-   * Like `repair`, but placeholders take the place of events that are intact nowhere. Returns their tokens, without the deleted ones.
-   * No checksum proves the result, so the caller chooses the sources (`unproven-repair.ts`).
+   * Like `repair`, but writes placeholders for events that have no intact copy, and returns their token ranges, excluding deleted events.
+   * No checksum can verify the result, so the caller must vet the sources (see `unverified-repair.ts`).
    */
   giveUp(segment: number, options: GiveUpOptions): Promise<TokenRange[]>
 }
@@ -30,29 +32,31 @@ export interface GiveUpOptions {
   readonly stubs?: readonly SegmentSummary[]
 }
 
-/** Which events may be given up. With `deleted`, the loss of any other event throws a StorageCorruptionError. */
+/** Which events may be replaced with placeholders. With `deleted`, the loss of a retained event throws a StorageCorruptionError. */
 export type LossScope = 'deleted' | 'any'
 
-/** Where one attempt to repair a replica gets records from, apart from the replica itself. */
+/** The sources, other than the replica itself, that one repair attempt can read records from. */
 export interface RepairSources {
   readonly records: readonly RecordSource[]
-  /** The members that could not be asked so far, each with the reason. */
+  /** Returns the members that have been unreachable so far, each with the reason. */
   unavailable(): readonly string[]
-  /** From now on, members whose history has forked from that of this replica give nothing, and count as unavailable. */
+  /** Excludes members whose history has diverged from this replica's. They count as unavailable from then on. */
   excludeForked(): Promise<void>
-  /** Has the other members check these events. Until one has noticed that they are corrupt there too, it counts as intact. */
+  /** Asks the other members to verify these events. A member's replica counts as intact until it has detected its own corruption. */
   check(ranges: readonly TokenRange[]): Promise<void>
-  /** By node, including this one: what the folders that were named there had of its corrupt events. */
+  /** Returns, for each node including this one, the corrupt events that were found intact in its repair directories. */
   supplies(): Promise<ReadonlyMap<string, Supply>>
-  /** The segments with any of these tokens that other members have offloaded. */
+  /** Returns the segments overlapping `range` that other members have offloaded. */
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
-   * The files that other members have from this token on, the newest version first. With `nextToken`, those that they would have up to
-   * there. With `versionMin`, also files of at least that version in preserved stores that new members have brought back.
+   * Returns summaries of the files that start at token `segment` on other members, highest version first. With `nextToken`, it describes
+   * the files that they would have for exactly that range. With `versionMin`, it also includes files of at least that version from
+   * preserved stores that rejoining members have brought back.
    */
   summaries(segment: number, nextToken?: number, versionMin?: number): Promise<readonly SegmentSummary[]>
 }
 
+/** The repair sources of a replica that has no peers. */
 export const NO_SOURCES: RepairSources = {
   records: [],
   unavailable: () => [],

@@ -12,37 +12,39 @@ export interface ScrubberOptions extends ScrubOptions {
 }
 
 export interface ScrubProgress {
-  /** `requested`: an operator has asked for the running pass. */
+  /** `requested` means that an operator started the current pass. */
   readonly state: 'idle' | 'background' | 'requested'
-  /** Of event files, in the running pass or the last one. */
+  /** Bytes of event files verified in the current pass, or in the last pass if none is running. */
   readonly bytesDone: number
   readonly bytesTotal: number
-  /** When the last pass over all contexts ended, in milliseconds since the epoch. */
+  /** When the last full pass finished, in milliseconds since the epoch. */
   readonly completedAtMs?: number | undefined
-  /** The running pass has taken more than twice the interval. */
+  /** Whether the current pass has taken more than twice the configured interval. */
   readonly isOverdue: boolean
-  /** What a pass could not read for other reasons than corrupt events. It stays until a whole pass has succeeded. */
+  /** A read failure other than corrupt events. It is cleared when a full pass succeeds. */
   readonly problem?: string | undefined
 }
 
-/** What survives a restart. */
+/** The scrub progress that survives a restart. Stored as JSON. */
 interface Saved {
-  /** The running pass has verified everything before this context and token. */
+  /** The current pass has verified everything before this context and token. */
   cursor: readonly [contextId: number, token: number]
-  /** Time that the node has spent in this pass. It does not depend on the wall clock. */
+  /** Time spent in the current pass so far, measured with the monotonic clock. */
   runMs: number
   completedAtMs?: number
-  /** Segments that were corrupt. They are verified whenever their replica is opened, so that they do not count as intact for a whole pass. */
+  /**
+   * Segments known to be corrupt. They are reverified whenever their replica opens; otherwise they would look intact until the next pass.
+   */
   suspects: readonly (readonly [contextId: number, segment: number])[]
 }
 
 interface Pass {
   readonly isRequested: boolean
-  /** Undefined: all contexts, and the state store. */
+  /** The context to scrub, or undefined for all contexts and the state store. */
   readonly context: string | undefined
-  /** Aborted when the pass is replaced by another, or the scrubber stops. */
+  /** Aborted when another pass replaces this one, or when the scrubber stops. */
   readonly cancellation: AbortController
-  /** Charged with bytes. Its waits reject once the pass is cancelled. */
+  /** Charged in bytes. Its waits reject once the pass is cancelled. */
   readonly throttle: Throttle
   readonly bytesTotal: number
   bytesDone: number
@@ -51,19 +53,19 @@ interface Pass {
 
 const KEY = Buffer.of(KeyKind.scrub)
 const BYTES_PER_SECOND_MIN = 1024 * 1024
-/** A start has better uses for the disk. */
+/** Delays the first pass, so that it does not compete with startup for the disk. */
 const FIRST_PASS_AFTER_MS = 5000
 const BETWEEN_PASSES_MS = 60_000
 const SAVE_EVERY_MS = 10_000
-/** Opening a file counts as reading this much, so that many small contexts are throttled too. */
+/** Cost charged for opening a file, so that a scrub of many small contexts is throttled too. */
 const FILE_COST_BYTES = 32 * 1024
 const KEYS_PER_READ = 128
 const STATE_BYTES_PER_READ = 64 * 1024
-/** Iterating over a key takes about as long as verifying this much of an event file. */
+/** Iterating over one key takes about as long as verifying this many bytes of an event file. */
 const KEY_COST_BYTES = 512
 const SUSPECTS_MAX = 1000
 
-/** Reads and verifies all data of a node, over and over: event files, tag tables and the state store. */
+/** Continuously reads and verifies all data on a node: event files, tag tables and the state store. */
 export class Scrubber {
   readonly stats = { bytes: 0, passes: 0 }
   #saved: Saved = { cursor: [0, 0], runMs: 0, suspects: [] }
@@ -74,7 +76,7 @@ export class Scrubber {
   #problem: string | undefined
   readonly #passes = new Mutex()
   readonly #suspectChecks = new Mutex()
-  /** The running replicas whose suspects have been verified, so that they know their corrupt segments themselves. */
+  /** Running replicas whose suspect segments have been reverified, and which therefore track their own corruption. */
   readonly #checked = new WeakSet<ContextStore>()
   readonly #nextPass: DelayedTask
   #phase: 'new' | 'started' | 'stopped' = 'new'
@@ -96,7 +98,7 @@ export class Scrubber {
     }
   }
 
-  /** Call this when the replicas are open. Resumes the pass that the last process was in. */
+  /** Starts scrubbing, and resumes the pass that the last shutdown interrupted. Call it once the replicas are open. */
   async start(): Promise<void> {
     if (this.#phase !== 'new') return
     const stored = await this.options.store.get(KEY)
@@ -109,13 +111,15 @@ export class Scrubber {
     this.#nextPass.reschedule(FIRST_PASS_AFTER_MS)
   }
 
-  /** Begins a pass at the highest rate, in place of the running one. Resolves when it is over, or has given way to another. */
+  /** Starts a pass at the maximum rate, replacing any pass in progress. Resolves when it finishes or is replaced in turn. */
   scrubNow(context?: string): Promise<void> {
     const other = this.#pass?.isRequested ? this.#pass : undefined
     return this.#begin(true, other === undefined || other.context === context ? context : undefined)
   }
 
-  /** Call this when a replica has been opened. It does not know what was found while it last ran. */
+  /**
+   * Reverifies the suspect segments of a replica that has just been opened, since it does not remember corruption from its previous run.
+   */
   opened(store: ContextStore): void {
     if (this.#phase !== 'started') return
     const suspects = this.#saved.suspects.filter(([contextId]) => contextId === store.options.contextId)
@@ -123,7 +127,7 @@ export class Scrubber {
     else void this.#checkSuspects(store, suspects)
   }
 
-  /** Call this when the corrupt segments have changed. Those of a replica that does not run stay suspects. */
+  /** Persists the set of corrupt segments. Call it whenever the set changes. The suspects of replicas that are not running are retained. */
   remember(corrupt: Saved['suspects']): void {
     const stores = this.options.stores().filter(store => this.#checked.has(store))
     const checked = new Set(stores.map(({ options }) => options.contextId))
@@ -134,7 +138,7 @@ export class Scrubber {
     this.#save(true)
   }
 
-  /** Ends the pass. Resolves when the scrubber does not use files or the state store any more. */
+  /** Cancels the current pass. Resolves once the scrubber no longer uses any file or the state store. */
   async stop(): Promise<void> {
     this.#phase = 'stopped'
     this.#nextPass.stop()
@@ -148,7 +152,7 @@ export class Scrubber {
     await this.#suspectChecks.run(async () => {
       for (const [, segment] of suspects) {
         if (this.#phase !== 'started' || store.streamsEnded.aborted) return
-        // The next pass meets the same failure, and reports it.
+        // Ignore errors: the next pass will hit the same failure and report it.
         await store.state.segments.integrity.check(segment).catch(() => {})
       }
       this.#checked.add(store)
@@ -165,7 +169,7 @@ export class Scrubber {
       .filter(({ name }) => context === undefined || name === context)
       .sort((a, b) => a.options.contextId - b.options.contextId)
     const bytesTotal = stores.reduce((sum, { state }) => sum + state.segments.stats.bytes, 0)
-    // Half of the interval is left for the indexes.
+    // Aim to read the events in half of the interval, leaving the other half for the indexes.
     const needed = Math.max(BYTES_PER_SECOND_MIN, (2000 * bytesTotal) / intervalMs)
     const bytesPerSecond = isRequested ? bytesPerSecondMax : Math.min(needed, bytesPerSecondMax)
     const cancellation = new AbortController()
@@ -227,7 +231,9 @@ export class Scrubber {
     await this.#step(pass, what, () => store.state.verifyFiles(bytes => this.#take(pass, bytes)), isOpen)
   }
 
-  /** The engine verifies what it reads. No iterator stays open during a pause, because it would keep erased values on disk. */
+  /**
+   * Reads every key, which makes the engine verify it. No iterator stays open during a pause, because it would keep erased values on disk.
+   */
   async #scrubStateStore(pass: Pass): Promise<void> {
     for (let gte: Buffer | undefined = Buffer.of(0); gte !== undefined; ) {
       const range: KeyRange = { gte, lt: Buffer.of(0xff), limit: KEYS_PER_READ }
@@ -242,16 +248,18 @@ export class Scrubber {
     }
   }
 
-  /** A failure does not keep the pass from the rest. It counts only while `isRelevant`: a replica may be closed or replaced at any time. */
+  /**
+   * Runs one step, and records a failure without ending the pass. Failures count only while `isRelevant`, because a replica may be closed
+   * or replaced at any time.
+   */
   async #step(pass: Pass, what: string, step: () => Promise<void>, isRelevant = () => true): Promise<void> {
     try {
       if (!pass.cancellation.signal.aborted) await step()
     } catch (error) {
-      // A full disk has its own finding.
+      // A full disk is reported separately.
       if (pass.cancellation.signal.aborted || !isRelevant() || error instanceof StorageFullError) return
       pass.problem = `${what} cannot be read: ${reasonOf(error)}`
-      if (pass.problem !== this.#problem)
-        this.options.log.error({ reason: pass.problem }, 'a scrub has failed')
+      if (pass.problem !== this.#problem) this.options.log.error({ reason: pass.problem }, 'scrub failed')
       this.#problem = pass.problem
     }
   }
@@ -271,7 +279,7 @@ export class Scrubber {
     this.#save()
   }
 
-  /** If this fails, a start repeats some work. */
+  /** Persists the progress. If this fails, some work is merely repeated after a restart. */
   #save(sync = false): void {
     const write = async () => {
       const batch = this.options.store.batch()
@@ -280,8 +288,6 @@ export class Scrubber {
     }
     this.#saves
       .run(write)
-      .catch((error: unknown) =>
-        this.options.log.debug({ error }, 'the progress of the scrub was not stored')
-      )
+      .catch((error: unknown) => this.options.log.debug({ error }, 'failed to save scrub progress'))
   }
 }

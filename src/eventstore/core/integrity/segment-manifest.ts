@@ -21,22 +21,22 @@ export interface ManifestPlace {
   readonly suffix: string
 }
 
-/** By first token. No summary: the entry is deleted. */
+/** Manifest updates, keyed by the segment's first token. An empty list deletes the entry. */
 type Changes = ReadonlyMap<number, readonly ManifestEntry[]>
 
 /**
- * What each sealed segment of a replica should hold. It is kept in the state store, apart from the files, so that it can tell a missing,
- * foreign or outdated file from the right one, and prove a repair right. It describes the files of this node and is never sent to another.
+ * Records the expected content of each sealed segment of a replica. It lives in the state store, separate from the files, so that it can
+ * detect a missing, foreign or outdated file and verify a repair. It describes only this node's files, and is never sent to a peer.
  */
 export class SegmentManifest {
   readonly #stored = new Map<number, readonly ManifestEntry[]>()
-  /** Updates and exchanges run one after the other, so that none overwrites an entry with an older one. */
+  /** Serializes updates and exchanges, so that an entry is never overwritten with an older one. */
   readonly #mutex = new Mutex()
 
   private constructor(
     private readonly place: ManifestPlace,
     readonly keySpace: number,
-    /** A checkpoint contains the segments before this token. Later ones may be cut and sealed again by a start. */
+    /** The segments before this token are covered by a checkpoint. Later ones may be truncated and resealed at startup. */
     private durableBefore: number
   ) {}
 
@@ -51,7 +51,7 @@ export class SegmentManifest {
     return manifest
   }
 
-  /** Durably writes all entries of a key space that is not in use yet. Otherwise its first start would trust whatever files it finds. */
+  /** Durably writes the manifest of a key space that is not in use yet. Without it, the first open would trust whatever files it found. */
   static async create(
     store: KeyValueStore,
     keySpace: number,
@@ -69,7 +69,10 @@ export class SegmentManifest {
     return [...this.#stored.values()].flat()
   }
 
-  /** For a checkpoint whose active segment begins with this token: adds the segments that were sealed since the last one. `prepare` must follow the sync of their files. */
+  /**
+   * Returns a checkpoint's manifest changes: the segments sealed since the previous checkpoint, up to token `activeSegment`. Call `prepare`
+   * after their files have been fsynced.
+   */
   cut(
     segments: EventSegments,
     activeSegment: number
@@ -91,12 +94,14 @@ export class SegmentManifest {
     }
   }
 
-  /** Records the files that were replaced, or had no entry yet. Durable when it resolves. */
+  /** Durably records the files that have been replaced or have no entry yet. */
   update(segments: EventSegments): Promise<void> {
     return this.#mutex.run(() => this.#update(segments))
   }
 
-  /** Runs `replace`, which gives a segment other content. Both files are accepted meanwhile, so that a crash leaves a valid one either way. */
+  /**
+   * Runs `replace`, which changes a segment's content. Both versions are accepted in the meantime, so a crash always leaves a valid file.
+   */
   exchange(segments: EventSegments, successor: SegmentSummary, replace: () => Promise<void>): Promise<void> {
     return this.#mutex.run(async () => {
       const present = this.#stored.get(successor.segment)?.slice(0, 1) ?? []
@@ -116,7 +121,7 @@ export class SegmentManifest {
       if (!isSame || entry.firstTransaction !== undefined) changes.set(summary.segment, [entry])
     }
     if (changes.size === 0) return
-    // After a power cut, the entry must not be newer than the file.
+    // Fsync the directory first, so that the entry cannot be newer than the file after a power failure.
     await this.place.fs.syncDirectory(this.place.directory)
     await this.#write(changes)
   }
@@ -128,7 +133,7 @@ export class SegmentManifest {
     const { fs, directory, suffix } = this.place
     const { segment } = summary
     if (old.isOffloaded(segment) || integrity.isCorrupt(segment)) return summary
-    // A read error must not fail a checkpoint. The scrub reports it, and the next update completes the entry.
+    // A read error must not fail a checkpoint. The scrub will report it, and the next update will complete the entry.
     const path = join(directory, segmentFileName(segment, suffix))
     return { ...summary, firstTransaction: await readFirstTransactionId(fs, path).catch(() => undefined) }
   }

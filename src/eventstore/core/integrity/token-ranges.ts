@@ -2,7 +2,9 @@ import type { TokenRange } from '../../../storage/index.js'
 
 const NAMED_MAX = 5
 
-/** Joins ranges that touch. With `countMax`, also the last ones, whatever lies between them. */
+/**
+ * Sorts ranges, and merges those that overlap or touch. To return at most `countMax`, the last range absorbs all later ones and the gaps.
+ */
 export function joinRanges(ranges: readonly TokenRange[], countMax = Number.POSITIVE_INFINITY): TokenRange[] {
   const joined: [number, number][] = []
   for (const [from, to] of ranges.toSorted((a, b) => a[0] - b[0])) {
@@ -13,7 +15,7 @@ export function joinRanges(ranges: readonly TokenRange[], countMax = Number.POSI
   return joined
 }
 
-/** The parts of `ranges` that none of `removed` covers. */
+/** Returns the portions of `ranges` that are not covered by `removed`. */
 export function subtractRanges(ranges: readonly TokenRange[], removed: readonly TokenRange[]): TokenRange[] {
   return removed.reduce<TokenRange[]>(
     (rest, [cutFrom, cutTo]) =>
@@ -31,7 +33,7 @@ export function intersectRanges(a: readonly TokenRange[], b: readonly TokenRange
   return subtractRanges(a, subtractRanges(a, b))
 }
 
-/** For operators, who count inclusively: "7, 20-29". */
+/** Formats half-open ranges as inclusive ones for operators, as in "7, 20-29". Lists at most five, and counts the rest. */
 export function formatRanges(ranges: readonly TokenRange[]): string {
   const joined = joinRanges(ranges)
   const named = joined

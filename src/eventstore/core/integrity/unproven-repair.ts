@@ -12,16 +12,16 @@ import { isPlaceholder } from './placeholders.js'
 import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
-// A file with placeholders cannot have the checksum of its manifest entry. So nothing proves its other records right, and these repairs
-// must choose their sources: none from another history, and none with erased content (ADR 28).
+// A file with placeholders cannot match the checksum in its manifest entry, so nothing verifies its other records. These repairs must
+// therefore vet their sources, and exclude any that has a different history or holds erased content (ADR 28).
 
-/** A record header, and enough of the first event to recognise a placeholder. */
+/** Enough bytes for a record header and for recognizing its first event as a placeholder. */
 const HEAD_BYTES = 256
 const FIRST_EVENT_AT = RECORD_HEADER_BYTES + FRAME_HEADER_BYTES
-/** A file may have thousands of gaps, and each comparison is a call to another node. The later ones say the most. */
+/** A file may have thousands of gaps, and each comparison is a remote call. Only the last gaps are compared, since they prove the most. */
 const ENDS_MAX = 16
 
-/** Repairs a file. If only deleted events are intact nowhere, placeholders take their place, which needs no operator. */
+/** Repairs a segment. If the only unrecoverable events have already been deleted, it writes placeholders without operator approval. */
 export async function repairSegment(
   replica: ReplicaFiles,
   segment: number,
@@ -36,8 +36,8 @@ export async function repairSegment(
 }
 
 /**
- * Writes the file of a partly deleted segment from its remaining events. Members with other segment bounds have removed the deleted ones.
- * Throws a StorageCorruptionError, and changes nothing, unless each remaining event is intact somewhere.
+ * Rebuilds the file of a partially deleted segment from its retained events. Members with different segment boundaries may no longer have
+ * the deleted ones. Throws a StorageCorruptionError, and changes nothing, unless every retained event has an intact copy.
  */
 export async function restoreRemaining(
   replica: ReplicaFiles,
@@ -46,13 +46,16 @@ export async function restoreRemaining(
 ): Promise<void> {
   const version = replica.expected(segment)?.version ?? 0
   const usable: RecordSource[] = []
-  // The events of a later version have other lengths, so they would not be where the indexes expect them.
+  // The events in a later version have different lengths, so they would not be at the positions that the indexes expect.
   for (const source of await chooseSources({ replica, segment }, sources))
     if (!(await hasVersion(source, { replica, segment }, version + 1))) usable.push(source)
   await replica.giveUp(segment, { sources: usable, scope: 'deleted' })
 }
 
-/** Gives up the events of a segment that are intact nowhere, and returns their tokens. Refuses where a source is in doubt. */
+/**
+ * Replaces a segment's unrecoverable events with placeholders, and returns their token ranges. Rejects if a member is unreachable
+ * (AXONIQ-7000) or a source contradicts the replica (AXONIQ-9000).
+ */
 export async function acceptLossIn(
   replica: ReplicaFiles,
   segment: number,
@@ -64,7 +67,10 @@ export async function acceptLossIn(
   return replica.giveUp(segment, { sources: chosen, scope: 'any', stubs })
 }
 
-/** The corrupt events of a segment that `acceptLossIn` would take from these local sources. None if they contradict the replica. */
+/**
+ * Returns the corrupt events of a segment that `acceptSegmentLoss` would recover from these local sources; none if they contradict the
+ * replica.
+ */
 export async function suppliedBy(
   records: readonly RecordSource[],
   replica: ReplicaFiles,
@@ -87,7 +93,7 @@ export async function suppliedBy(
   return intersectRanges(corrupt, joinRanges(intact))
 }
 
-/** Throws unless the named sources have each corrupt event that a folder on any member has had. */
+/** Throws AXONIQ-7000 unless the available repair directories hold every corrupt event that was ever found in one, on any member. */
 export async function requireSupplies(replica: ReplicaFiles, sources: RepairSources): Promise<void> {
   if (replica.corrupt.length === 0) return
   const supplies = await sources.supplies()
@@ -102,7 +108,7 @@ export async function requireSupplies(replica: ReplicaFiles, sources: RepairSour
     if (needless.length > 0)
       throw new ServerError(
         'AXONIQ-7000',
-        `The loss is not accepted, because the tokens ${formatRanges(needless)} were in ${folders.join(', ')} on ${node}. Send this command to ${node} while that is in place, or name a copy with --from. If it is gone for good, send the command to ${node} with --forget-folders`
+        `The loss is not accepted, because tokens ${formatRanges(needless)} were found in ${folders.join(', ')} on ${node}. Send this command to ${node} while that directory is available, or specify a copy of it with --from. If it is permanently gone, send the command to ${node} with --forget-folders`
       )
   }
 }
@@ -112,7 +118,10 @@ interface Place {
   readonly segment: number
 }
 
-/** Spare directories may hold another history, so they count only if an operator names them. Throws if a source contradicts the replica. */
+/**
+ * Returns the trustworthy sources, and throws if one contradicts the replica. Spare directories may hold a different history, so they are
+ * used only if an operator specifies them.
+ */
 async function chooseSources(place: Place, sources: RepairSources): Promise<RecordSource[]> {
   await sources.excludeForked()
   const version = place.replica.expected(place.segment)?.version ?? 0
@@ -129,15 +138,15 @@ async function chooseSources(place: Place, sources: RepairSources): Promise<Reco
 function contradicted({ origin }: RecordSource, { segment }: Place, token: number): ServerError {
   const [who, remedy] =
     origin === 'named'
-      ? ['the folder', 'Name a backup of this context, or none']
+      ? ['the given directory', 'Specify a backup of this context, or omit --from']
       : ['a member', 'See "myelin status"']
   return new ServerError(
     'AXONIQ-9000',
-    `Nothing was changed, because ${who} has another transaction at token ${token} than this replica. ${remedy}. If event file ${segment} of this replica is the wrong one, move it away`
+    `Nothing was changed, because ${who} and this replica have different transactions at token ${token}. ${remedy}. If this replica's event file ${segment} is the wrong one, move it away`
   )
 }
 
-/** True if the source has the segment, or its remaining events, in this version or a later one. */
+/** Returns whether the source has the segment, or its retained events, in `version` or later. */
 async function hasVersion(
   source: RecordSource,
   { replica, segment }: Place,
@@ -150,8 +159,9 @@ async function hasVersion(
 }
 
 /**
- * Compares the transactions around the corrupt ones, and returns a token at which the source has another. Two stores with the same
- * transaction after a gap had the same ones in it (Raft §5.3). Where only one of them has a valid header, nothing is known.
+ * Compares the transactions around the corrupt ranges, and returns a token at which the source differs, if any. Two stores that have the
+ * same transaction after a gap also had the same transactions within it (Raft §5.3). A token is skipped unless both have a valid header
+ * there.
  */
 async function findContradiction(
   source: RecordSource,
@@ -171,13 +181,13 @@ async function findContradiction(
   return undefined
 }
 
-/** A record of placeholders may stand for several transactions, and so names none. */
+/** Returns the id of the transaction at a token. A placeholder record has none, because it may stand in for several transactions. */
 async function transactionAt(source: RecordSource, token: number): Promise<string | undefined> {
   const head = await source.records(token, 0, HEAD_BYTES)
   return isPlaceholder(head.subarray(FIRST_EVENT_AT), token) ? undefined : decodeTransactionId(head)
 }
 
-/** A source that ends the work as soon as a member turns out to be unavailable. */
+/** Wraps a source so that its reads throw as soon as any member turns out to be unavailable. */
 function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
   const checked = (bytes: Buffer) => {
     requireAllMembers(sources)
@@ -194,6 +204,6 @@ function requireAllMembers(sources: RepairSources): void {
   if (sources.unavailable().length === 0) return
   throw new ServerError(
     'AXONIQ-7000',
-    `The loss is not accepted, because a member may still have the events (${sources.unavailable().join('; ')}). Start it, or remove it from the context`
+    `The loss is not accepted, because an unavailable member may still have the events (${sources.unavailable().join('; ')}). Start that member, or remove it from the context`
   )
 }

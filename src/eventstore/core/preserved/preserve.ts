@@ -15,8 +15,9 @@ import { ReturnedSegments } from './returned-segments.js'
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
 
 /**
- * Writes the checkpoint, the keys and the rest of the log of a stopped context beside its event files, or into the directory `target` to which they are about to move. The log is needed because a member
- * may not know yet that its last entries are confirmed. Can be repeated. Does nothing if this node has no data of the context.
+ * Writes a stopped context's checkpoint, keys and remaining log next to its event files, or into the directory `target` that they are about
+ * to be moved to. The log is included because a member may not know yet that its last entries are committed. Idempotent. Does nothing if
+ * this node has no data for the context.
  */
 export async function preserve(
   { name, group, contextId, dcb = false }: ContextDefinition,
@@ -37,10 +38,10 @@ export async function preserve(
   await finishInstall(place, payload)
   await removeIncoming(place)
   await new ReturnedSegments(place).release()
-  // Retention puts stubs in place without syncing the directory, and the manifest must still fit the files after a power loss.
+  // Retention installs stubs without fsyncing the directory, and the manifest must still match the files after a power failure.
   if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
   const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
-  // The entries of deleted segments stay until the next one is sealed.
+  // The manifest keeps the entries of deleted segments until the next segment is sealed.
   const expected = entries.filter(({ nextToken }) => nextToken > schema.firstToken(payload))
   const segments = await new OfflineSegments(place).describe(checkpoint.segments, expected)
   await folder.write(
@@ -51,7 +52,7 @@ export async function preserve(
     }
   )
   if (target === place.directory)
-    log.info({ context: name, directory: place.directory }, 'the event store is preserved')
+    log.info({ context: name, directory: place.directory }, 'event store preserved')
 }
 
 async function* keysOf(
@@ -66,7 +67,10 @@ async function* keysOf(
   }
 }
 
-/** A damaged log must not prevent the removal. Opening the store takes the later events from its files. */
+/**
+ * Stops at the first corrupt entry, so that a corrupt log does not block the removal. Opening the store recovers later events from its
+ * files.
+ */
 async function* untilDamage(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
   try {
     yield* entries

@@ -6,28 +6,28 @@ import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import type { PortableCheckpoint } from '../state-schema.js'
 import { decodeItems, encodeItem } from '../transfer/pieces.js'
 
-/** Name of the folder in the directory of a context. */
+/** Name of the subdirectory that holds a context's preserved state. */
 export const PRESERVED = 'preserved'
-/** Stands in for the id of a context that comes from a backup. */
+/** The context id in the manifest of a store that was restored from a backup. */
 export const FROM_BACKUP = 0
 
-/** Describes an event store that belongs to no running context. */
+/** Describes an event store that does not belong to a running context. Stored as JSON. */
 export interface PreservedManifest {
-  /** Of the context that it belonged to. */
+  /** Id of the context that the store belonged to. */
   readonly contextId: number
   readonly dcb: boolean
   readonly position: GroupPosition
   readonly checkpoint: PortableCheckpoint
-  /** The last entry of its log, which may not have been committed. */
+  /** The last entry of the log, which may not have been committed. */
   readonly logEnd: { readonly index: number; readonly term: number }
-  /** All event files, also beyond the checkpoint. */
+  /** All event files, including any beyond the checkpoint. */
   readonly segments: readonly OfflineSegment[]
 }
 
 export interface PreservedContent {
-  /** The keys at the checkpoint: runs of items, encoded as in a transfer. */
+  /** The keys as of the checkpoint, encoded with `encodeItem`. */
   readonly keys?: AsyncIterable<Buffer>
-  /** The log after the checkpoint. */
+  /** The log entries after the checkpoint. */
   readonly entries?: AsyncIterable<CommittedEntry>
 }
 
@@ -35,7 +35,7 @@ type FileKind = 'keys' | 'log'
 
 interface StoredManifest extends PreservedManifest {
   readonly format: number
-  /** SHA-256 of the files `keys-0`, `keys-1`, … and `log-0`, … */
+  /** SHA-256 hashes of the files `keys-0`, `keys-1`, … and `log-0`, `log-1`, … */
   readonly files: Readonly<Record<FileKind, readonly string[]>>
 }
 
@@ -44,7 +44,10 @@ const MANIFEST = 'manifest'
 const FILE_BYTES = 8 * 1024 * 1024
 const HASH_CHARACTERS = 64
 
-/** What a store has outside its event files, as files beside them. Reading throws a StorageCorruptionError if one was changed. */
+/**
+ * The manifest, keys and log of a preserved store, in a subdirectory next to its event files. Reads throw a StorageCorruptionError if a
+ * file is missing or has been modified.
+ */
 export class PreservedFolder {
   readonly path: string
   readonly #fs: FileSystem
@@ -54,13 +57,14 @@ export class PreservedFolder {
     this.path = join(directory, name)
   }
 
+  /** Returns whether the manifest exists. It is written last, so all other files then exist too. */
   isComplete(): Promise<boolean> {
     return this.#fs.exists(join(this.path, MANIFEST))
   }
 
   /**
-   * Like `isComplete`, for a caller that is about to give up what the folder replaces. It fsyncs a complete folder, because the attempt
-   * that wrote or renamed it may have ended just before its own fsync.
+   * Like `isComplete`, for a caller that is about to delete the original state. It also fsyncs a complete directory, because the attempt
+   * that wrote or renamed it may have been interrupted just before its own fsync.
    */
   async syncIfComplete(): Promise<boolean> {
     if (!(await this.isComplete())) return false
@@ -69,7 +73,7 @@ export class PreservedFolder {
     return true
   }
 
-  /** Durable when it resolves. The manifest appears last, and in one step. */
+  /** Durably writes all files. The manifest is written last, and atomically. */
   async write(manifest: PreservedManifest, { keys, entries }: PreservedContent): Promise<void> {
     await this.remove()
     await this.#fs.createDirectory(this.path)
@@ -80,7 +84,7 @@ export class PreservedFolder {
     await this.#writeManifest({ format: FORMAT, ...manifest, files })
   }
 
-  /** Declares the store to be that of another context. */
+  /** Rewrites the manifest with a different context id. */
   async reassign(contextId: number): Promise<void> {
     await this.#fs.remove(join(this.path, 'unfinished'))
     await this.#writeManifest({ ...(await this.manifest()), contextId })
@@ -98,17 +102,17 @@ export class PreservedFolder {
     const bytes = await this.#readFile(MANIFEST)
     const json = bytes.subarray(HASH_CHARACTERS)
     if (hashOf(json) !== bytes.toString('latin1', 0, HASH_CHARACTERS))
-      throw this.#unusable(MANIFEST, 'is damaged')
+      throw this.#unusable(MANIFEST, 'is corrupt')
     const manifest = JSON.parse(json.toString('utf8')) as StoredManifest
     if (manifest.format > FORMAT) throw this.#unusable(MANIFEST, 'was written by a newer version')
     return manifest
   }
 
-  /** The content of each file of a kind. */
+  /** Verifies and yields the content of each file of one kind. */
   async *read(kind: FileKind): AsyncGenerator<Buffer> {
     for (const [number, hash] of (await this.manifest()).files[kind].entries()) {
       const bytes = await this.#readFile(`${kind}-${number}`)
-      if (hashOf(bytes) !== hash) throw this.#unusable(`${kind}-${number}`, 'is damaged')
+      if (hashOf(bytes) !== hash) throw this.#unusable(`${kind}-${number}`, 'is corrupt')
       yield bytes
     }
   }
@@ -126,13 +130,13 @@ export class PreservedFolder {
     for (const kind of ['keys', 'log'] as const) for await (const _ of this.read(kind));
   }
 
-  /** The manifest goes first, so that a crash leaves nothing that seems complete. */
+  /** Deletes the directory. The manifest is deleted first, so that a crash cannot leave a partial state that looks complete. */
   async remove(): Promise<void> {
     if (!(await this.#fs.isDirectory(this.path))) return
     await this.#fs.remove(join(this.path, MANIFEST))
     await this.#fs.syncDirectory(this.path)
     for (const name of await this.#fs.list(this.path)) await this.#fs.remove(join(this.path, name))
-    // Another folder may be renamed to this name next.
+    // Fsync again, because another directory may be renamed to this name next.
     await this.#fs.syncDirectory(this.path)
     await this.#fs.removeIfEmpty(this.path)
   }

@@ -19,43 +19,45 @@ export interface PreservedStoresOptions extends CorePorts {
   readonly suffix: string
 }
 
+/** The last event of a preserved store. */
 export interface StoreEnd {
-  /** Of the last event; -1 in a store that is empty, or whose events are all deleted. */
+  /** Token of the last event, or -1 if the store is empty or all of its events have been deleted. */
   readonly token: number
-  /** Its transaction, if the files still have it. */
+  /** The transaction that holds the last event, if it is still in the files. */
   readonly last: TransactionStamp | undefined
 }
 
-/** The event stores on this node that belong to no context, each known by the path of its directory. */
+/** Manages the event stores on this node that do not belong to any context. Each is identified by the path of its directory. */
 export class PreservedStores {
   constructor(private readonly options: PreservedStoresOptions) {}
 
-  /** The newest store of a context with this name. One from a backup counts only if `isFromBackup`, and then comes first. */
+  /** Returns the newest preserved store for a context name. If `isFromBackup` is set, a store restored from a backup takes precedence. */
   async find(name: string, isFromBackup: boolean): Promise<string | undefined> {
     const restored = isFromBackup ? await this.restored(name) : undefined
     return restored ?? this.#firstOf(await this.options.directories.allOf(name))
   }
 
+  /** Returns the store that was restored from a backup for a context name, if there is one. */
   restored(name: string): Promise<string | undefined> {
     return this.#firstOf([this.options.directories.restored(name)])
   }
 
-  /** The store in the directory of this very context. */
+  /** Returns the preserved store in this context's own directory, if there is one. */
   async inPlace({ directory }: ContextDefinition): Promise<string | undefined> {
     return this.#firstOf([await this.options.directories.of(directory)])
   }
 
-  /** Throws a StorageCorruptionError. */
+  /** Reads a store's manifest. Throws a StorageCorruptionError if it is missing or corrupt. */
   manifest(directory: string): Promise<PreservedManifest> {
     return this.#folder(directory).manifest()
   }
 
-  /** Reads the keys and the log of a store. Throws a StorageCorruptionError. */
+  /** Verifies a store's keys and log. Throws a StorageCorruptionError if they are corrupt. */
   verifyState(directory: string): Promise<void> {
     return this.#folder(directory).verify()
   }
 
-  /** Reads the event files of a store. Throws a StorageCorruptionError. */
+  /** Verifies a store's event files, and returns its last event. Throws a StorageCorruptionError if they are corrupt. */
   async verifyEvents(directory: string): Promise<StoreEnd> {
     const { segments, checkpoint } = await this.manifest(directory)
     const files = new OfflineSegments(this.#place(directory))
@@ -64,7 +66,7 @@ export class PreservedStores {
     return { token, last: await files.lastStamp(segments) }
   }
 
-  /** Restores the event files to what the manifest of the store says. Throws a StorageCorruptionError if the sources lack an event. */
+  /** Repairs a store's event files to match its manifest. Throws a StorageCorruptionError if the sources lack an event. */
   async repair(directory: string, sources: readonly RecordSource[]): Promise<void> {
     const place = this.#place(directory)
     await new OfflineSegments(place).repair((await this.manifest(directory)).segments, {
@@ -73,7 +75,7 @@ export class PreservedStores {
     })
   }
 
-  /** Makes a store whose state is verified the first state of a context, at this position. The context must be opened next. */
+  /** Makes a verified store the initial state of a context, at `position`. The context must be opened next. */
   async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
     const { store, checkpointer, sequencer } = this.options
     const folder = new PreservedFolder(await this.#moveTo(definition, directory))
@@ -91,19 +93,19 @@ export class PreservedStores {
     sequencer.checkpointed(definition.group, position)
   }
 
-  /** Leaves the files of a store that fits to the first transfer of a context. The context must be created next. */
+  /** Keeps a compatible store's event files for reuse by the context's first state transfer. The context must be created next. */
   async offer(directory: string, definition: ContextDefinition): Promise<void> {
     const place = await this.#moveTo(definition, directory)
     await this.options.schema.removeFiles(place)
     await new ReturnedSegments(place).begin()
   }
 
-  /** Runs before a context is opened in this directory. Finishes `beginWith`, also after a crash: the preserved log becomes its own. */
+  /** Completes `adopt`, even after a crash, by appending the preserved log to the group's log. Call it before opening the context. */
   async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const folder = this.#folder(directory)
     if (checkpointer.newest(group) === undefined || !(await folder.isComplete())) return
-    // A crash has interrupted the removal of this very context, which still has its log.
+    // A crash interrupted the removal of this same context, which still has its log.
     if ((await folder.manifest()).contextId === contextId) return
     const found = sequencer.recoveredLog!
     for await (const entries of folder.entries()) {
@@ -117,7 +119,7 @@ export class PreservedStores {
     }
   }
 
-  /** Makes the returned files of a stopped member a preserved store again, if it has not used them yet. */
+  /** Turns a stopped member's returned files back into a preserved store, provided that the member has not used them yet. */
   async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
@@ -129,12 +131,14 @@ export class PreservedStores {
     return undefined
   }
 
-  /** Moves a store into the directory of a context, and labels it before any state is written: after a deletion, only the label identifies it. */
+  /**
+   * Moves a store into a context's directory, and labels it before any state is written: after a deletion, only the label identifies it.
+   */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
     const own = await directories.of(definition.directory)
     if (own !== directory) {
-      // The tombstone of the former context must not reach these files.
+      // Remove the old labels, so that the former context's tombstone does not apply to these files.
       await removeLabel({ fs, directory })
       await removeLabel({ fs, directory: own })
       await fs.rename(directory, own)

@@ -11,8 +11,9 @@ import { RETURNED } from '../transfer/segment-install.js'
 import { PRESERVED, PreservedFolder } from './preserved-folder.js'
 
 /**
- * The verified event files of a preserved store whose history the leader has too. The member begins empty, like any new one, and its first
- * transfer takes these files for its own. They stay complete until that state is installed, because they may be the last copy of old events.
+ * The verified event files of a preserved store that a rejoining member has brought back, and whose history matches the leader's. The
+ * member starts empty, like any new member, and its first state transfer reuses these files. They are kept intact until that state is
+ * installed, because they may be the last copy of old events.
  */
 export class ReturnedSegments {
   readonly #folder: PreservedFolder
@@ -21,25 +22,25 @@ export class ReturnedSegments {
     this.#folder = new PreservedFolder(place, RETURNED)
   }
 
-  /** In one step, the store ceases to be a preserved one. `setAside` must follow. */
+  /** Atomically turns the preserved store into returned files. `setAside` must be called next. */
   async begin(): Promise<void> {
     await this.release()
     await this.#rename(PRESERVED, RETURNED)
   }
 
-  /** Clears the directory for a context that is about to be created. Can be repeated, and does nothing without `begin`. */
+  /** Moves the event files into the subdirectory, to clear the way for the new context. Idempotent, and does nothing without `begin`. */
   async setAside(): Promise<void> {
     if (await this.#folder.isComplete()) await this.#move(this.place.directory, this.#folder.path)
   }
 
-  /** Makes it a preserved store again, because the member is removed before it has received anything. */
+  /** Turns the files back into a preserved store, because the member is being removed before it has received anything. */
   async undo(): Promise<void> {
     if (!(await this.#folder.isComplete())) return
     await this.#move(this.#folder.path, this.place.directory)
     await this.#rename(RETURNED, PRESERVED)
   }
 
-  /** Undefined: the context has no such files. */
+  /** Returns the directory and the segments of the returned files, or undefined if the context has none. */
   async find(): Promise<
     { directory: string; segments: readonly SegmentSummary[]; dropped: ReadonlySet<number> } | undefined
   > {
@@ -50,8 +51,8 @@ export class ReturnedSegments {
   }
 
   /**
-   * The file that these tokens would make. Undefined unless all files that hold them have at least this version, because a transformation
-   * may have been under way when the store was preserved.
+   * Returns the summary of the file that this token range would form. Returns undefined unless all files that overlap it have at least
+   * version `versionMin`, because a transformation may have been in progress when the store was preserved.
    */
   async describeRewritten([from, to]: TokenRange, versionMin: number): Promise<SegmentSummary | undefined> {
     const { directory, segments = [] } = (await this.find()) ?? {}
@@ -60,14 +61,14 @@ export class ReturnedSegments {
     return SegmentViews.inDirectory(this.place.fs, directory!, [this.place.suffix]).describe(from, to)
   }
 
-  /** Gives up the files that no transfer has taken. They go to quarantine, because the leader may have only stubs of them. */
+  /** Quarantines the files that no transfer has reused. They are not deleted, because the leader may have only stubs for them. */
   async release(): Promise<void> {
     const files = await quarantineBeside(this.place).eventFiles(this.#folder.path)
     await quarantineFiles(this.place, 'replaced', files)
     await this.#folder.remove()
   }
 
-  /** Destroys the files, because an operator has deleted the context. */
+  /** Permanently deletes the files, because an operator has deleted the context. */
   async erase(): Promise<void> {
     await removeSegments({ ...this.place, directory: this.#folder.path }, { kind: 'ordered' })
     await this.#folder.remove()

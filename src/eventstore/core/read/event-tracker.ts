@@ -4,28 +4,30 @@ import { ServerError, scanEventPayloadType } from '../../../wire/index.js'
 import { asClassicEvent } from '../append/event-views.js'
 import type { TailNotifier } from './tail-notifier.js'
 
+/** The transport that an `EventTracker` writes to. */
 export interface TrackerSink {
-  /** Id of the client that reads; shown to operators. */
+  /** Id of the reading client, shown to operators. */
   readonly clientId?: string | undefined
-  /** Processor and application that read, as far as the client names them; shown to operators. */
+  /** The event processor and application that are reading, if the client reports them. Shown to operators. */
   readonly purpose?: string | undefined
-  /** Sends one encoded EventWithToken. Returns false when the tracker must wait for `resume`. */
+  /** Sends one encoded EventWithToken. Returns false if the tracker must wait for `resume` before sending more. */
   send(message: Buffer): boolean
-  /** False: an event of this size must wait for `resume`. */
+  /** Returns whether an event of this size can be sent now. If not, the tracker waits for `resume`. */
   hasRoomFor?(bytes: number): boolean
-  /** Ends the stream with an error, or with OK when it is undefined. */
+  /** Ends the stream with `error`, or with status OK if there is none. */
   end(error?: unknown): void
 }
 
 export interface TrackerOptions {
-  /** axoniq.axonserver.new-permits-timeout */
+  /** How long a stream may be out of permits before it is closed (axoniq.axonserver.new-permits-timeout). */
   readonly newPermitsTimeoutMs: number
-  /** axoniq.axonserver.blacklisted-send-after */
+  /** Number of consecutive blacklisted events after which one is sent anyway (axoniq.axonserver.blacklisted-send-after). */
   readonly blacklistedSendAfter: number
 }
 
+/** The context that an `EventTracker` reads from. */
 export interface TrackerSource {
-  /** Token that the next appended event will get. */
+  /** Returns the token that the next appended event will get. */
   nextToken(): number
   cursor(fromToken: number): Pick<EventCursor, 'next' | 'close'>
   readonly tail: TailNotifier
@@ -36,15 +38,15 @@ const READER_LENGTH_MAX = 200
 const EVENTS_PER_ROUND = 500
 const BYTES_PER_ROUND = 512 * 1024
 /**
- * Maximum number of payload types that a client can exclude from a stream. Further types are sent; clients ignore events that they do not
- * handle.
+ * Maximum number of payload types that a client can exclude from a stream. Any further types are still sent, which is safe because clients
+ * ignore events that they do not handle.
  */
 const BLACKLIST_MAX = 10_000
 const BLACKLIST_CHARACTERS_MAX = 4 * 1024 * 1024
 
 /**
- * One open event stream (EventStore.ListEvents): first the stored events, then each new one, without gap or repetition. It sends while it
- * has permits and the transport accepts messages. It works in short rounds, so that the other streams get their turn.
+ * One open event stream (EventStore.ListEvents). It sends the stored events and then each new one, with no gaps or duplicates, for as long
+ * as it has permits and the transport accepts messages. It works in short rounds, so that it does not starve other streams.
  */
 export class EventTracker {
   #permits = 0
@@ -55,7 +57,7 @@ export class EventTracker {
   #skipped = 0
   #nextToken: number
   #cursor: Pick<EventCursor, 'next' | 'close'> | undefined
-  /** Events that were read but not sent, because the transport was full or the permits were used up. */
+  /** Events that have been read but not sent, because of backpressure or a lack of permits. */
   #unsent: EventRun | undefined
   #outOfPermitsTimer: Timer | undefined
   readonly #blacklist = new Set<string>()
@@ -72,7 +74,7 @@ export class EventTracker {
     this.#nextToken = fromToken
   }
 
-  /** Token of the next event that this stream will look at. */
+  /** Token of the next event that this stream will process. */
   get nextToken(): number {
     return this.#nextToken
   }
@@ -81,7 +83,7 @@ export class EventTracker {
     return this.sink.clientId ?? ''
   }
 
-  /** Who reads, short and safe to print. */
+  /** A description of the client, truncated and safe to print. */
   get reader(): string {
     const text = `${this.sink.purpose || 'an application'} (${this.clientId})`
     return text.slice(0, READER_LENGTH_MAX).replace(/\p{Cc}/gu, '_')
@@ -91,7 +93,7 @@ export class EventTracker {
     return this.#permits
   }
 
-  /** Handles the first request. A stream that never gets permits is closed after a time limit. */
+  /** Grants the permits of the first request. A stream that never receives permits is closed after a timeout. */
   start(permits: number): void {
     if (this.#closed) return
     this.addPermits(permits)
@@ -106,7 +108,7 @@ export class EventTracker {
     this.#schedule()
   }
 
-  /** False: nothing was added. */
+  /** Excludes a payload type from this stream. Returns false if it was already excluded, the list is full, or the stream is closed. */
   blacklist(type: string, revision: string): boolean {
     const key = payloadKey(type, revision)
     const characters = this.#blacklistCharacters + key.length
@@ -117,20 +119,20 @@ export class EventTracker {
     return true
   }
 
-  /** The transport accepts messages again. */
+  /** Resumes sending after backpressure from the transport. */
   resume(): void {
     this.#blocked = false
     this.#schedule()
   }
 
-  /** Pauses the stream while the state that it reads is replaced by a newer one, which has the same events and more. */
+  /** Pauses the stream while a state transfer replaces the state that it reads. The new state has the same events, and more. */
   hold(): void {
     this.#held = true
     this.#cursor?.close()
     this.#cursor = undefined
   }
 
-  /** Continues at the same token. */
+  /** Continues at the same token after `hold`. */
   release(): void {
     this.#held = false
     this.#schedule()
@@ -142,7 +144,7 @@ export class EventTracker {
     this.sink.end(error)
   }
 
-  /** Sends nothing more, not even the end of the stream: the client is gone or has finished. */
+  /** Stops the stream without sending a final status, because the client has disconnected or finished. */
   stop(): void {
     if (this.#closed) return
     this.#closed = true
@@ -152,7 +154,7 @@ export class EventTracker {
     this.onClosed()
   }
 
-  /** Plans a round, unless one is already planned or nothing can be sent. */
+  /** Schedules a round, unless one is already scheduled or nothing can be sent. */
   #schedule(): void {
     if (this.#running || this.#closed || this.#held || this.#blocked || this.#permits <= 0) return
     this.#running = true
@@ -174,7 +176,7 @@ export class EventTracker {
         if (this.#closed) return
         this.#running = false
         if (next instanceof Promise) {
-          // Many streams may have waited for the same block. They must not all send it in one turn of the event loop.
+          // Many streams may have waited for the same block. They must not all send it in the same event loop tick.
           this.#unsent = run
           this.#schedule()
         } else this.#deliver(run)
@@ -215,7 +217,7 @@ export class EventTracker {
     else this.#schedule()
   }
 
-  /** The event is read again later, so that a waiting stream holds no memory. */
+  /** Rewinds to `token` and waits. The event is read again later, so that a waiting stream holds no memory. */
   #waitAt(token: number): void {
     this.#blocked = true
     this.#nextToken = token
@@ -223,7 +225,7 @@ export class EventTracker {
     this.#cursor = undefined
   }
 
-  /** After `blacklistedSendAfter` skipped events the next one is sent anyway, so that the client's token stays up to date. */
+  /** Returns whether to skip an event. After `blacklistedSendAfter` skips, one is sent anyway to keep the client's token up to date. */
   #skip(event: Buffer): boolean {
     const { type, revision } = scanEventPayloadType(event)
     if (
@@ -240,7 +242,7 @@ export class EventTracker {
       this.close(
         new ServerError(
           'AXONIQ-0001',
-          `No new permits for ${this.options.newPermitsTimeoutMs} ms (axoniq.axonserver.new-permits-timeout); open the stream again from the last token`
+          `No new permits were received for ${this.options.newPermitsTimeoutMs} ms (axoniq.axonserver.new-permits-timeout); reopen the stream from the last token`
         )
       )
     )

@@ -2,44 +2,49 @@ import { type Clock, Semaphore, type Throttle, yieldToEventLoop } from '../../..
 import { ServerError } from '../../../wire/index.js'
 import { appendAwareThrottle, type ThrottledContext } from '../append/append-aware-throttle.js'
 
-/** What steps of a search cost, in units of about 50 ns. Work is counted and not timed, so that simulations repeat exactly. */
+/**
+ * The cost of each kind of search step, in units of about 50 ns. Work is counted rather than timed, so that simulations are deterministic.
+ */
 export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000
-/** An append needs several turns of the event loop, and waits for one slice of the long searches in each. */
+/** Long searches get shorter slices, because an append takes several event loop ticks and waits for one slice in each. */
 const LONG_SLICE_COST = 2500
-/** Each running search holds blocks of the index, so their number bounds the memory. */
+/** Each running search holds index blocks, so this limit bounds their memory usage. */
 const LONG_SEARCHES_MAX = 8
 
+/** The request on whose behalf a search runs. */
 export interface Caller {
-  /** True when nobody waits for the result any more. */
+  /** Whether the result is no longer needed. */
   readonly cancelled: boolean
 }
 
-/** Cuts one long task into slices, so that other work runs in between. */
+/** Splits one long task into time slices, so that other work can run in between. */
 export class Pace {
   #left = SLICE_COST
   #hasPlace = false
 
-  /** With `turns` it shares its time with other searches. Without, it waits for nobody: the log or the index depends on it. */
+  /**
+   * With a `scheduler`, the task shares CPU time with other searches. Work that the log or the index depends on omits it, and never queues.
+   */
   constructor(
     private readonly caller: Caller,
     private readonly clock: Clock,
     private readonly turns?: SearchTurns
   ) {}
 
-  /** True while other searches may be waiting for its place: it should `release` soon. */
+  /** Whether the task holds a scheduler permit. Other searches may be waiting for it, so the task should call `release` soon. */
   get hasPlace(): boolean {
     return this.#hasPlace
   }
 
-  /** Counts work. True: the slice is over, and the task must wait for `pause`. */
+  /** Charges `cost` to the current slice. Returns true if the slice is used up, in which case the task must await `pause`. */
   spend(cost: number): boolean {
     this.#left -= cost
     return this.#left <= 0
   }
 
-  /** Throws when the caller is gone. */
+  /** Waits for the next slice, acquiring a permit first if necessary. Throws AXONIQ-0001 if the caller has cancelled. */
   async pause(): Promise<void> {
     const { turns } = this
     if (turns === undefined) return this.rest()
@@ -49,12 +54,13 @@ export class Pace {
     this.#beginSlice(LONG_SLICE_COST)
   }
 
-  /** Like `pause`, but it waits only for the next turn of the event loop, and for no other search. */
+  /** Like `pause`, but waits only for the next event loop tick, and not for other searches. */
   async rest(): Promise<void> {
     await yieldToEventLoop(this.clock)
     this.#beginSlice(SLICE_COST)
   }
 
+  /** Releases the scheduler permit, if the task holds one. */
   release(): void {
     if (this.#hasPlace) this.turns?.leave()
     this.#hasPlace = false
@@ -66,14 +72,14 @@ export class Pace {
   }
 }
 
-/** Lets the long searches of a context take turns: together they get at most one slice in each turn of the event loop. */
+/** Schedules the long searches of a context round-robin. Together they get at most one time slice per event loop tick. */
 export class SearchTurns {
   slices = 0
-  /** Each waiting search belongs to an open call, so the number of calls bounds this queue. */
+  /** Each waiting search belongs to an open call, so the limit on calls bounds this queue. */
   readonly #permits = new Semaphore(LONG_SEARCHES_MAX)
   readonly #paused: (() => void)[] = []
   readonly #throttle: Throttle
-  /** Since when the search that was resumed last is running. */
+  /** Monotonic time at which the current slice started. */
   #resumedMs: number | undefined
 
   constructor(private readonly context: ThrottledContext) {

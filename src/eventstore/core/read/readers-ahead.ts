@@ -1,16 +1,16 @@
 import type { Logger } from '../../../kernel/index.js'
 
-/** An open stream of a classic or a DCB context. */
+/** An open event stream of a classic or DCB context. */
 export interface EventReader {
-  /** Names its client for operators. */
+  /** A description of the client, for operators. */
   readonly reader: string
 }
 
-/** An open stream that asked for a token beyond the end of the store. */
+/** An open stream that requested a token beyond the end of the store. */
 export interface ReaderAhead {
   readonly reader: string
   readonly fromToken: number
-  /** Of the store, when the stream was opened. */
+  /** The store's last token when the stream was opened. */
   readonly lastToken: number
 }
 
@@ -22,22 +22,25 @@ interface ReadersAheadNeeds {
   currentLastToken(): Promise<number>
 }
 
-/** Clients choose their names, so log and list are bounded. */
+/** Bounds the log output and the list, because clients choose their own names. */
 const READERS_MAX = 100
 
-/** Names projections that remember more events than the store has, as after a restore. They would wait in silence, and skip new events. */
+/**
+ * Detects projections that have seen more events than the store has, for example after a restore. They would otherwise wait silently and
+ * skip new events.
+ */
 export class ReadersAhead {
   readonly #found = new WeakMap<EventReader, ReaderAhead>()
   readonly #logged = new Set<string>()
 
   constructor(private readonly store: ReadersAheadNeeds) {}
 
-  /** Looks at a stream that was just opened. Never rejects. */
+  /** Checks a newly opened stream, and logs a warning if it starts beyond the end of the store. Never rejects. */
   async check(stream: EventReader, fromToken: number): Promise<void> {
     const { store } = this
     const { reader } = stream
     if (fromToken <= store.lastToken() + 1) return
-    // This node may only be behind its leader. Without a leader, the end is unknown.
+    // This node may just be lagging behind the leader. Without a leader, the end of the store is unknown.
     const lastToken = await store.currentLastToken().catch(() => Number.POSITIVE_INFINITY)
     if (fromToken <= lastToken + 1) return
     this.#found.set(stream, { reader, fromToken, lastToken })
@@ -45,7 +48,7 @@ export class ReadersAhead {
     this.#logged.add(reader)
     store.options.log.warn(
       { context: store.name, reader, fromToken, lastToken },
-      'a projection waits beyond the last event, and will skip all new events before its token. If this context was restored or purged, reset the projection'
+      'a projection is waiting beyond the last event and will skip all new events before its token; if this context was restored or purged, reset the projection'
     )
   }
 

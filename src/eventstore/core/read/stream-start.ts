@@ -3,8 +3,8 @@ import type { StoreCore } from '../feature.js'
 const LOOK_AGAIN_MS = 1000
 
 /**
- * Resolves when a new stream may send stored events. A node that is behind may have missed a transformation, so it first catches up with
- * its leader. A node without a leader serves what it has. Never rejects.
+ * Resolves when a new stream may start sending stored events. A lagging node may have missed a transformation, so it first catches up with
+ * the leader. A node without a leader serves what it has. Never rejects.
  */
 export async function awaitStreamStart(
   store: Pick<StoreCore, 'options' | 'caughtUp'>,

@@ -1,9 +1,9 @@
 import type { Clock } from '../../../kernel/index.js'
 import { eventWithToken } from '../../../wire/index.js'
 
-/** Wakes the event streams that wait for the next event of a context. */
+/** Wakes the event streams that are waiting for a context's next event. */
 export class TailNotifier {
-  /** Where the streams that have something to send take turns. */
+  /** The queue of streams that have events to send. */
   readonly rounds: RoundQueue
   #waiting = new Set<() => void>()
 
@@ -15,7 +15,7 @@ export class TailNotifier {
     return this.#waiting.size
   }
 
-  /** `wake` is called once, after the next append has been applied. */
+  /** Registers `wake` to be called once, after the next append has been applied. */
   wait(wake: () => void): void {
     this.#waiting.add(wake)
   }
@@ -36,28 +36,28 @@ const BYTES_PER_TURN = 2 * 1024 * 1024
 const SHARED_BYTES_MIN = 256 * 1024
 
 /**
- * Runs the rounds of event streams in order, but only a few megabytes of them in one turn of the event loop. Many streams of large
- * events would otherwise delay heartbeats. Each stream has at most one round here.
+ * Runs the send rounds of event streams in FIFO order, up to about 2 MiB per event loop tick. Without that limit, many streams of large
+ * events would delay heartbeats. Each stream has at most one queued round.
  */
 export class RoundQueue {
   #rounds: (() => void)[] = []
   #sentBytes = 0
-  /** The last large message. It is kept only while rounds wait. */
+  /** The last large message, cached only while rounds are queued. */
   #shared: { readonly token: number; readonly message: Buffer } | undefined
 
   constructor(private readonly clock: Clock) {}
 
-  /** `round` runs at the end of this turn of the event loop, or in a later one. It must not throw. */
+  /** Queues `round` to run at the end of this event loop tick or in a later one. It must not throw. */
   add(round: () => void): void {
     if (this.#rounds.push(round) === 1) this.clock.defer(() => this.#run())
   }
 
-  /** The running round has sent this many bytes. */
+  /** Records the bytes that the current round has sent. */
   sent(bytes: number): void {
     this.#sentBytes += bytes
   }
 
-  /** The encoded EventWithToken. Streams that send the same large event one after the other share one copy, so it must not be changed. */
+  /** Encodes an EventWithToken. Streams that send the same large event in succession share one buffer, so callers must not modify it. */
   messageOf(token: number, event: Buffer): Buffer {
     if (event.length < SHARED_BYTES_MIN) return eventWithToken(token, event)
     if (this.#shared?.token !== token) this.#shared = { token, message: eventWithToken(token, event) }

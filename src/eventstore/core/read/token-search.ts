@@ -5,8 +5,8 @@ const EVENTS_PER_STEP = 1024
 const BYTES_PER_STEP = 1024 * 1024
 
 /**
- * Implements `StateCore.tokenAt`. The index has the timestamps with which the events were appended, so the search starts no later than
- * `firstPostdated`, the first token whose timestamp may have been raised since.
+ * Implements `StateCore.tokenAt`. The index holds the timestamps that the events were appended with, so the scan starts no later than
+ * `firstPostdated`, the first token whose timestamp may have been raised since then.
  */
 export async function searchToken(
   { segments, index, times }: IndexedSegments,

@@ -13,14 +13,14 @@ export interface UnknownDirectoryOptions {
   readonly directories: ContextDirectories
   readonly sequencer: Pick<Sequencer, 'recoveredLog'>
   readonly checkpointer: Pick<Checkpointer, 'newest'>
-  /** myelin.event.take-over-unknown */
+  /** See `CoreOptions.takeOverUnknown`. */
   readonly takeOverUnknown?: boolean
 }
 
 /**
- * Finds the events of a context that is created again after state and journal were lost, and moves them to its directory. The lost
- * metadata counted the contexts of each name, so they may be in the directory of another generation, such as `orders.2`. Throws a
- * StorageCorruptionError, and changes nothing, if the context would otherwise begin empty beside them.
+ * Finds the events of a context that is being recreated after the state store and the journal were lost, and moves them to its directory.
+ * The generation counter was lost too, so the events may be under a different generation, such as `orders.2`. Throws a
+ * StorageCorruptionError, and changes nothing, if the context would otherwise start empty next to them.
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,
@@ -33,20 +33,20 @@ export async function claimUnknownDirectory(
   }: UnknownDirectoryOptions
 ): Promise<void> {
   const isNew = checkpointer.newest(group) === undefined && found?.lastIndex(group) === 0
-  // A member of a larger group takes its events from the leader, never from a directory that it has found.
+  // A member of a larger group gets its events from the leader, never from a directory that it finds on disk.
   if (!isNew || !found.isSingleMember({ index: 0, term: 0 })) return
   const own = await directories.of(directory)
   for (const other of await directories.allOf(name)) {
     if (!(await directories.holdsEvents(other))) continue
     if (other === own) return
-    // An earlier generation is no sign of lost metadata: a deleted context may have left it.
+    // An earlier generation does not imply lost metadata, because a deleted context may have left it behind.
     const isEarlier = generationOf(other) <= generationOf(own)
     if (isEarlier && (!takeOverUnknown || (await new PreservedFolder({ fs, directory: other }).isComplete())))
       return
     if (!takeOverUnknown) throw unknownEvents(other, name)
     if ((await fs.list(own)).length > 0)
       throw new StorageCorruptionError(
-        `Both ${own} and ${other} have files of a context named ${name}; the higher number belongs to the later one. Nothing was changed. Stop this node, and move the directory that you do not want out of ${dirname(own)}`
+        `Both ${own} and ${other} contain files of a context named ${name}; the directory with the higher number is the newer one. Nothing was changed. Stop this node, and move the unwanted directory out of ${dirname(own)}`
       )
     await fs.removeIfEmpty(own)
     await fs.rename(other, own)
@@ -55,7 +55,7 @@ export async function claimUnknownDirectory(
   }
 }
 
-/** For a directory that is missing or empty. Throws a StorageCorruptionError if the checkpoint of the context has events there. */
+/** Throws a StorageCorruptionError if a context's checkpoint has events. Call it when the context's directory is missing or empty. */
 export function requireNoEvents(
   context: string,
   directory: string,
@@ -63,11 +63,11 @@ export function requireNoEvents(
 ): void {
   if (nextToken <= firstToken) return
   throw new StorageCorruptionError(
-    `${directory} is missing or empty, but context ${context} has ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_ADVICE}`
+    `${directory} is missing or empty, but context ${context} should have ${nextToken - firstToken} events there. Nothing was changed. If its volume is not mounted, mount it and restart this node. If the files are lost, restore this node from a backup. ${REPLACE_ADVICE}`
   )
 }
 
-/** The reason for leaving a directory alone that may be a bare mount point, and the way on. */
+/** Returns the error message, including the remedy, for a directory that may be an unmounted volume. */
 export function mayBeUnmounted(directory: string): string {
-  return `${directory} is missing or empty. If its volume is not mounted, mount it. If the files are lost, create an empty file ${LABEL_FILE} there`
+  return `${directory} is missing or empty. If its volume is not mounted, mount it. If the files are lost, create an empty file named ${LABEL_FILE} in that directory`
 }

@@ -1,17 +1,19 @@
 import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../../storage/index.js'
 import { areClassic } from '../append/transaction-scan.js'
 
-/** Limit for lost transactions, which are held in memory. By default a checkpoint leaves less than this to the log. */
+/**
+ * Maximum size of the lost transactions, which are held in memory. With default settings, less than this accumulates between checkpoints.
+ */
 const LOST_BYTES_MAX = 256 * 1024 * 1024
 
-/** The transactions that the event files have after the checkpoint, compared with the end of the log. */
+/** Collects the transactions that the event files hold beyond the checkpoint, and classifies them relative to the end of the log. */
 export class LaterRecords {
   firstIndex: number | undefined
-  /** Whether a DCB context has stored one of the transactions. */
+  /** Whether any of the transactions was stored by a DCB context. */
   hasTags: boolean | undefined
-  /** The newest transaction that is not after the end of the log, so that the log must contain it. */
+  /** The newest transaction at or before the end of the log, which the log must therefore contain. */
   newestKnown: TransactionRecord | undefined
-  /** Transactions after the end of the log. Empty when the log has nothing after the checkpoint either. */
+  /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
   readonly lost: TransactionRecord[] = []
   lostEvents = 0
   #lostBytes = 0

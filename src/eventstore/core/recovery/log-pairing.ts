@@ -16,8 +16,9 @@ export interface LogPairingOptions {
 }
 
 /**
- * The state store remembers the identity of the log that its state comes from. With another log the start is refused, because its entries
- * do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a persistent volume.
+ * Verifies that the log is the one that the state store was built from, and records its identity. Throws AXONIQ-9000 for a different log,
+ * because its entries do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a
+ * persistent volume.
  */
 export async function pairWithLog(options: LogPairingOptions): Promise<void> {
   const { store, found, otherDirectories, log } = options
@@ -29,12 +30,12 @@ export async function pairWithLog(options: LogPairingOptions): Promise<void> {
   if (known !== undefined && !found.isNew)
     throw new ServerError(
       'AXONIQ-9000',
-      `The journal in ${journal} does not belong to the state store in ${state}: one of the two comes from another node or another time. Nothing was changed. Find out which of the two is wrong, and restore it from a backup. Or move ${journal} away: then this node continues with its state and the events in its files, but without changes that were only in its own journal`
+      `The journal in ${journal} does not belong to the state store in ${state}: one of them comes from a different node or a different point in time. Nothing was changed. Find out which one is wrong, and restore it from a backup. Alternatively, move ${journal} away: this node then continues with its state store and event files, but loses any changes that were only in its own journal`
     )
   if (known !== undefined)
     log.warn(
       { journal, state },
-      'the journal is gone, and a new one was begun. After a crash, the last confirmed changes are only in the journal: keep its directory on a persistent volume (myelin.journal.directory)'
+      'the journal is missing, so a new one was created. After a crash, the latest acknowledged changes exist only in the journal: keep its directory (myelin.journal.directory) on a persistent volume'
     )
   const number = Buffer.allocUnsafe(NUMBER_BYTES)
   number.writeUInt32BE(identity, 0)

@@ -4,7 +4,7 @@ import type { Feature, FeatureRecovery, LostEntries, RestoredEntry } from '../fe
 import type { FeatureSet } from '../feature-set.js'
 import type { SavedFeatures } from '../state-schema.js'
 
-/** Asks all features which of the transactions that the log has lost were stored by entries of theirs. */
+/** Coordinates the features during recovery, so that each can claim the lost transactions that its entries stored. */
 export class RecoveringFeatures {
   readonly #recoveries = new Map<string, FeatureRecovery<unknown>>()
 
@@ -27,7 +27,7 @@ export class RecoveringFeatures {
     return recovering
   }
 
-  /** Whether any feature needs to see the transactions. */
+  /** Whether any feature needs to inspect the lost transactions. */
   get mayClaim(): boolean {
     return this.#recoveries.size > 0
   }
@@ -40,18 +40,18 @@ export class RecoveringFeatures {
     return undefined
   }
 
-  /** Returns the entry that stored a transaction: the one that a feature claims, or else a plain append. */
+  /** Reconstructs the entry that stored a transaction: the one that a feature claims, or otherwise a plain append. */
   restore(record: TransactionRecord): RestoredEntry {
     const entry =
       this.claim(record) ??
       this.features.find(feature => feature.restoreTransaction)?.restoreTransaction?.(record)
-    assert(entry !== undefined, 'one feature can restore any transaction')
+    assert(entry !== undefined, 'at least one feature must implement restoreTransaction')
     return entry
   }
 
   /**
-   * Returns the values and the changes of keys for a checkpoint that contains the claimed entries. `lostBefore` is the first token of event
-   * files whose state is lost, and otherwise 0.
+   * Returns the saved values and key changes for a checkpoint that includes the claimed entries. `lostBefore` is the first token in the
+   * event files if the context's state was lost, and 0 otherwise.
    */
   async finish(
     lostBefore: number

@@ -1,9 +1,9 @@
 import type { RecoveredLog, Sequencer } from '../ports.js'
 
 /**
- * A sequencer for a copy that is given up. Its start applies all entries of the log, committed or not, so that their events reach the event
- * files. It talks to no other node, and reports a position before all others, so that no checkpoint is taken. `upTo`: the last index to
- * apply instead.
+ * Creates a sequencer for a replica that is being removed. Its `start` applies every log entry, committed or not, up to `upTo` (by default,
+ * the last one), so that the events reach the event files. It never contacts other nodes, and reports an applied index of -1 so that no
+ * checkpoint is taken.
  */
 export function replayOnly(found: RecoveredLog, upTo?: number): Sequencer {
   return {
@@ -17,7 +17,7 @@ export function replayOnly(found: RecoveredLog, upTo?: number): Sequencer {
       }
     },
     applied: () => ({ index: -1, term: 0 }),
-    propose: () => Promise.reject(new Error('this copy was given up')),
+    propose: () => Promise.reject(new Error('this replica is being removed')),
     replayBytes: 0,
     open: async () => [],
     remove: () => {},

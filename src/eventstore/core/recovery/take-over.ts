@@ -34,17 +34,17 @@ export interface TakeOverOptions {
   readonly checkpointer: Checkpointer
   readonly log: Logger
   readonly otherDirectories: OtherDirectories
-  /** Also accept events of a context that neither the state nor the log knows. */
+  /** Whether to adopt the events of a context that neither the state store nor the log has a record of. */
   readonly takeOverUnknown: boolean
 }
 
 const START: GroupPosition = { index: 0, term: 0 }
 
 /**
- * A start cuts the event files back to the checkpoint, because it applies the later events again from the log. This function first makes
- * sure that the log has them. If it has lost some, they are restored to the log from the files, or the checkpoint moves to the end of the
- * files. When it is not certain what is right, the context is refused and nothing is changed (docs/recovery.md). Returns the checkpoint to
- * open.
+ * Reconciles the event files with the log, and returns the checkpoint to open. Opening a context truncates its event files to the
+ * checkpoint and replays the log, so the log must first be known to contain the later events. If it has lost some, they are either restored
+ * to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this throws a
+ * StorageCorruptionError and changes nothing (docs/recovery.md).
  */
 export async function takeOverEvents(
   options: TakeOverOptions,
@@ -54,10 +54,10 @@ export async function takeOverEvents(
   return found === undefined ? restored : new TakeOver(options, found, restored).run()
 }
 
-/** The refusal of a single node to use or ignore events whose context it does not know. */
+/** Returns the error for a single node that finds events of an unknown context, which it may neither use nor ignore by itself. */
 export function unknownEvents(directory: string, context: string): StorageCorruptionError {
   return new StorageCorruptionError(
-    `${directory} holds events that neither the state store nor the journal knows. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Or start it with myelin.event.take-over-unknown=true, and ${context} continues with these events, without their snapshots. Or move the directory away to start without the events`
+    `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start it with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots, or move the directory away to start without the events`
   )
 }
 
@@ -65,7 +65,7 @@ class TakeOver {
   readonly #position: GroupPosition
   readonly #payload: ContextCheckpoint | undefined
   readonly #lastIndex: number
-  /** Where the search in the event files begins. */
+  /** The position at which the scan of the event files starts. */
   #from: SegmentCheckpoint | undefined
 
   constructor(
@@ -85,7 +85,7 @@ class TakeOver {
     if (later === undefined) return this.restored
     await this.#checkOrigin(records)
     if (later.newest.logIndex <= this.#lastIndex) {
-      // Once the files are cut, nothing else shows that these entries are committed.
+      // Once the files are truncated, nothing else would show that these entries are committed.
       await this.found.markCommitted(this.#group, later.newest.logIndex)
       return this.restored
     }
@@ -100,7 +100,7 @@ class TakeOver {
     return this.options.definition.group
   }
 
-  /** Neither the state nor the log knows the context. */
+  /** Whether neither the state store nor the log has a record of the context. */
   get #isUnknown(): boolean {
     return this.restored === undefined && this.#lastIndex === 0
   }
@@ -113,7 +113,7 @@ class TakeOver {
     return findUncheckpointedTransactions(this.options.place, this.#from, visit)
   }
 
-  /** Retention may have deleted the first files. Only the lost state knew that. */
+  /** Finds the first segment on disk. Retention may have deleted earlier ones, which only the lost state had a record of. */
   async #firstSegment(): Promise<SegmentCheckpoint> {
     const { fs, directory, suffix } = this.options.place
     const [segment = 0] = (await fs.list(directory))
@@ -122,12 +122,12 @@ class TakeOver {
     return { segment, length: 0, nextToken: segment }
   }
 
-  /** Refuses event files that do not match the state or the log. */
+  /** Throws if the event files do not match the state or the log. */
   async #checkOrigin({ firstIndex, newestKnown }: LaterRecords): Promise<void> {
     const isLater = firstIndex === undefined || firstIndex > this.#position.index
     if (isLater && (newestKnown === undefined || (await this.#isInLog(newestKnown)))) return
     throw this.#refusal(
-      `its events are not those that the journal in ${this.#journal} has: one of the two comes from another node or another time`
+      `its events do not match the journal in ${this.#journal}: one of them comes from a different node or a different point in time`
     )
   }
 
@@ -141,54 +141,58 @@ class TakeOver {
     if (this.#isUnknown) this.#checkUnknown(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
     if (!this.found.isSingleMember(this.#position))
-      throw this.#refusal(`${lost}. Votes and promises of this node to other members may be lost too`)
+      throw this.#refusal(
+        `${lost}. This node's votes and acknowledgements to other members may also have been lost`
+      )
     if (gap?.isStub)
       throw this.#refusal(
-        `retention has offloaded the events of ${gap.path} to a SECONDARY`,
-        'Stop this node, and replace that file and every other stub by the file of the same name from the SECONDARY or from a backup. Or continue with the files of the SECONDARY, which has all events'
+        `retention has offloaded the events in ${gap.path} to a SECONDARY`,
+        'Stop this node, and replace that file and every other stub with the file of the same name from the SECONDARY or from a backup. Alternatively, continue with the files of the SECONDARY, which has all events'
       )
     if (gap !== undefined)
       throw this.#refusal(
-        `${lost}. And ${gap.path} is damaged at byte ${gap.position}, with valid events behind the damage; only the journal has the events in between`,
-        `Stop this node, and restore the journal that belongs to these events, or that file, from a backup. Or give up all events from token ${end.nextToken} on: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files away`
+        `${lost}. In addition, ${gap.path} is corrupt at byte ${gap.position}, with valid events after the corruption; only the journal has the events in between`,
+        `Stop this node, and restore either that file or the journal that belongs to these events from a backup. Alternatively, give up all events from token ${end.nextToken} onward: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files away`
       )
     if (records.isTooMuch)
-      throw this.#refusal(`${lost}. It lacks too many events to restore them from the event files`)
+      throw this.#refusal(
+        `${lost}. Too many events are missing from the journal to restore them from the event files`
+      )
   }
 
   #checkUnknown(records: LaterRecords): void {
     const { definition, place, takeOverUnknown } = this.options
     if (!this.found.isSingleMember(this.#position))
       throw this.#refusal(
-        'it holds events that neither the state store nor the journal knows, and a member of a cluster takes its events only from the leader',
-        'Stop this node, move the directory away, and start the node: the context goes on without these events. Keep them: a single node can take them over (docs/recovery.md)'
+        'it holds events that are unknown to both the state store and the journal, and a cluster member accepts events only from the leader',
+        'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (docs/recovery.md)'
       )
     if (!takeOverUnknown) throw unknownEvents(place.directory, definition.name)
     this.#checkKind(records)
   }
 
   /**
-   * The kind of the context was lost with the state. A classic context keeps no index for the events of a DCB context. A DCB context could
-   * take classic events, but nobody has asked for that conversion, and there is no way back.
+   * Throws if the events are not of the context's kind, which was lost with the state. A classic context cannot index DCB events. A DCB
+   * context could accept classic events, but that would be an irreversible conversion that the operator did not request.
    */
   #checkKind({ hasTags }: LaterRecords): void {
     const { definition, place } = this.options
     if (hasTags === undefined || hasTags === (definition.dcb === true)) return
     throw new StorageCorruptionError(
-      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as the other kind. Nothing was changed. Stop this node, move state and journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. Afterwards "myelin convert-context" turns it into a DCB context'}`
+      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
     )
   }
 
   get #journalRemedy(): string {
     return this.found.isSingleMember(this.#position)
-      ? `Restore the journal that belongs to these events from a backup. Or stop this node, move ${this.#journal} away and start it: it continues with the events in the files, without snapshots and scheduled events that were only in the journal`
+      ? `Restore the journal that belongs to these events from a backup. Alternatively, stop this node, move ${this.#journal} away, and restart it: the node continues with the events in its files, but loses any snapshots and scheduled events that were only in the journal`
       : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   }
 
   #refusal(what: string, remedy = this.#journalRemedy): StorageCorruptionError {
     const { definition, place } = this.options
     return new StorageCorruptionError(
-      `Context ${definition.name} in ${place.directory} is not opened, and nothing of it was changed: ${what}. ${remedy}`
+      `Cannot open context ${definition.name} in ${place.directory}: ${what}. Nothing was changed. ${remedy}`
     )
   }
 
@@ -196,7 +200,7 @@ class TakeOver {
     return this.options.otherDirectories.journal ?? 'myelin.journal.directory'
   }
 
-  /** Appends the lost transactions to the log. The start then applies them from there, as usual. */
+  /** Appends the lost transactions to the log, from which they are then replayed as usual. */
   async #restoreLog(lost: readonly TransactionRecord[]): Promise<void> {
     const { contextId } = this.options.definition
     const features = await this.#recoverFeatures(lost.at(-1)!.storedAtMs)
@@ -208,7 +212,7 @@ class TakeOver {
     await this.found.restore(this.#group, entries)
   }
 
-  /** The log has nothing after the checkpoint, so the checkpoint moves to the end of the event files. */
+  /** Advances the checkpoint to the end of the event files. Used when the log has no entries after the checkpoint. */
   async #moveCheckpoint(later: UncheckpointedTransactions): Promise<GroupCheckpoint> {
     const { store, checkpointer, sequencer } = this.options
     const { end, newest, transactions, events } = later
@@ -232,7 +236,7 @@ class TakeOver {
     if (firstToken > 0)
       this.options.log.warn(
         { context: this.options.definition.name, firstToken },
-        'the event files do not begin with token 0: the earlier events count as deleted by retention from now on. Their tags are unknown, so DCB reads and conditions that begin before the first token fail, unless the context has event.deleted-events=ignore'
+        'the event files do not start at token 0, so earlier events are now treated as deleted by retention. Their tags are unknown, so DCB reads and conditions that start before the first token will fail unless the context has event.deleted-events=ignore'
       )
     return { position, payload }
   }
@@ -247,7 +251,7 @@ class TakeOver {
     )
   }
 
-  /** Syncs files that were written, but possibly not synced. */
+  /** Fsyncs the files, which may have been written without an fsync before the crash. */
   async #sync({ segments }: UncheckpointedTransactions): Promise<void> {
     const { fs, directory, suffix } = this.options.place
     for (const segment of segments) {
@@ -265,12 +269,12 @@ class TakeOver {
     const { definition, place, log } = this.options
     log.warn(
       { context: definition.name, transactions, events, directory: place.directory, journal: this.#journal },
-      'the journal has lost events that the event files still hold: they were restored from there. Snapshots, scheduled events and other changes that were only in the journal are lost'
+      'restored events from the event files that the journal had lost. Snapshots, scheduled events and other changes that were only in the journal are lost'
     )
   }
 }
 
-/** Changes that remove the index markers from this segment on. Opening the context then builds these indexes again from the files. */
+/** Returns the deletions of all index markers from `segment` onward. Opening the context then rebuilds those indexes from the files. */
 async function forgetPartsFrom(
   store: KeyValueStore,
   keySpace: number,

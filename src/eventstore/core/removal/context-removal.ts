@@ -10,7 +10,7 @@ import type { QuarantinedRemoval, ReplicaFiles } from './replica-files.js'
 import { readLabel } from './replica-label.js'
 import type { ResidueEraser } from './residue-eraser.js'
 
-/** What a removal needs from the event store of the node. */
+/** The event store services that `ContextRemoval` depends on. */
 export interface ContextRemovalNeeds {
   readonly ports: CorePorts
   readonly checkpointer: Checkpointer
@@ -21,7 +21,7 @@ export interface ContextRemovalNeeds {
   running(definition: ContextDefinition): Pick<RunningContext, 'store'> | undefined
   hasFailed(definition: ContextDefinition): boolean
   hasState(group: number): boolean
-  /** Opens a context with these ports, without serving it. */
+  /** Opens a context with the given ports, without serving it to clients. */
   openContext(
     definition: ContextDefinition,
     ports: CorePorts
@@ -29,21 +29,21 @@ export interface ContextRemovalNeeds {
   closeContext(definition: ContextDefinition, stopGroup: () => Promise<void>): Promise<void>
 }
 
-/** Removes the replica of a context from this node. The methods differ in what becomes of its data (ADR 25). */
+/** Removes a context's replica from this node. The methods differ in what happens to its data (ADR 25). */
 export class ContextRemoval {
   constructor(private readonly needs: ContextRemovalNeeds) {}
 
   /**
-   * Carries out an operator's order to delete a context: destroys its files, its log and its keys, and then erases
-   * their remains in the background. Event files stay if it is not certain that they are the context's, and a preserved store always does.
-   * Like the other removals, this can be repeated after a failure or a crash.
+   * Deletes a context at an operator's request: destroys its files, log and keys, and then erases their residue in the background. Event
+   * files that cannot be proven to belong to the context are kept, and so is a preserved store. Like the other removals, this is safe to
+   * retry after a failure or a crash.
    */
   async eraseContext(definition: ContextDefinition): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
     await this.#remove(definition, () => this.needs.files.erase(definition, isCertain))
   }
 
-  /** Removes a context, and leaves all its data in its directory, as a preserved store. */
+  /** Removes a context, and leaves all of its data in its directory as a preserved store. */
   async preserveContext(definition: ContextDefinition): Promise<void> {
     await this.#halt(definition)
     await this.needs.files.requireMounted(definition)
@@ -59,7 +59,7 @@ export class ContextRemoval {
     await this.#halt(definition)
     if (removal.reason === 'superseded') await this.needs.files.requireMounted(definition)
     await this.#writeOutLog(definition).catch((error: unknown) => {
-      // Unless the replica is superseded, its group has every committed entry.
+      // A full disk is tolerable, because the group has every committed entry, unless this replica has been superseded.
       if (!(error instanceof StorageFullError) || removal.reason === 'superseded') throw error
     })
     await this.#remove(
@@ -68,14 +68,17 @@ export class ContextRemoval {
     )
   }
 
-  /** Deletes the log and the keys of a context that is not open, and whose directory is not known. */
+  /** Deletes the log and keys of a context that is not open and whose directory is unknown. */
   async discardState(contextId: number): Promise<void> {
     await this.needs.erasure.after(contextId, `with id ${contextId}`, () =>
       this.#removeState({ contextId, group: contextId }, async () => {})
     )
   }
 
-  /** Cuts the files back to the checkpoint, which also drops what a failed fsync has left, and applies the log. Not if they are damaged. */
+  /**
+   * Replays the log into the event files. They are first truncated to the checkpoint, which also discards anything that a failed fsync left
+   * behind. Does nothing if the files are corrupt.
+   */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
     const { recoveredLog: found } = this.needs.ports.sequencer
@@ -97,7 +100,7 @@ export class ContextRemoval {
     }
   }
 
-  /** Whether the event files in the directory of a context are certainly its own: it is running on them, or their label says so. */
+  /** Returns whether the event files in a context's directory definitely belong to it: it is running on them, or their label matches. */
   async #ownsFiles(definition: ContextDefinition): Promise<boolean> {
     if (this.needs.running(definition) !== undefined) return true
     const { group, contextId, cluster } = definition
@@ -106,7 +109,7 @@ export class ContextRemoval {
     return isLabelled && (this.needs.hasState(group) || !this.needs.unavailable.is('damaged', definition))
   }
 
-  /** Stops a context for good. A checkpoint comes first, so that the log holds on to no journal file if the removal fails. */
+  /** Stops a context permanently. It is checkpointed first, so that its log does not pin journal files if the removal fails. */
   async #halt(definition: ContextDefinition): Promise<void> {
     const { group } = definition
     const { sequencer } = this.needs.ports
@@ -119,7 +122,8 @@ export class ContextRemoval {
   }
 
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
-    // Also if the context lives on: it may be deleted at a time when this node is in no cluster, and then no order reaches the remains.
+    // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
+    // cannot be notified.
     await this.needs.erasure.after(definition.contextId, definition.name, async () => {
       this.needs.running(definition)?.store.closeStreams()
       await this.needs.closeContext(definition, async () =>
@@ -136,7 +140,7 @@ export class ContextRemoval {
     disposeOfFiles: () => Promise<void>
   ): Promise<void> {
     const { sequencer } = this.needs.ports
-    // Without this mark, a start after a crash would find a state whose log is lost.
+    // Without this marker, a restart after a crash would find a state whose log is missing.
     if (this.needs.hasState(group)) await this.needs.checkpointer.beginRemoval(group)
     sequencer.remove(group)
     await disposeOfFiles()

@@ -1,13 +1,13 @@
 import { dirname } from 'node:path'
 import { type FileSystem, openIfExists, writeSynced } from '../../../storage/index.js'
 
-/** Creates or replaces a small file, and makes it durable. A crash may leave it missing or torn, which `readJsonFile` treats alike. */
+/** Durably creates or overwrites a small JSON file. A crash may leave it missing or torn, and `readJsonFile` treats both as missing. */
 export async function writeJsonFile(fs: FileSystem, path: string, value: object): Promise<void> {
   await writeSynced(fs, path, [Buffer.from(`${JSON.stringify(value)}\n`)])
   await fs.syncDirectory(dirname(path))
 }
 
-/** Returns the object in a file, or undefined if the file is missing or holds no JSON object. */
+/** Returns the object in a JSON file, or undefined if the file is missing or does not contain a JSON object. */
 export async function readJsonFile(fs: FileSystem, path: string): Promise<object | undefined> {
   const file = await openIfExists(fs, path)
   if (file === undefined) return undefined

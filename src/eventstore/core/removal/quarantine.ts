@@ -12,54 +12,55 @@ import { PreservedFolder } from '../preserved/preserved-folder.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 
-/** Below the event storage. The name of a context begins with a letter, so none can have this directory. */
+/** Name of the quarantine directory within the event storage. It cannot collide with a context, whose name must start with a letter. */
 export const QUARANTINE_DIRECTORY = '_quarantine'
 
 const NOTE = 'note.json'
-/** The name of the note until all files of the entry have arrived. */
+/** File name of the note until all of the entry's files have been moved in. */
 const UNFINISHED_NOTE = 'note.unfinished.json'
-/** Begins the name of an entry that lies beside the quarantine directory, because the disk was full. Its id ends with the reason. */
+/** Name prefix of an entry that was created next to the quarantine directory because the disk was full. Its id ends with the reason. */
 const BESIDE = `${QUARANTINE_DIRECTORY}.`
-/** What release 0.3.0 and earlier called a directory that they had set aside. */
+/** Matches the directories that release 0.3.0 and earlier set aside instead of using the quarantine. */
 const SET_ASIDE = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
 
 export type QuarantineReason =
-  /** The group has removed this member. */
+  /** This member was removed from the group. */
   | 'removed'
   /** The node was removed from its cluster. */
   | 'unregistered'
-  /** Another replica has continued the context alone, so these files may hold events that the context lacks. */
+  /** Another replica went through quorum-loss recovery, so these files may hold events that the context no longer has. */
   | 'superseded'
-  /** A state transfer has replaced the files without bringing all of their events. */
+  /** A state transfer replaced the files, but did not bring all of their events. */
   | 'replaced'
-  /** The files were found without the state that belongs to them. */
+  /** The files were found without their corresponding state. */
   | 'unclaimed'
 
-/** Why files are in quarantine, and whose they were. */
+/** Records why files are in quarantine, and which replica they belonged to. Stored as JSON. */
 export interface QuarantineNote {
   readonly reason: QuarantineReason
   readonly context: string
-  /** Absent, like `contextId` and `member`, if it is not certain which context the files belonged to. */
+  /** The cluster id. Like `contextId` and `member`, it is absent if the owner of the files is uncertain. */
   readonly cluster?: string | undefined
   readonly contextId?: number | undefined
   readonly member?: number | undefined
-  /** Internal addresses of the other nodes, for a node that no longer has the metadata of that cluster. */
+  /** Internal addresses of the other nodes, for use by a node that no longer has that cluster's metadata. */
   readonly peers?: readonly { readonly host: string; readonly port: number }[] | undefined
 }
 
+/** A quarantined directory together with its note. */
 export interface QuarantineEntry extends QuarantineNote {
-  /** Name of its directory. */
+  /** Name of the entry's directory. */
   readonly id: string
   readonly directory: string
-  /** When the files were moved, in milliseconds since the epoch; 0 if that is not known. */
+  /** When the files were moved, in milliseconds since the epoch, or 0 if unknown. */
   readonly atMs: number
-  /** False while files are still being moved in, and if the note is lost. */
+  /** Whether all files have been moved in. Also false if the note is lost. */
   readonly isComplete: boolean
 }
 
 export interface QuarantineOptions {
   readonly fs: FileSystem
-  /** The event storage. */
+  /** Root directory of the event storage. */
   readonly directory: string
   readonly suffix: string
   readonly clock: Clock
@@ -67,8 +68,8 @@ export interface QuarantineOptions {
 }
 
 /**
- * Event files that no replica uses, and for whose destruction there is no evidence yet (ADR 25). Each entry is a directory with a note.
- * Files get there by renaming, which takes no space. All state is on disk.
+ * Holds event files that no replica uses, until there is evidence that they can safely be destroyed (ADR 25). Each entry is a directory
+ * with a note. Files are moved in by renaming, which needs no free space. All state is on disk.
  */
 export class Quarantine {
   readonly #root: string
@@ -77,7 +78,7 @@ export class Quarantine {
     this.#root = join(options.directory, QUARANTINE_DIRECTORY)
   }
 
-  /** Lists the entries. */
+  /** Lists all quarantine entries. */
   async list(): Promise<QuarantineEntry[]> {
     const entries: QuarantineEntry[] = []
     for (const id of await this.options.fs.list(this.#root))
@@ -104,7 +105,7 @@ export class Quarantine {
     return names.map(name => join(directory, name))
   }
 
-  /** Returns the size of an entry's event files. */
+  /** Returns the total size of an entry's event files, in bytes. */
   async bytesOf({ directory }: QuarantineEntry): Promise<number> {
     let bytes = 0
     for (const path of await this.eventFiles(directory)) {
@@ -115,8 +116,8 @@ export class Quarantine {
   }
 
   /**
-   * Returns the directory of an unfinished entry that can take these files: the one that an interrupted attempt has begun, or a new one. Its
-   * id begins with `stem`.
+   * Returns the directory of an unfinished entry for these files: the one that an interrupted attempt left behind, or a new one. The
+   * entry's id starts with `stem`.
    */
   async begin(stem: string, note: QuarantineNote, files: readonly string[]): Promise<string> {
     const { fs, clock } = this.options
@@ -139,7 +140,7 @@ export class Quarantine {
     }
   }
 
-  /** Moves event files of one directory into an entry. Durable when it resolves, and can be repeated after a crash. */
+  /** Durably moves event files, all from the same directory, into an entry. Safe to retry after a crash. */
   async admit(stem: string, note: QuarantineNote, files: readonly string[]): Promise<void> {
     const { fs, log } = this.options
     if (files.length === 0 && !(await this.#isBegun(stem))) return
@@ -152,13 +153,13 @@ export class Quarantine {
     const { context, reason } = note
     log[reason === 'superseded' ? 'warn' : 'info'](
       { context, reason, directory },
-      'event files were moved to quarantine: see "myelin quarantine list"'
+      'moved event files to quarantine; see "myelin quarantine list"'
     )
   }
 
   /**
-   * Makes the labelled directory of a replica an entry by renaming it, which works on a disk without room for a note. Returns false, and
-   * changes nothing, if the directory holds other files too.
+   * Turns a replica's labeled directory into an entry by renaming it, which works even if the disk is too full for a note. Returns false,
+   * and changes nothing, if the directory also holds other files.
    */
   async admitDirectory(directory: string, id: string): Promise<boolean> {
     const { fs, log } = this.options
@@ -167,11 +168,11 @@ export class Quarantine {
     if (!isPlain || (await fs.exists(target))) return false
     await fs.rename(directory, target)
     await fs.syncDirectory(this.options.directory)
-    log.info({ directory: target }, 'event files were moved to quarantine: see "myelin quarantine list"')
+    log.info({ directory: target }, 'moved event files to quarantine; see "myelin quarantine list"')
     return true
   }
 
-  /** Turns the directories that earlier releases have set aside into entries. */
+  /** Converts the directories that earlier releases set aside into quarantine entries. */
   async adoptSetAside(): Promise<void> {
     const { fs, directory } = this.options
     for (const name of await fs.list(directory)) {
@@ -182,12 +183,12 @@ export class Quarantine {
     }
   }
 
-  /** Destroys an entry. The note goes last, so that an interrupted purge can be repeated on the same evidence. */
+  /** Permanently deletes an entry. The note is deleted last, so that an interrupted purge can be retried with the same evidence. */
   async purge({ directory }: QuarantineEntry, evidence: Evidence): Promise<void> {
     const { fs, suffix } = this.options
     assert(
       dirname(directory) === this.#root || basename(directory).startsWith(BESIDE),
-      'only quarantine entries are purged'
+      'only quarantine entries can be purged'
     )
     await new PreservedFolder({ fs, directory }).remove()
     await removeSegments({ fs, directory, suffix }, evidence)
@@ -195,7 +196,7 @@ export class Quarantine {
     await fs.syncDirectory(dirname(directory))
   }
 
-  /** Removes the note from the directory of an entry, wherever that is now, and the directory if nothing else is in it. */
+  /** Removes the note from an entry's directory, which may have been moved, and then the directory itself if it is empty. */
   async removeNote(directory: string): Promise<void> {
     const { fs } = this.options
     for (const name of [NOTE, UNFINISHED_NOTE, LABEL_FILE]) await fs.remove(join(directory, name))
@@ -233,15 +234,15 @@ export class Quarantine {
   }
 }
 
-/** The directory of a replica, with all that it takes to quarantine its files. */
+/** A replica's directory, together with the dependencies needed to quarantine its files. */
 export type ReplicaDirectory = QuarantineOptions
 
-/** The quarantine of the event storage that holds this replica. */
+/** Returns the quarantine of the event storage that contains this replica. */
 export function quarantineBeside(replica: ReplicaDirectory): Quarantine {
   return new Quarantine({ ...replica, directory: dirname(replica.directory) })
 }
 
-/** Moves files of a replica's directory to quarantine, as those of the context that its label names. */
+/** Moves files from a replica's directory to quarantine, and attributes them to the context in the directory's label. */
 export async function quarantineFiles(
   replica: ReplicaDirectory,
   reason: QuarantineReason,

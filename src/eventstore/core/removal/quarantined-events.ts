@@ -16,18 +16,19 @@ import { joinRanges } from '../integrity/token-ranges.js'
 import { FROM_BACKUP, PreservedFolder } from '../preserved/preserved-folder.js'
 import type { Quarantine, QuarantineEntry } from './quarantine.js'
 
-/** The tokens from `from` up to, but not including, `to`. */
+/** The half-open token range `[from, to)`. */
 export interface TokenRange {
   readonly from: number
   readonly to: number
 }
 
+/** Describes the events in a quarantine entry. */
 export interface QuarantinedEvents {
-  /** One range for each file with events, in token order. Where files are missing in between, a range includes their tokens. */
+  /** One range per non-empty file, in token order. If files are missing in between, the preceding range includes their tokens. */
   readonly ranges: readonly TokenRange[]
-  /** The transaction with which the last range ends. */
+  /** The last transaction of the last range. */
   readonly last: TransactionStamp | undefined
-  /** Set if the newest file is corrupt, so that it is not known where its events end. */
+  /** Path of the newest file if it is corrupt, in which case the end of its events is unknown. */
   readonly corruptFile?: string
 }
 
@@ -39,7 +40,7 @@ interface Storage {
 
 const START = { segment: 0, length: 0, nextToken: 0 }
 
-/** Finds out which events an entry holds. Reads its newest file with events whole, and only the last bytes of the others. */
+/** Determines which events an entry holds. It scans the newest non-empty file in full, but reads only the last bytes of the others. */
 export async function findQuarantinedEvents(
   { directory }: QuarantineEntry,
   { fs, suffix, quarantine }: Storage
@@ -68,7 +69,7 @@ export async function findQuarantinedEvents(
   return { ranges, last }
 }
 
-/** The tokens in one of the ranges of an entry for which it has placeholders. Reads the whole file. */
+/** Returns the token ranges of the placeholders within one of an entry's ranges. Reads the whole file. */
 export async function findPlaceholders(
   { directory }: QuarantineEntry,
   { from, to }: TokenRange,
@@ -84,7 +85,7 @@ export async function findPlaceholders(
 }
 
 /**
- * Verifies an entry and moves it to `target`, as a preserved store with which a new context can begin. Throws a StorageCorruptionError, and
+ * Verifies an entry, and moves it to `target` as a preserved store that a new context can start from. Throws a StorageCorruptionError, and
  * leaves the entry in quarantine, if a file is corrupt or missing.
  */
 export async function restoreQuarantined(
@@ -108,7 +109,7 @@ export async function restoreQuarantined(
   return { dcb, nextToken: segments.at(-1)!.nextToken, hasState: logEnd.index > 0 }
 }
 
-/** Gives event files without a state an empty checkpoint. Opening the store then takes all events over from the files. */
+/** Writes an empty checkpoint for event files that have no state. Opening the store then recovers all events from the files. */
 async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Promise<void> {
   const place = { ...storage, directory: entry.directory }
   let dcb = false
@@ -118,7 +119,7 @@ async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Prom
   const { ranges } = await findQuarantinedEvents(entry, storage)
   if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
     throw new StorageCorruptionError(
-      `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot begin with a gap`
+      `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot be restored with a gap in its events`
     )
   const position = { index: 0, term: 0 }
   const segments = await new OfflineSegments(place).describe(START)

@@ -30,6 +30,7 @@ import {
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
 import { RESTORED } from './spare-segments.js'
 
+/** The details of a removal that are recorded in the quarantine note. */
 export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
 
 export interface ReplicaFilesOptions extends CorePorts {
@@ -40,7 +41,10 @@ export interface ReplicaFilesOptions extends CorePorts {
   readonly quarantine: Quarantine
 }
 
-/** Labels and inspects the directories of replicas, and disposes of their files when a replica is removed. Every step can be repeated after a crash. */
+/**
+ * Labels and inspects replica directories, and disposes of their files when a replica is removed. Every step is safe to retry after a
+ * crash.
+ */
 export class ReplicaFiles {
   readonly labelQueue = new LabelQueue()
 
@@ -55,12 +59,12 @@ export class ReplicaFiles {
     return this.options.directories.labels(...args)
   }
 
-  /** Tells whether the directory of a replica is missing or empty, as it is while its volume is not mounted. */
+  /** Returns whether a replica's directory is missing or empty, for example because its volume is not mounted. */
   async isMissing({ directory }: ContextDefinition): Promise<boolean> {
     return (await this.options.directories.inspect(directory)).isEmpty
   }
 
-  /** Rejects if the checkpoint of a replica has events, and its directory may be a bare mount point. */
+  /** Rejects if a replica's checkpoint has events but its directory is empty, which suggests an unmounted volume. */
   async requireMounted(definition: ContextDefinition): Promise<void> {
     const { checkpointer, directories, schema } = this.options
     const checkpoint = checkpointer.newest(definition.group)?.payload as
@@ -71,7 +75,7 @@ export class ReplicaFiles {
     if (isEmpty) throw new Error(mayBeUnmounted(directory))
   }
 
-  /** Returns the newest transaction that the files of a closed replica hold beyond its checkpoint; undefined if they hold none. */
+  /** Returns the newest transaction that a closed replica's files hold beyond its checkpoint, or undefined if there is none. */
   async newestAfterCheckpoint(definition: ContextDefinition): Promise<TransactionStamp | undefined> {
     const checkpoint = this.options.checkpointer.newest(definition.group)?.payload as
       | ContextCheckpoint
@@ -87,7 +91,7 @@ export class ReplicaFiles {
     return newest
   }
 
-  /** Finds out which events a quarantine entry holds. */
+  /** Determines which events a quarantine entry holds. */
   quarantinedEvents(entry: QuarantineEntry): Promise<QuarantinedEvents> {
     return findQuarantinedEvents(entry, this.options)
   }
@@ -97,14 +101,14 @@ export class ReplicaFiles {
     return findPlaceholders(entry, range, this.options)
   }
 
-  /** Makes a quarantine entry the store with which the next context of this name begins. See `restoreQuarantined`. */
+  /** Turns a quarantine entry into the store that the next context named `name` starts from. See `restoreQuarantined`. */
   restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
     return restoreQuarantined(entry, this.options.directories.restored(name), this.options)
   }
 
   /**
-   * Creates and labels the directory of a new replica, unless it has files that may be another context's. Rejects if that fails: once a
-   * deleted context has left the metadata, only the label leads from its state to its directory.
+   * Creates and labels a new replica's directory, unless it holds files that may belong to another context. Rejects on failure, because
+   * once a deleted context is gone from the cluster metadata, only the label links its state to its directory.
    */
   async labelIfEmpty(definition: ContextDefinition): Promise<void> {
     const { fs, directories } = this.options
@@ -115,30 +119,27 @@ export class ReplicaFiles {
     await labelReplica({ fs, directory }, definition, definition.membership?.self)
   }
 
-  /** Labels the directory of a context that has just been opened. A failure does not close it: the next start tries again. */
+  /** Labels the directory of a context that has just been opened. A failure is only logged, and the next startup retries. */
   async label(definition: ContextDefinition, directory: string): Promise<void> {
     const { fs, sequencer, log } = this.options
     const member = sequencer.applied(definition.group).membership?.self
     await labelReplica({ fs, directory }, definition, member).catch((error: unknown) =>
-      log.warn(
-        { context: definition.name, reason: reasonOf(error) },
-        'the label of a replica could not be written'
-      )
+      log.warn({ context: definition.name, reason: reasonOf(error) }, 'failed to write replica label')
     )
   }
 
-  /** A member that is removed before it has received anything gets its preserved store back. Must run while it still has its state. */
+  /** Restores the preserved store of a member that is removed before it has received anything. Must run before its state is deleted. */
   async returnUnused(definition: ContextDefinition): Promise<void> {
     if (this.options.checkpointer.isBeingRemoved(definition.group)) return
     await this.options.preserved.undoOffer((await this.locate(definition)).directory, definition)
   }
 
-  /** `isCertain`: the event files in the directory are those of this context. */
+  /** Permanently deletes a replica's files. If `isCertain` is false, the event files may belong to another context, and are kept. */
   async erase(definition: ContextDefinition, isCertain: boolean): Promise<void> {
     const { directories, quarantine, log } = this.options
     const replica = await this.locate(definition)
     const { directory } = replica
-    // Nothing will finish these entries now, and the keeper of the quarantine purges only finished ones.
+    // These entries can no longer be finished, and the quarantine cleanup purges only finished ones.
     for (const entry of await quarantine.entriesOf(definition))
       if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
         await quarantine.purge(entry, { kind: 'ordered' })
@@ -150,16 +151,16 @@ export class ReplicaFiles {
       await this.#clear(replica)
       return
     }
-    // Otherwise the next start might take the label for a reason to erase them.
+    // Remove the label, or the next startup might treat it as a reason to erase the files.
     if ((await readLabel(replica))?.cluster === definition.cluster) await removeLabel(replica)
     if (await directories.holdsEvents(directory))
       log.warn(
         { context: definition.name, directory },
-        'the context is removed, but the event files in its directory stay, because it is not certain that they belong to it: they may be the last copy of other events, so find that out before you delete them by hand'
+        'the context was removed, but the event files in its directory were kept because they may not belong to it. They could be the last copy of other events, so check before deleting them manually'
       )
   }
 
-  /** A replica without a single log entry leaves no preserved store, and so nothing that is worth a directory. */
+  /** Keeps the directory of a preserved replica, unless it is empty. A replica that never had a log entry leaves no preserved store. */
   async keepPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
@@ -169,8 +170,8 @@ export class ReplicaFiles {
   }
 
   /**
-   * Writes the state of a stopped replica into a new quarantine entry, so that it can be restored with its snapshots, schedules and tags.
-   * Returns the function that moves the event files there, which must run once the removal is marked.
+   * Writes a stopped replica's state into a new quarantine entry, so that it can be restored with its snapshots, schedules and tags.
+   * Returns a function that moves the event files there, which must be called once the group is marked as being removed.
    */
   async prepareQuarantine(
     definition: ContextDefinition,
@@ -184,7 +185,7 @@ export class ReplicaFiles {
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
-    // Without events, only a superseded replica can have something that the others lack, such as a scheduled event.
+    // If there are no events, only a superseded replica can have data that the others lack, such as a scheduled event.
     const isWorthState = isCertain && (files.length > 0 || removal.reason === 'superseded')
     if (isWorthState && !this.options.checkpointer.isBeingRemoved(definition.group)) {
       let target: string | undefined
@@ -192,12 +193,13 @@ export class ReplicaFiles {
         target = await quarantine.begin(stem, note, files)
         await preserve(definition, { ...this.options, ...replica }, target)
       } catch (error) {
-        // The group has this state too, and the removal of a member is how operators free a disk, or replace a corrupt replica.
+        // Continue without the state. The group has it too, and removing a member is how operators free a disk or replace a corrupt
+        // replica.
         if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
         if (target !== undefined) await new PreservedFolder({ ...replica, directory: target }).remove()
         log.warn(
           { context, reason: error.message },
-          'only the event files of a replica go to quarantine, without its state'
+          "failed to save the replica's state; quarantining only its event files"
         )
       }
     }
@@ -214,13 +216,13 @@ export class ReplicaFiles {
     }
   }
 
-  /** The label goes last, and then the directory if no one else has put files there. */
+  /** Removes derived files, then the label, and finally the directory if nothing else is in it. */
   async #clear(replica: ReplicaDirectory): Promise<void> {
     await this.#removeDerived(replica)
     await removeLabel(replica)
   }
 
-  /** Removes indexes and unfinished files. */
+  /** Removes indexes and temporary files. */
   async #removeDerived(replica: ReplicaDirectory): Promise<void> {
     await removeIncoming(replica)
     await this.options.schema.removeFiles(replica)

@@ -4,17 +4,19 @@ import type { FileSystem } from '../../../storage/index.js'
 import type { ContextDefinition } from '../event-store-options.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 
-/** Name of the label in the directory of a replica. */
+/** File name of the label in a replica's directory. */
 export const LABEL_FILE = 'replica.json'
 const NEXT_LABEL_FILE = 'replica.json.next'
 
-/** Says whose event files a directory holds, when the state store and the cluster metadata no longer do. */
+/**
+ * Identifies the owner of a directory's event files, even after the state store and the cluster metadata have forgotten it. Stored as JSON.
+ */
 export interface ReplicaLabel {
-  /** Together with `contextId`, this identifies a context among all that ever existed. */
+  /** The cluster id. Together with `contextId`, it identifies a context among all that have ever existed. */
   readonly cluster: string
   readonly contextId: number
   readonly name: string
-  /** As in `ContextDefinition`. */
+  /** See `ContextDefinition.directory`. */
   readonly directory: string
   /** This node's member id in the context's group. */
   readonly member?: number | undefined
@@ -26,8 +28,8 @@ interface Location {
 }
 
 /**
- * Returns the label of a directory. A label can lead to erasure, so it counts only if its checksum is right and the directory still has the
- * name for which it was written: a copy that an operator has made under another name is nobody's replica.
+ * Returns a directory's label, or undefined if it has no valid one. A label can lead to erasure, so it is valid only if its checksum
+ * matches and the directory still has its original name. A copy that an operator has made under another name is not a replica.
  */
 export async function readLabel(location: Location): Promise<ReplicaLabel | undefined> {
   const label = await readMovedLabel(location)
@@ -36,14 +38,14 @@ export async function readLabel(location: Location): Promise<ReplicaLabel | unde
     : undefined
 }
 
-/** Returns the label of a directory that the node itself has renamed. */
+/** Like `readLabel`, but skips the name check. For directories that the node itself has renamed. */
 export async function readMovedLabel({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
   const stored = (await readJsonFile(fs, join(directory, LABEL_FILE))) ?? {}
   const { checksum, ...label } = stored as ReplicaLabel & { readonly checksum?: number }
   return checksum === checksumOf(label) ? label : undefined
 }
 
-/** Labels a directory as this member's replica of a context. Does nothing if the definition names no cluster. */
+/** Labels a directory as this member's replica of a context. Does nothing if the definition has no cluster id. */
 export async function labelReplica(
   location: Location,
   { cluster, contextId, name, directory }: ContextDefinition,
@@ -52,7 +54,7 @@ export async function labelReplica(
   if (cluster !== undefined) await writeLabel(location, { cluster, contextId, name, directory, member })
 }
 
-/** Writes the label durably, unless the directory has the same one. An earlier label of the same context survives a failure or a crash. */
+/** Durably writes a label, unless it is unchanged. An existing label for the same context is replaced atomically. */
 export async function writeLabel(location: Location, label: ReplicaLabel): Promise<void> {
   const found = await readLabel(location)
   if (JSON.stringify(found) === JSON.stringify(label)) return
@@ -64,7 +66,7 @@ export async function writeLabel(location: Location, label: ReplicaLabel): Promi
   await fs.syncDirectory(directory)
 }
 
-/** Removes the label durably, and the directory if nothing else is in it. */
+/** Durably removes the label, and then the directory if it is empty. */
 export async function removeLabel({ fs, directory }: Location): Promise<void> {
   if (!(await fs.isDirectory(directory))) return
   if (await fs.exists(join(directory, NEXT_LABEL_FILE))) await fs.remove(join(directory, NEXT_LABEL_FILE))

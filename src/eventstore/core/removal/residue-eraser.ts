@@ -10,7 +10,9 @@ export interface ResidueEraserOptions {
   readonly schema: StateSchema
   readonly sequencer: Sequencer
   readonly checkpointer: Checkpointer
-  /** A backup or a transfer is reading the state store. Its iterators keep deleted values from being compacted away. */
+  /**
+   * Returns whether a backup or a transfer is reading the state store. Their iterators prevent deleted values from being compacted away.
+   */
   readonly isCopying: () => boolean
   readonly clock: Clock
   readonly log: Logger
@@ -18,13 +20,13 @@ export interface ResidueEraserOptions {
 
 interface Task {
   readonly name: string
-  /** The keys and the log of the context are deleted, so that only their remains are left. */
+  /** Whether the context's keys and log have been deleted, so that only their residue remains. */
   isReady: boolean
-  /** Only the reopening of the engine is left, which all such tasks share. */
+  /** Whether the only remaining step is to reopen the storage engine, which is done once for all such tasks. */
   isCompacted?: boolean
 }
 
-/** The tasks that are done together. */
+/** A batch of tasks that are processed together. */
 interface Pass {
   readonly tasks: ReadonlyMap<number, Task>
   readonly isJournalErased: (() => Promise<boolean>) | undefined
@@ -32,13 +34,13 @@ interface Pass {
 
 const PREFIX = Buffer.of(KeyKind.erasure)
 const POLL_MS = 500
-/** Each pass begins a new journal file, so contexts that are deleted in quick succession share one. */
+/** Minimum time between passes. Each pass starts a new journal file, so contexts that are deleted in quick succession should share one. */
 const PAUSE_MS = 5000
 const REPORT_AFTER_MS = 30_000
 
 /**
- * Removes what removed replicas leave behind in files that all contexts share: their entries in the journal, and their deleted values in
- * the state store. The list of these contexts is in the state store, so a start goes on where a crash has interrupted it.
+ * Erases the residue that removed replicas leave in files shared by all contexts: their entries in the journal, and their deleted values in
+ * the state store. The list of pending erasures is persisted, so the work resumes after a crash.
  */
 export class ResidueEraser {
   readonly #tasks = new Map<number, Task>()
@@ -55,19 +57,19 @@ export class ResidueEraser {
     })
   }
 
-  /** The number of removed replicas of which this node may still have bytes. */
+  /** The number of removed replicas whose data may still be on this node's disk. */
   get pendingCount(): number {
     return this.#tasks.size
   }
 
-  /** Those contexts, if their erasure has been waiting for unusually long. */
+  /** The pending erasures, if they have been blocked for more than 30 s. */
   get overdue(): { readonly context: string; readonly reason: string }[] {
     if (this.#obstacle === undefined) return []
-    const reason = `its replica is removed, but not completely erased yet, because ${this.#obstacle}`
+    const reason = `the replica has been removed, but is not completely erased yet, because ${this.#obstacle}`
     return [...this.#tasks.values()].map(({ name }) => ({ context: name, reason }))
   }
 
-  /** Reads the list. Nothing is erased before `resume`. */
+  /** Loads the pending erasures. Nothing is erased until `resume` is called. */
   async open(): Promise<void> {
     for await (const [key, name] of this.options.store.iterate({ gte: PREFIX, lt: prefixEnd(PREFIX) }))
       this.#tasks.set(key.readUInt32BE(1), { name: name.toString('utf8'), isReady: true })
@@ -78,15 +80,18 @@ export class ResidueEraser {
       this.#schedule(Math.max(0, this.#nextPassAtMs - this.options.clock.monotonicMs()))
   }
 
-  /** Lists a context, runs `remove`, which must delete its keys and its log, and then erases their remains in the background. */
+  /**
+   * Records a pending erasure, runs `remove`, which must delete the context's keys and log, and then erases their residue in the
+   * background.
+   */
   async after(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
     const batch = this.options.store.batch()
     batch.put(contextBucket(KeyKind.erasure, contextId), Buffer.from(name, 'utf8'))
-    // The next checkpoint syncs it. Until then, a start finds the removal in the log of _admin.
+    // The next checkpoint fsyncs this. Until then, a restart finds the removal in the _admin log.
     await batch.write({ sync: false }).catch((error: unknown) => {
-      // On a full disk the removal goes on, because it frees space.
+      // On a full disk, continue anyway, because the removal frees space.
       if (!(error instanceof StorageFullError)) throw error
     })
     await remove()
@@ -116,7 +121,7 @@ export class ResidueEraser {
     else this.resume()
   }
 
-  /** Goes on with the current pass, or begins one. Returns what it has to wait for. */
+  /** Continues the current pass, or starts a new one. Returns a description of what is blocking it, if anything. */
   async #advance(): Promise<string | undefined> {
     const { store, sequencer, checkpointer, isCopying, clock } = this.options
     const tasks = new Map([...this.#tasks].filter(([, task]) => task.isReady && !task.isCompacted))
@@ -128,7 +133,7 @@ export class ResidueEraser {
     if (pass !== undefined) {
       await checkpointer.releaseLog()
       if ((await pass.isJournalErased?.()) === false)
-        return 'the entries of other contexts are not yet copied out of old journal files. If this lasts, the log of the node says why'
+        return "the entries of other contexts have not been copied out of old journal files yet. If this persists, check the node's log"
       if (isCopying()) return 'a backup or a state transfer is reading the state store'
       for (const [contextId, task] of pass.tasks) {
         if (this.#isDue(contextId, task)) await this.#compact(contextId)
@@ -138,13 +143,13 @@ export class ResidueEraser {
       this.#pass = undefined
     }
     if (!this.#nextRun.isStopped && (await store.eraseKeyTraces?.()) === false)
-      return 'the state store is busy, or its disk is nearly full, so that its engine cannot be reopened'
+      return 'the state store cannot be reopened while it is busy or its disk is nearly full'
     for (const [contextId, task] of [...this.#tasks])
       if (task.isCompacted && this.#isDue(contextId, task)) await this.#finish(contextId, task)
     return undefined
   }
 
-  /** A replica that was added and removed again during the pass has a new task. */
+  /** Returns whether a task is still current. A replica that was added and removed again during the pass has a new task. */
   #isDue(contextId: number, task: Task): boolean {
     return !this.#nextRun.isStopped && this.#tasks.get(contextId) === task
   }
@@ -165,9 +170,6 @@ export class ResidueEraser {
     const batch = store.batch()
     batch.delete(contextBucket(KeyKind.erasure, contextId))
     await batch.write({ sync: false })
-    log.info(
-      { context: task.name },
-      'nothing of the removed replica is left in the journal and the state store'
-    )
+    log.info({ context: task.name }, 'removed replica has been erased from the journal and the state store')
   }
 }

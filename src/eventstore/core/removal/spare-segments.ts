@@ -12,10 +12,10 @@ import type { ContextDirectories } from '../context-directories.js'
 import { RETURNED } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 
-/** Below the directory of a context. Operators copy event files of a backup there, to replace offloaded ones that are lost. */
+/** Subdirectory of a context into which operators copy event files from a backup, to replace offloaded segments that are lost. */
 export const RESTORED = 'restored'
 
-/** A source lists its files once, and remembers where it has found records. Other nodes read through it for this long. */
+/** How long a source is reused for reads from other nodes. A source lists its files only once, and caches where it found records. */
 const SOURCE_REUSE_MS = 10_000
 
 export interface SpareSegmentsOptions {
@@ -24,29 +24,29 @@ export interface SpareSegmentsOptions {
   readonly suffix: string
   readonly directories: ContextDirectories
   readonly quarantine: Quarantine
-  /** The directory of the running replica of a context; undefined if none runs on this node. Its files are not spare. */
+  /** Returns the directory of a context's running replica, whose files are not spare, or undefined if none is running on this node. */
   readonly inUse: (context: string) => string | undefined
 }
 
 /**
- * Finds and reads the event files on this node that no running replica uses. Such *spare* files are in quarantine entries, in preserved
- * stores, in the folder `RETURNED` of a member that has brought a preserved store back, and in the folder `RESTORED`.
+ * Finds and reads the event files on this node that no running replica uses. These *spare* files are in quarantine entries, in preserved
+ * stores, and in the `returned` and `restored` subdirectories of contexts.
  *
  * They may be the last copy of an event, and are used in three ways:
  *
- * * `read` serves a segment that a primary has offloaded, when no member has it any more.
- * * `movable` names files that a replica can put in the place of its stubs.
- * * `sources` gives records for the repair of a corrupt file.
+ * - `read` serves a segment that a primary has offloaded, if no member has it anymore.
+ * - `listMovable` lists the files that a replica can move over its stubs.
+ * - `sources` provides records for repairing a corrupt file.
  *
- * Directories are found by the name of a context, so they may belong to an earlier context of that name, or hold erased content. Nothing
- * here tells them apart. Each user knows the checksum of the segment that it wants, from a stub or the manifest, and must verify it.
+ * Directories are matched by context name only, so they may belong to an earlier context with that name, or hold erased content. Every
+ * caller knows the checksum of the segment that it needs, from a stub or the manifest, and must verify it.
  */
 export class SpareSegments {
-  /** `bytes`: what repairs and reads of offloaded events have got from these files, on behalf of any node. */
+  /** `bytes` counts the bytes read from spare files for repairs and offloaded reads, on behalf of any node. */
   readonly stats = { bytes: 0 }
-  /** By context: the directory that has served the last read. It is asked first, because its views have already verified that segment. */
+  /** For each context, the directory that served the last read. It is tried first, because its views have already verified that segment. */
   readonly #recent = new Map<string, { readonly directory: string; readonly views: SegmentViews }>()
-  /** The last result of `sources` that `sourceAt` has asked for. */
+  /** The result of `sources` that `sourceAt` has cached. */
   #listed:
     | { readonly context: string; readonly atMs: number; readonly sources: Promise<RecordSource[]> }
     | undefined
@@ -54,8 +54,8 @@ export class SpareSegments {
   constructor(private readonly options: SpareSegmentsOptions) {}
 
   /**
-   * Returns `length` bytes from `position` of the file that the summary describes. The spare files may have other bounds, but must all be
-   * in one directory. Returns undefined if no directory has exactly these records. The caller verifies the events in the bytes.
+   * Reads `length` bytes at `position` of the segment that `summary` describes. The spare files may have different boundaries, but must all
+   * be in one directory. Returns undefined if no directory has exactly these records. The caller must verify the events in the result.
    */
   async read(
     context: string,
@@ -81,12 +81,12 @@ export class SpareSegments {
     return undefined
   }
 
-  /** Returns one source of records for each directory, as the directories are now. */
+  /** Returns one record source for each directory that currently holds spare files. */
   async sources(context: string): Promise<RecordSource[]> {
     return this.directoriesOf(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
-  /** Returns the source at an index of `sources`, or undefined beyond the last. Another node makes many small reads through it. */
+  /** Returns the source at an index of `sources`, or undefined if it is out of range. Cached, because peers make many small reads. */
   async sourceAt(context: string, position: number): Promise<RecordSource | undefined> {
     const atMs = this.options.clock.monotonicMs()
     if (this.#listed?.context !== context || atMs - this.#listed.atMs >= SOURCE_REUSE_MS)
@@ -95,9 +95,9 @@ export class SpareSegments {
   }
 
   /**
-   * Lists the files that the running replica may rename into the place of its stubs, which needs no free space: those in `RESTORED` and in
-   * complete quarantine entries. Files of preserved stores are left out, because such a store must stay whole. `segment` is only what the
-   * name of a file says.
+   * Lists the files that the running replica may rename over its stubs, which needs no free space: those in the `restored` subdirectory and
+   * in complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact. `segment` is parsed from
+   * the file name, and is not verified.
    */
   async movable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
     const { fs, suffix, quarantine, inUse } = this.options
@@ -115,8 +115,8 @@ export class SpareSegments {
   }
 
   /**
-   * Lists the directories with spare files of all contexts that have had this name: quarantine entries first, then the directories of
-   * contexts, each the newest first. The order matters, because other nodes ask only for the first few.
+   * Lists the directories with spare files of all contexts that have had this name: first the quarantine entries, then the context
+   * directories, each newest first. The order matters, because other nodes request only the first few.
    */
   async directoriesOf(context: string): Promise<string[]> {
     const { fs, suffix, directories, quarantine, inUse } = this.options

@@ -1,46 +1,50 @@
 import assert from 'node:assert'
 
 /**
- * Keys of the state in the key-value store, as of the last checkpoint. A key is a bucket and a suffix, which orders the items of the
- * bucket. The bucket is kind and key space; for data of one aggregate, the length of its id and the id follow. A context has two key
- * spaces: one holds its state, and the other is empty or receives the state that will replace it. Features add kinds of their own.
+ * The kinds of keys that the core keeps in the state store. Features add their own kinds.
+ *
+ * A key consists of a bucket and a suffix, which orders the items within the bucket. A bucket is the kind and the key space, followed, for
+ * per-aggregate data, by the length of the aggregate id and the id. Each context has two key spaces: one holds its state, and the other is
+ * either empty or receives the state that will replace it.
  */
 export const KeyKind = {
-  /** bucket: one aggregate; suffix: first token of a part; value: file positions of the aggregate's events in this part */
+  /** Bucket: one aggregate. Suffix: first token of an extent. Value: file positions of the aggregate's events in that extent. */
   aggregateRun: 0x41,
-  /** suffix: aggregate id; value: its highest sequence number in complete parts */
+  /** Suffix: aggregate id. Value: the aggregate's highest sequence number in completed extents. */
   highestSequence: 0x48,
-  /** suffix: first token of a part that is complete, synced and indexed */
+  /** Suffix: first token of an extent that is complete, fsynced and indexed. Value: the extent's time index. */
   partMarker: 0x4d,
-  /** suffix: first token of a part; value: what a start must know about it while its segment is not full */
+  /** Suffix: first token of an extent. Value: the metadata that lets recovery skip the extent until its segment is sealed. */
   segmentPart: 0x51,
-  /** suffix: first token of a sealed segment; value: what its file should hold. Local to the node, so it is neither sent nor backed up */
+  /** Suffix: first token of a sealed segment. Value: the expected content of its file. Node-local, so it is neither sent nor backed up. */
   manifest: 0x49,
-  /** the whole key; value: how far the scrub is. With the suffix 1: the folders that were named for repairs */
+  /** No bucket. Value: the scrub progress, or, with the suffix 1, the recorded repair directories. */
   scrub: 0x4a,
   checkpoint: 0x43,
-  /** kind and context id; value: name of a deleted context whose remains are still to be erased */
+  /** Bucket: kind and context id. Value: the name of a removed context whose residue has not been erased yet. */
   erasure: 0x45,
-  /** the whole key; value: identity of the log that the state comes from */
+  /** No bucket. Value: the identity of the log that the state was built from. */
   log: 0x4c
 } as const
 
 export const AGGREGATE_ID_BYTES_MAX = 0xffff
-/** Length of kind and key space, with which every key of a context begins. */
+/** Length of the prefix (kind and key space) that every key of a context starts with. */
 export const BUCKET_BYTES = 5
 
 const OTHER_SPACE = 0x8000_0000
 
-/** The key space of a new context. Ids of contexts are below 2^31. */
+/** Returns the key space of a new context. Context ids must be below 2^31. */
 export function firstKeySpace(contextId: number): number {
-  assert(contextId < OTHER_SPACE, 'ids of contexts are below 2^31')
+  assert(contextId < OTHER_SPACE, 'context ids must be below 2^31')
   return contextId
 }
 
+/** Returns the context's other key space, given either of its two. */
 export function otherKeySpace(keySpace: number): number {
   return keySpace < OTHER_SPACE ? keySpace + OTHER_SPACE : keySpace - OTHER_SPACE
 }
 
+/** Returns the key prefix for one kind of key in a key space. */
 export function contextBucket(kind: number, keySpace: number): Buffer {
   const key = Buffer.allocUnsafe(BUCKET_BYTES)
   key.writeUInt8(kind, 0)
@@ -48,7 +52,7 @@ export function contextBucket(kind: number, keySpace: number): Buffer {
   return key
 }
 
-/** Bucket of one aggregate. The length before the id separates it from longer ids that begin with it. */
+/** Returns the key prefix for one aggregate. The id is length-prefixed, so that it cannot match longer ids that start with it. */
 export function aggregateBucket(kind: number, keySpace: number, aggregateId: string): Buffer {
   const length = Buffer.byteLength(aggregateId, 'utf8')
   const key = Buffer.allocUnsafe(7 + length)
@@ -59,7 +63,7 @@ export function aggregateBucket(kind: number, keySpace: number, aggregateId: str
   return key
 }
 
-/** Encodes a number as eight bytes that sort in numeric order. */
+/** Encodes a non-negative integer as eight big-endian bytes, which sort in numeric order. */
 export function encodeOrdered(value: number): Buffer {
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeUInt32BE(Math.floor(value / 0x1_0000_0000), 0)
@@ -71,7 +75,7 @@ export function decodeOrdered(bytes: Buffer, offset = 0): number {
   return bytes.readUInt32BE(offset) * 0x1_0000_0000 + bytes.readUInt32BE(offset + 4)
 }
 
-/** The smallest key above every key that begins with `prefix`. */
+/** Returns the smallest key that is greater than every key that starts with `prefix`. */
 export function prefixEnd(prefix: Buffer): Buffer {
   const end = Buffer.from(prefix)
   for (let i = end.length - 1; i >= 0; i--) {
@@ -80,5 +84,5 @@ export function prefixEnd(prefix: Buffer): Buffer {
       return end.subarray(0, i + 1)
     }
   }
-  throw new Error('a key prefix has a byte below 0xff')
+  throw new Error('a key prefix must contain a byte below 0xff')
 }

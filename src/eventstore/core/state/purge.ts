@@ -5,8 +5,8 @@ import { contextBucket, firstKeySpace, KeyKind, otherKeySpace, prefixEnd } from 
 const PURGE_BATCH = 1000
 
 /**
- * Removes every key of these key spaces. Keys that a crash leaves behind are removed when the context is opened again. Most of the
- * spaces are empty then, and one search skips all of them up to the next key.
+ * Deletes every key in these key spaces. Any keys that a crash leaves behind are deleted when the context is reopened. Most of the key
+ * spaces are empty at that point, and a single seek skips over all consecutive empty ones.
  */
 export async function purgeKeySpaces(
   store: KeyValueStore,
@@ -37,7 +37,7 @@ export async function hasKeys(
   return false
 }
 
-/** The first key space with a key of this kind, among `sorted` or between them. */
+/** Returns the first key space, from the first to the last of `sorted`, that has a key of this kind. It need not be in `sorted`. */
 async function firstUsed(
   store: KeyValueStore,
   kind: number,
@@ -50,6 +50,7 @@ async function firstUsed(
   return undefined
 }
 
+/** Deletes all keys in `[gte, lt)`, in batches and without an fsync. */
 export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer): Promise<void> {
   for (;;) {
     const keys = await keysIn(store, { gte, lt, limit: PURGE_BATCH })
@@ -68,7 +69,7 @@ export async function keysIn(store: KeyValueStore, range: KeyRange): Promise<Buf
   return keys
 }
 
-/** Deletes whole key spaces from the state store. One purge runs at a time, and the requests that wait for it share the next one. */
+/** Deletes whole key spaces from the state store. One purge runs at a time, and waiting requests are batched into the next one. */
 export class KeySpacePurger {
   readonly #mutex = new Mutex()
   readonly purge = batched<number>(this.#mutex, keySpaces =>
@@ -80,14 +81,16 @@ export class KeySpacePurger {
     private readonly keyKinds: readonly number[]
   ) {}
 
-  /** Context ids are never reused. So keys that a crash leaves behind take disk space, but are never read. */
+  /**
+   * Deletes both key spaces of a context. Context ids are never reused, so keys that a crash leaves behind waste space but are never read.
+   */
   async purgeContext(contextId: number): Promise<void> {
     const keySpace = firstKeySpace(contextId)
     await this.purge(keySpace)
     await this.purge(otherKeySpace(keySpace))
   }
 
-  /** Resolves when all purges that were requested so far have ended. */
+  /** Resolves when all purges requested so far have finished. */
   idle(): Promise<void> {
     return this.#mutex.idle()
   }

@@ -1,24 +1,25 @@
 import { ServerError } from '../../../wire/index.js'
 
-/** A state that a transfer may replace at any time. Callers must not retain `current` across an `await` if they need the newest one. */
+/** A state that a transfer may replace at any time. Callers that need the latest state must not hold `current` across an `await`. */
 export interface LiveState<State> {
   readonly current: State
   /**
-   * Reads from the state, and again if it is replaced meanwhile, because the result may be incomplete. Corrupt data fails with AXONIQ-9000.
+   * Runs `read`, and retries it if the state was replaced in the meantime, because the result may be incomplete. Rejects with AXONIQ-9000
+   * if the data is corrupt.
    */
   read<T>(read: (state: State) => Promise<T>): Promise<T>
-  /** Like `read`, for a result in chunks. When `read` is called again, it must continue after the last chunk that was yielded here. */
+  /** Like `read`, for a streamed result. When the callback is retried, it must resume after the last chunk that was yielded. */
   readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
 }
 
-/** The state that client reads use. While a state received from a peer replaces it, reads wait, and then continue with the new state. */
+/** The state that client reads use. During a state transfer's switchover, reads wait and then continue with the new state. */
 export class ReplaceableState<State> implements LiveState<State> {
   #replacing: Promise<void> | undefined
   #refusal: Error | undefined
 
   constructor(
     private state: State,
-    /** Turns an error of a read into the one that the client gets. */
+    /** Converts a read error into the error that the client receives. */
     private readonly failed: (error: unknown) => unknown
   ) {}
 
@@ -30,17 +31,19 @@ export class ReplaceableState<State> implements LiveState<State> {
     return this.#replacing !== undefined
   }
 
-  /** Set when reads and writes are no longer accepted. */
+  /** The error that all reads and writes are rejected with after `close`. */
   get refusal(): Error | undefined {
     return this.#refusal
   }
 
-  /** Refuses all reads from now on, even running ones: parts of the state may already be removed, so that an answer could be incomplete. */
+  /**
+   * Rejects all reads from now on, including those in flight, because some of the state may already be gone and their results incomplete.
+   */
   close(words: string): void {
     this.#refusal ??= new ServerError('AXONIQ-6000', words)
   }
 
-  /** Reads wait until the returned function is called with the state to use from then on. */
+  /** Blocks reads until the returned function is called with the new state. */
   beginReplacement(): (state: State) => void {
     let finish: () => void = () => {}
     this.#replacing = new Promise(resolve => {
@@ -91,7 +94,7 @@ export class ReplaceableState<State> implements LiveState<State> {
   }
 }
 
-/** One component of a live state, such as the state of one feature within that of its context. */
+/** A view of one component of a live state, such as a feature's state within its context's state. */
 export class SelectedState<Whole, State> implements LiveState<State> {
   constructor(
     private readonly whole: LiveState<Whole>,

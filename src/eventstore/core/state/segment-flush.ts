@@ -4,7 +4,7 @@ import { type EventSegments, StorageFullError } from '../../../storage/index.js'
 export interface SegmentFlushOptions {
   readonly name: string
   readonly directory: string
-  /** Applied but unwritten bytes above which a round waits for the disk. */
+  /** Number of applied but unwritten bytes above which the apply loop waits for the disk. */
   readonly unwrittenBytesMax: number
   readonly clock: Clock
   readonly log: Logger
@@ -12,7 +12,7 @@ export interface SegmentFlushOptions {
 
 const FULL_DISK_RETRY_MS = 500
 
-/** Writes applied transactions to the segment files, and delays further entries while the disk is too slow. */
+/** Writes applied transactions to the segment files, and applies backpressure to the log when the disk cannot keep up. */
 export class SegmentFlush {
   #flushing: Promise<void> | undefined
   #isDiskFull = false
@@ -23,7 +23,7 @@ export class SegmentFlush {
     private readonly options: SegmentFlushOptions
   ) {}
 
-  /** The disk is full and more than `unwrittenBytesMax` is unwritten: a leader must refuse appends. */
+  /** Whether the disk is full and more than `unwrittenBytesMax` is unwritten. A leader must then reject appends. */
   get isBehind(): boolean {
     return this.#isDiskFull && this.#unwrittenBytes > this.options.unwrittenBytesMax
   }
@@ -32,7 +32,10 @@ export class SegmentFlush {
     return this.segments.unwrittenBytes
   }
 
-  /** A full disk is no error: the journal has the events, and the next call writes them. The segments report I/O errors themselves. */
+  /**
+   * Flushes the segments. Never rejects: on a full disk the journal still has the events and the next call retries, and the segments report
+   * I/O errors themselves.
+   */
   run(): Promise<void> {
     this.#flushing ??= this.segments
       .flush()
@@ -46,7 +49,7 @@ export class SegmentFlush {
     return this.#flushing
   }
 
-  /** Called after each round of applied entries. When it returns a promise, the next round waits for it. */
+  /** Called after each round of applied entries. If it returns a promise, the next round waits for it. */
   endRound(): Promise<void> | undefined {
     const flushing = this.run()
     return this.#unwrittenBytes > this.options.unwrittenBytesMax
@@ -60,8 +63,8 @@ export class SegmentFlush {
   }
 
   /**
-   * Only a leader refuses appends when its disk is full. A follower still receives entries, so it stops applying them when twice the
-   * bound is unwritten; the rest stays in the journal.
+   * Waits while the disk is full and more than twice `unwrittenBytesMax` is unwritten. Only a leader can reject appends. A follower keeps
+   * receiving entries, so it must stop applying them and leave them in the journal.
    */
   async #untilRoom(): Promise<void> {
     const { clock, unwrittenBytesMax } = this.options
@@ -70,7 +73,7 @@ export class SegmentFlush {
       await sleep(clock, FULL_DISK_RETRY_MS)
       await this.run()
     }
-    // The context is about to be closed. Until then, or until its log is replayed, memory must not fill up.
+    // The context is about to be closed, or is still replaying its log. Stop applying entries, so that memory does not fill up.
     if (this.segments.failure !== undefined) throw this.segments.failure
   }
 
@@ -78,7 +81,7 @@ export class SegmentFlush {
     if (this.#isDiskFull === isFull) return
     this.#isDiskFull = isFull
     const { name: context, directory, log } = this.options
-    if (isFull) log.error({ context, directory }, 'event segments cannot be written: the disk is full')
+    if (isFull) log.error({ context, directory }, 'cannot write event segments: the disk is full')
     else log.info({ context, directory }, 'event segments can be written again')
   }
 }

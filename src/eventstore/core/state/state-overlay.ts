@@ -3,7 +3,7 @@ import { Semaphore } from '../../../kernel/index.js'
 import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
 import { BUCKET_BYTES, prefixEnd } from './keys.js'
 
-/** A deletion is kept as null until the checkpoint has written it. */
+/** A null value is a tombstone, which is kept until a checkpoint has written the deletion. */
 type Bucket = Map<string, Buffer | null>
 
 interface Layer {
@@ -12,7 +12,7 @@ interface Layer {
 }
 
 export interface StateRange {
-  /** Suffixes, `gte` inclusive, `lt` exclusive; absent means open. */
+  /** Suffix bounds: `gte` is inclusive, and `lt` is exclusive. An absent bound is unlimited. */
   readonly gte?: Buffer
   readonly lt?: Buffer
   readonly reverse?: boolean
@@ -25,19 +25,19 @@ export interface StateItem {
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
-/** A store refuses iterations beyond its limit, and a refusal in `prepare` stops a group. So all contexts of a store share these. */
+/** Shared by all contexts of a state store, which caps its open iterators. Exceeding that cap in `prepare` would stop a group. */
 const RANGES_AT_ONCE_MAX = 128
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
 /**
- * Keeps the changes since the last checkpoint in memory, in layers over the key-value store. Reads see both, the newest value first. A
- * checkpoint freezes the top layer, writes it to the store, and drops it from memory. So the store always holds exactly the state of a
- * checkpoint.
+ * A write buffer that holds the changes since the last checkpoint in layers on top of the state store. Reads see the newest value in
+ * either. A checkpoint freezes the top layer, writes it to the store, and drops it from memory, so the store always holds exactly the state
+ * of a checkpoint.
  */
 export class StateOverlay {
   /**
-   * Checksum of the keys that were put or deleted since it was last set to 0, without their key space, which differs between replicas.
-   * Values are left out: some contain error messages or JSON, whose bytes may differ between releases.
+   * Checksum of the keys that have been put or deleted since it was last reset to 0. It excludes the key space, which differs between
+   * replicas, and the values, some of which contain error messages or JSON that may differ between releases.
    */
   changesDigest = 0
   #layers: Layer[] = [newLayer()]
@@ -48,7 +48,7 @@ export class StateOverlay {
     rangeSlots.set(store, this.#slots)
   }
 
-  /** Bytes in memory that a checkpoint would write. */
+  /** Estimated memory usage of the buffered changes, in bytes. */
   get bytes(): number {
     return this.#layers.reduce((sum, layer) => sum + layer.bytes, 0)
   }
@@ -65,7 +65,7 @@ export class StateOverlay {
     this.#set(bucket, suffix, null)
   }
 
-  /** The value in memory; null when it is deleted, undefined when only the store can tell. */
+  /** Returns the buffered value, null if the key has been deleted, or undefined if the state store must be consulted. */
   peek(bucket: Buffer, suffix: Buffer): Buffer | null | undefined {
     const bucketKey = bucket.toString('latin1')
     const suffixKey = suffix.toString('latin1')
@@ -82,12 +82,12 @@ export class StateOverlay {
     return this.store.get(Buffer.concat([bucket, suffix]))
   }
 
-  /** Items of one bucket in order of their suffixes. Waits while many other ranges are being read. */
+  /** Returns the items of one bucket, ordered by suffix. Waits if too many other range reads are in progress. */
   range(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
     return this.#slots.run(() => this.#readRange(bucket, range))
   }
 
-  /** Memory is read before the store, so that no item is missed when a checkpoint moves it. */
+  /** Reads the buffer before the store, so that no item is missed if a checkpoint moves it in between. */
   async #readRange(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY
@@ -110,12 +110,12 @@ export class StateOverlay {
     }))
   }
 
-  /** Closes the current layer; what changes from now on belongs to the next checkpoint. */
+  /** Freezes the top layer. Later changes belong to the next checkpoint. */
   freeze(): void {
     if (this.#layers.at(-1)!.buckets.size > 0) this.#layers.push(newLayer())
   }
 
-  /** Adds every frozen layer to the batch, oldest first. */
+  /** Yields the changes in all frozen layers, oldest first. */
   *frozenChanges(): Iterable<(batch: KeyValueBatch) => void> {
     for (const layer of this.#layers.slice(0, -1)) {
       for (const [bucket, items] of layer.buckets) {
@@ -130,7 +130,7 @@ export class StateOverlay {
     }
   }
 
-  /** Called when the batch is durable: the store now has the content of the frozen layers. */
+  /** Drops the frozen layers. Call it once the checkpoint that contains them is durable. */
   forgetFrozen(): void {
     this.#layers = this.#layers.slice(-1)
   }

@@ -2,62 +2,62 @@ import { encodeInt64Fields, encodePair, FieldReader, ServerError, wrapMessage } 
 import type { Pace } from '../read/pace.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
-/** An event meets a criterion when it has all of the tags, and one of the names if there are any. */
+/** Matches an event that has all of the `tags` and, unless `names` is empty, one of the `names`. */
 export interface Criterion {
   readonly tags: readonly Term[]
   readonly names: readonly Term[]
 }
 
-/** An event matches when it meets any criterion. Without criteria every event matches. No criterion is empty. */
+/** Matches an event that meets any one criterion. An empty list matches every event. No criterion in the list is empty. */
 export type Criteria = readonly Criterion[]
 
-/** The events at or after `from` that match. */
+/** Selects the events at or after token `from` that match the criteria. */
 export interface Selection {
   readonly from: number
   readonly criteria: Criteria
 }
 
-/** No selected event may exist. */
+/** An append condition, which holds if no event matches the selection. */
 export interface Condition extends Selection {
-  /** The `ConsistencyCondition` as the client sent it. */
+  /** The encoded `ConsistencyCondition`, as the client sent it. */
   readonly bytes: Buffer
 }
 
-/** A moment in the history of a context. It means the same on every member, because it counts only applied entries. */
+/** How far a condition has been checked. It counts only applied entries, so it means the same on every member. */
 export interface Checked {
-  /** No event below this token broke the condition. */
+  /** No event before this token violated the condition. */
   readonly head: number
-  /** Number of tag changes that were applied before the check began. */
+  /** Number of tag changes that had been applied when the check started. */
   readonly tagChanges: number
 }
 
-/** A stored event with its position in the context. */
+/** A stored event together with its token. */
 export interface FoundEvent {
   readonly token: number
   readonly event: Buffer
 }
 
-/** Evaluates criteria on events that retention has deleted. */
+/** Evaluates criteria against events that retention has deleted. */
 export interface DeletedEvents {
-  /** Whether deleted events count. False if there are none, or if the context ignores them. */
+  /** Whether deleted events must be taken into account. False if there are none, or if the context is configured to ignore them. */
   readonly areInForce: boolean
-  /** Returns a token after which no deleted event has matched; undefined if none at or after `from` has. */
+  /** Returns an upper bound for the token of the last deleted event that matches, or undefined if none at or after `from` matches. */
   lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined>
-  /** Returns the error for a read that would have returned the deleted event with this token. `subject` names what is being read. */
+  /** Returns the error for a read that would have included the deleted event at `token`. `subject` describes what is being read. */
   readError(subject: string, token: number): ServerError
 }
 
-/** dcb.proto: protobuf tags. Conditions and all requests for events have their position and their criteria in the same fields. */
+/** Protobuf tags (dcb.proto). Conditions and all event requests use the same fields for their position and their criteria. */
 const SelectionField = { from: 8, criterion: 18 } as const
 const TAGS_AND_NAMES = 10
 const CriterionField = { name: 10, tag: 18 } as const
-/** The shortest criterion takes 40 times its bytes as objects, and 10,000 criteria take 4 MB. */
+/** Parsed criteria take up to 40 times their encoded size on the heap, and 10,000 criteria take 4 MB. */
 const OBJECT_BYTES_PER_BYTE = 40
 const OBJECT_BYTES_MAX = 4 * 1024 * 1024
 
 /**
- * Reads a `ConsistencyCondition`, `SourceEventsRequest`, `StreamEventsRequest` or `SnapshottedSourceRequest`. A negative position becomes
- * 0. Throws AXONIQ-2001 at more than `termsMax` tags and names.
+ * Parses a `ConsistencyCondition`, `SourceEventsRequest`, `StreamEventsRequest` or `SnapshottedSourceRequest`. A negative position is
+ * treated as 0. Throws AXONIQ-2001 if there are more than `termsMax` tags and names.
  */
 export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINITY): Selection {
   const reader = new FieldReader(message)
@@ -79,7 +79,7 @@ export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINI
   return { from, criteria: matchesAll ? [] : criteria }
 }
 
-/** The `ConsistencyCondition` that no event from this token on has one of these tags. There must be at least one. */
+/** Encodes a `ConsistencyCondition` that fails if any event at or after `from` has one of `tags`, which must not be empty. */
 export function encodeAnyTag(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
   const criteria = tags.map(({ key, value }) => {
     const tag = wrapMessage(CriterionField.tag >>> 3, encodePair(key, value))
@@ -88,27 +88,29 @@ export function encodeAnyTag(from: number, tags: readonly { key: Buffer; value: 
   return Buffer.concat([encodeInt64Fields([from], SelectionField.from >>> 3), ...criteria])
 }
 
-/** An estimate of the most memory that a message and its criteria take, without reading it. */
+/** Estimates an upper bound, in bytes, for the memory that a message and its parsed criteria use, without parsing it. */
 export function selectionBytesMax({ length }: Buffer): number {
   return 2 * length + Math.min(length * OBJECT_BYTES_PER_BYTE, OBJECT_BYTES_MAX)
 }
 
-/** Whether an event matches. `has` says whether it has a name or a tag. */
+/** Returns whether an event matches the criteria. `has` reports whether the event has a given name or tag. */
 export function matches(criteria: Criteria, has: (term: Term) => boolean): boolean {
   if (criteria.length === 0) return true
   return criteria.some(({ tags, names }) => tags.every(has) && (names.length === 0 || names.some(has)))
 }
 
+/** Returns whether an event with these terms matches the criteria. */
 export function matchesTerms(criteria: Criteria, terms: readonly Term[]): boolean {
   const own = new Set(terms)
   return matches(criteria, term => own.has(term))
 }
 
+/** Returns the total number of tags and names in the criteria. */
 export function termCount(criteria: Criteria): number {
   return criteria.reduce((sum, { tags, names }) => sum + tags.length + names.length, 0)
 }
 
-/** Stops after the first term beyond `termsMax`. */
+/** Parses one criterion, and stops as soon as it has more than `termsMax` terms. */
 function readCriterion(criterion: FieldReader, termsMax: number): Criterion {
   const tags: Term[] = []
   const names: Term[] = []
@@ -127,6 +129,6 @@ function readCriterion(criterion: FieldReader, termsMax: number): Criterion {
 function tooManyTerms(termsMax: number): ServerError {
   return new ServerError(
     'AXONIQ-2001',
-    `The criteria of a call may have at most ${termsMax} tags and names (myelin.dcb.max-criteria-terms); ask for fewer, or raise the limit`
+    `The criteria of a call may have at most ${termsMax} tags and names (myelin.dcb.max-criteria-terms); use fewer, or raise the limit`
   )
 }

@@ -3,19 +3,20 @@ import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/in
 import { isTagged, withoutMark } from '../append/stored-event.js'
 
 /**
- * What an event can be found by: its name, or one of its tags. Each character is one byte. A name is one piece; a tag is two, the value
- * before the key, so that all tags with one value sort together. A piece is `u8 length, bytes`, or `0xff, SHA-256` of more than 200 bytes.
+ * An index term: an event's name, or one of its tags, as a latin1 string with one byte per character. A name has one field. A tag has two,
+ * the value and then the key, so that all tags with the same value sort together. A field is `u8 length, bytes`, or `0xff, SHA-256` if it
+ * is longer than 200 bytes.
  */
 export type Term = string
 
-/** dcb.proto: the protobuf tags of the fields of `TaggedEvent`. */
+/** Protobuf tags of the fields of `TaggedEvent` (dcb.proto). */
 export const TaggedEventField = { event: 10, tag: 18 } as const
 const NAME = 26
 const TagField = { key: 10, value: 18 } as const
 
 /**
- * An event of an aggregate has its identifier under this key too, because reads name no type. Clients are not shown this tag. The key is
- * not UTF-8, so no type equals it.
+ * The key of a hidden tag that indexes an aggregate's events by id alone, because aggregate reads do not specify a type. The key is not
+ * valid UTF-8, so it cannot collide with an aggregate type.
  */
 export const AGGREGATE_KEY = Buffer.of(0xff, 0xfe, 0x41)
 
@@ -25,7 +26,7 @@ const HASH_BYTES = 32
 const NO_NAME: Term = '\0'
 const SCRATCH = Buffer.allocUnsafeSlow(2 * (1 + PIECE_BYTES_MAX))
 
-/** The name and the tags with which an event was stored. A tag may occur twice. */
+/** Returns the terms of a stored event: its name, followed by the tags that it was stored with. Tags may be repeated. */
 export function termsOf(stored: Buffer): Term[] {
   if (!isTagged(stored)) return aggregateTerms(withoutMark(stored))
   const terms = [NO_NAME]
@@ -40,47 +41,47 @@ export function termsOf(stored: Buffer): Term[] {
   return terms
 }
 
-/** The term of a tag. Without a key: the term of a name, which is also how all tags with this value begin. */
+/** Encodes the term of a tag. Without `key`, it encodes the term of a name, which is also the prefix of all tags with that value. */
 export function termOf(value: Buffer, key?: Buffer): Term {
   const end = writePiece(value, [0, value.length], 0)
   return SCRATCH.toString('latin1', 0, key === undefined ? end : writePiece(key, [0, key.length], end))
 }
 
-/** The second piece of a tag; empty for a name. */
+/** Returns the encoded key field of a tag's term, or an empty string for a name. */
 export function keyPiece(term: Term): string {
   const length = term.charCodeAt(0)
   return term.slice(1 + (length === HASHED ? HASH_BYTES : length))
 }
 
-/** Undefined when the term has only the hash of the key. */
+/** Returns the key of a tag, or undefined if the term holds only its hash. */
 export function keyOf(tag: Term): Buffer | undefined {
   return decodeKeyPiece(keyPiece(tag))
 }
 
-/** The key in a result of `keyPiece`; undefined when it has only the hash. */
+/** Decodes a result of `keyField`. Returns undefined if the field holds only the hash of the key. */
 export function decodeKeyPiece(piece: string): Buffer | undefined {
   return piece.charCodeAt(0) === HASHED ? undefined : Buffer.from(piece.slice(1), 'latin1')
 }
 
-/** Reads the text at the position of the reader. */
+/** Reads the string at the reader's position, and returns it as the term of a name. */
 export function nameTerm(reader: FieldReader): Term {
   const start = reader.bytes()
   return SCRATCH.toString('latin1', 0, writePiece(reader.buffer, [start, reader.position], 0))
 }
 
-/** Reads a whole `Tag`. */
+/** Reads a whole `Tag` message, and returns its term. */
 export function tagTerm(tag: FieldReader): Term {
   const { key, value } = scanTag(tag)
   return SCRATCH.toString('latin1', 0, writePiece(tag.buffer, key, writePiece(tag.buffer, value, 0)))
 }
 
-/** Reads a whole `Tag`, and returns the bytes of key and value together. */
+/** Reads a whole `Tag` message, and returns the combined length of its key and value, in bytes. */
 export function tagBytes(tag: FieldReader): number {
   const { key, value } = scanTag(tag)
   return key[1] - key[0] + value[1] - value[0]
 }
 
-/** The terms of an `Event` of event.proto. */
+/** Returns the terms of an `Event` of event.proto. */
 function aggregateTerms(event: Buffer): Term[] {
   const name = termOf(readPayloadType(event))
   const aggregate = readAggregateKey(event)
@@ -102,7 +103,7 @@ function scanTag(tag: FieldReader): { key: Span; value: Span } {
   return { key, value }
 }
 
-/** Returns the offset in `SCRATCH` behind the piece. */
+/** Writes one field to `SCRATCH` at `offset`, and returns the offset just past it. */
 function writePiece(source: Buffer, span: Span, offset: number): number {
   const start = span[0]
   const end = span[1]

@@ -10,7 +10,7 @@ import { decodePiece } from './pieces.js'
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
 
-/** The received part of a state, in places that nothing reads yet. After an interrupted transfer it stays for the next attempt. */
+/** The data received so far, staged where no reader can see it. After an interrupted transfer, it is kept for the next attempt. */
 export interface Staging {
   readonly segments: SegmentStaging
   readonly state: StateStaging
@@ -21,19 +21,19 @@ export interface ContextSinkOptions {
   readonly staging: Staging
   readonly store: KeyValueStore
   readonly schema: StateSchema
-  /** Segments of this node, after all their data was written to the files. */
+  /** Flushes this node's segments, and returns their summaries. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
   readonly isDropped: (segment: number) => boolean
   readonly isCorrupt: (segment: number) => boolean
-  /** The reason why the disk cannot take so many bytes; undefined when it can. */
+  /** Returns the reason why the disk cannot take this many more bytes, or undefined if it can. */
   readonly refuse: (bytes: number) => Promise<string | undefined>
-  /** Throws unless the received segments continue the events of this node. Nothing is applied meanwhile. */
+  /** Throws unless the received segments continue this node's events. No entries are applied in the meantime. */
   readonly requireContinuation: (received: readonly SegmentSummary[]) => Promise<void>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
   readonly onEnd: (installed: boolean) => Promise<void>
 }
 
-/** Receives the state of a context from a peer. */
+/** Receives a context's state from a peer. */
 export class ContextSink implements StateSink {
   #manifest: Manifest | undefined
   #state: 'open' | 'committing' | 'ended' = 'open'
@@ -58,7 +58,7 @@ export class ContextSink implements StateSink {
     if (this.#state === 'open') await this.#running.track(this.#end(false))
   }
 
-  /** Like `abort`, but first waits for the calls under way: they could create files or keys after the context has been removed. */
+  /** Like `abort`, but first waits for in-flight calls, which could otherwise create files or keys after the context has been removed. */
   async close(): Promise<void> {
     this.#isClosing = true
     await this.#running.idle()
@@ -70,7 +70,7 @@ export class ContextSink implements StateSink {
     const manifest = decodeManifest(bytes)
     const { contextId, staging, ownSegments, isDropped, isCorrupt, refuse } = this.options
     if (manifest.contextId !== contextId) {
-      const what = `A peer offers the state of context ${manifest.contextId} where ${contextId} is expected`
+      const what = `A peer offered the state of context ${manifest.contextId}, but context ${contextId} was expected`
       throw new ServerError('AXONIQ-2200', what)
     }
     const all = await ownSegments()
@@ -96,7 +96,7 @@ export class ContextSink implements StateSink {
 
   async #write(bytes: Buffer): Promise<void> {
     this.#assertOpen()
-    assert(this.#manifest !== undefined, 'a transfer begins with its manifest')
+    assert(this.#manifest !== undefined, 'a transfer must start with its manifest')
     const piece = decodePiece(bytes)
     if (piece.kind === 'segment') await this.options.staging.segments.write(piece)
     else await this.options.staging.state.write(piece)
@@ -106,7 +106,7 @@ export class ContextSink implements StateSink {
     this.#assertOpen()
     const { segments, state } = this.options.staging
     if (this.#manifest === undefined || !segments.complete || !state.complete)
-      throw new ServerError('AXONIQ-2200', 'The state from a peer is incomplete')
+      throw new ServerError('AXONIQ-2200', 'The state received from a peer is incomplete')
     this.#state = 'committing'
     const active = this.#manifest.segments.at(-1)!
     const { segment, dataLength: length, nextToken, recordsCrc } = active
@@ -134,14 +134,14 @@ export class ContextSink implements StateSink {
 
   #assertOpen(): void {
     if (this.#state !== 'open' || this.#isClosing)
-      throw new ServerError('AXONIQ-9500', 'The transfer of a state to this node has been ended')
+      throw new ServerError('AXONIQ-9500', 'The state transfer to this node has already ended')
   }
 }
 
 /**
- * First tokens of the segments that this node takes as stubs; a member that has to keep them fetches them later. A full file of this node
- * never gives way to a stub, even if it differs or is damaged, because it may be the last copy. The same holds for a segment of the peer
- * that ends within this node's active one. The boundaries of the two nodes may differ.
+ * Returns the first tokens of the segments that this node accepts as stubs. A member that must store them fetches them later. A stub never
+ * replaces one of this node's sealed files, even if that file differs or is corrupt, because it may be the last copy. The same applies to a
+ * peer's segment that ends within this node's active segment, since the two nodes may have different segment boundaries.
  */
 function stubsOf(
   manifest: Manifest,
@@ -154,7 +154,7 @@ function stubsOf(
   const theirs = new Set(manifest.dropped)
   const replacesNoEvents = (wanted: SegmentSummary) => {
     const stub = ownStubs.get(wanted.segment)
-    // An equal stub stays as it is: this node may be fetching its segment right now.
+    // Leave an identical stub alone, because this node may be fetching its segment right now.
     if (stub !== undefined && isSameSegment(stub, wanted)) return false
     if (wanted.nextToken > active && wanted.nextToken <= end) return false
     return !full.some(({ segment, nextToken }) => segment < wanted.nextToken && nextToken > wanted.segment)

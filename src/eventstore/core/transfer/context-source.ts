@@ -12,9 +12,9 @@ import type { StateWalk } from './state-walk.js'
 export interface ContextSourceOptions extends SegmentPlace {
   readonly position: GroupPosition
   readonly manifest: Manifest
-  /** In the order of the manifest. */
+  /** The pinned segments, in manifest order. */
   readonly pinned: readonly PinnedSegment[]
-  /** Reads the keys of the state at that position. */
+  /** Reads the keys of the state as of `position`. */
   readonly walk: StateWalk
   readonly slots: ReadCache['limiter']
   readonly clock: Clock
@@ -22,12 +22,12 @@ export interface ContextSourceOptions extends SegmentPlace {
 }
 
 const CHUNK_BYTES = 512 * 1024
-/** Well below the time after which a receiver gives a silent sender up. */
+/** Well below the receiver's timeout for a silent sender. */
 const VERIFY_MS_MAX = 5000
 
 /**
- * The state of a context at its newest checkpoint, to be sent to a peer. Appends and later checkpoints do not change it: files only grow
- * after the bytes that the manifest names, and the iterators show the keys as they were.
+ * Sends a context's state, as of its latest checkpoint, to a peer. Appends and later checkpoints do not affect it: files change only beyond
+ * the lengths in the manifest, and the iterators read a snapshot of the keys.
  */
 export class ContextSource implements StateSource {
   readonly position: GroupPosition
@@ -45,7 +45,7 @@ export class ContextSource implements StateSource {
     if (answer.segments.length !== segments.length)
       throw new ServerError(
         'AXONIQ-2200',
-        `A peer answered for ${answer.segments.length} event segments, but the offered state has ${segments.length}`
+        `A peer reported on ${answer.segments.length} event segments, but the offered state has ${segments.length}`
       )
     for (const [place, segment] of segments.entries())
       yield* this.#chunks(place, segment, answer.segments[place]!)
@@ -59,7 +59,7 @@ export class ContextSource implements StateSource {
   release(): void {
     if (this.#released) return
     this.#released = true
-    // Closing fails only when the iterators or the store are closed already; then there is nothing to release.
+    // Closing fails only if the iterators or the store are already closed, in which case there is nothing to release.
     this.options.walk.close().catch(() => {})
     this.options.onRelease()
   }
@@ -84,13 +84,16 @@ export class ContextSource implements StateSource {
     }
   }
 
-  /** The receiver verifies each file too. So a slow check need not be awaited: if it finds corruption, the next attempt knows. */
+  /**
+   * Verifies a file, but does not wait for a slow check. The receiver verifies each file too, and the next attempt will know of any
+   * corruption.
+   */
   async #awaitIntact({ verify, isIntact, path }: PinnedSegment): Promise<void> {
     await withTimeout({ clock: this.options.clock, timeoutMs: VERIFY_MS_MAX }, () => verify().catch(() => {}))
     if (isIntact()) return
     throw new ServerError(
       'AXONIQ-9000',
-      `Event segment ${path} is damaged, and is not sent to a peer until it is repaired: see "myelin status"`
+      `Event segment ${path} is corrupt, and cannot be sent to a peer until it is repaired. See "myelin status"`
     )
   }
 
@@ -112,7 +115,7 @@ export class ContextSource implements StateSource {
   #gone(segment: SegmentSummary): ServerError {
     return new ServerError(
       'AXONIQ-9000',
-      `Event segment ${this.#path(segment)} was deleted while it was being sent to a peer: the transfer begins again with the segments that are left`
+      `Event segment ${this.#path(segment)} was deleted while it was being sent to a peer; the transfer will restart with the remaining segments`
     )
   }
 

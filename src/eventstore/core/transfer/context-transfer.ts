@@ -22,9 +22,9 @@ import { StateWalk } from './state-walk.js'
 export interface TransferableContext {
   readonly group: number
   readonly state: ContextState
-  /** Resolves when the keys of an earlier state are removed. */
+  /** Resolves when the keys of the previous state have been deleted. */
   purged(): Promise<void>
-  /** Replaces the state of this node with the received one, completely or not at all. */
+  /** Atomically replaces this node's state with the received one. */
   install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void>
 }
 
@@ -32,11 +32,11 @@ export interface ContextTransferOptions {
   readonly store: KeyValueStore
   readonly schema: StateSchema
   readonly checkpointer: Checkpointer
-  /** Removes all keys of a key space. */
+  /** Deletes all keys in a key space. */
   readonly purge: (keySpace: number) => Promise<void>
   readonly clock: Clock
   readonly log: Logger
-  /** A transfer is refused at its beginning if it would leave less free space than this on the disk. */
+  /** A transfer is rejected up front if it would leave fewer free bytes than this on the disk. */
   readonly freeBytesMin: number
 }
 
@@ -47,17 +47,17 @@ export interface ContextTransferStats {
 }
 
 const SOURCES_MAX = 4
-/** A context with at most so many bytes of events has a small state. */
+/** A state with at most this many bytes of events counts as small, and does not queue behind large transfers. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024
-/** How long the data of an interrupted transfer is kept for the next attempt. */
+/** How long the staged data of an interrupted transfer is kept for the next attempt. */
 const STAGING_KEPT_MS = 10 * 60_000
 
-/** Sends the state of a context to peers, and receives it from a peer. */
+/** Sends a context's state to peers, and receives it from a peer. */
 export class ContextTransfer implements StateTransfer {
   readonly stats: ContextTransferStats = { openSources: 0, installs: 0, aborts: 0 }
   #staging: Staging | undefined
   #sink: ContextSink | undefined
-  /** Retention must not drop the files that a received state was compared with. */
+  /** Releases the hold that stops retention from removing the local files that an incoming state was compared with. */
   #releaseOwn = () => {}
   readonly #discards = new Mutex()
   #discardTimer: Timer | undefined
@@ -71,7 +71,7 @@ export class ContextTransfer implements StateTransfer {
     private readonly options: ContextTransferOptions
   ) {}
 
-  /** Allows transfers. Called once the context takes part in checkpoints, which transfers need. */
+  /** Enables transfers. Call it once the context is included in checkpoints, which transfers depend on. */
   begin(): void {
     this.#isReady = true
   }
@@ -80,7 +80,7 @@ export class ContextTransfer implements StateTransfer {
     return this.stats.openSources > 0 || this.#sink !== undefined
   }
 
-  /** Removes what earlier transfers have left: the data of an interrupted one, and the keys of a replaced state. */
+  /** Removes the leftovers of earlier transfers: the staged data of an interrupted transfer, and the keys of a replaced state. */
   async discardReceived(): Promise<void> {
     this.#discardTimer?.cancel()
     await this.#discards.run(() => this.#discard())
@@ -93,7 +93,7 @@ export class ContextTransfer implements StateTransfer {
     if (this.stats.openSources >= SOURCES_MAX)
       throw new ServerError(
         'AXONIQ-1900',
-        `The state of ${this.#name} is already being sent to ${SOURCES_MAX} peers: try again later`
+        `The state of ${this.#name} is already being sent to ${SOURCES_MAX} peers; try again later`
       )
     this.stats.openSources++
     try {
@@ -105,7 +105,10 @@ export class ContextTransfer implements StateTransfer {
     }
   }
 
-  /** Describes the newest checkpoint, which must contain the log index `atLeast`. Must run between two checkpoints. */
+  /**
+   * Describes the latest checkpoint. Throws AXONIQ-7000 unless it includes log index `atLeast`. Must run inside
+   * `Checkpointer.runExclusive`.
+   */
   pin(atLeast = 1): PinnedContext {
     this.#assertReady()
     const { state, group } = this.context
@@ -113,7 +116,7 @@ export class ContextTransfer implements StateTransfer {
     if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
       throw new ServerError(
         'AXONIQ-7000',
-        `${this.#name} has no checkpoint yet that contains log index ${atLeast}`
+        `${this.#name} does not have a checkpoint that includes log index ${atLeast} yet`
       )
     const { contextId, directory, suffix } = state.options
     const {
@@ -171,7 +174,7 @@ export class ContextTransfer implements StateTransfer {
     return sink
   }
 
-  /** Waits for a running install, and for a piece that is being written. Data of an unfinished transfer is removed at the next start. */
+  /** Waits for any install or chunk write in progress. The staged data of an unfinished transfer is removed at the next startup. */
   async close(): Promise<void> {
     this.#closed = true
     this.#discardTimer?.cancel()
@@ -186,12 +189,12 @@ export class ContextTransfer implements StateTransfer {
 
   #assertReady(): void {
     if (this.#isReady && !this.#closed && !this.#isInstalling) return
-    throw new ServerError('AXONIQ-1900', `${this.#name} is being opened, closed or replaced: try again`)
+    throw new ServerError('AXONIQ-1900', `${this.#name} is being opened, closed or replaced; try again`)
   }
 
   #assertNoSink(): void {
     if (this.#sink !== undefined)
-      throw new ServerError('AXONIQ-1900', `${this.#name} already receives the state of a peer`)
+      throw new ServerError('AXONIQ-1900', `${this.#name} is already receiving a state from a peer`)
   }
 
   #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
@@ -229,7 +232,7 @@ export class ContextTransfer implements StateTransfer {
     if (!isWhole || begins > firstToken || at.recordsCrc === undefined)
       throw new ServerError(
         'AXONIQ-9000',
-        `An event segment of ${this.#name} is damaged: this node cannot send its state to a peer, or back it up`
+        `An event segment of ${this.#name} is corrupt, so this node cannot send its state to a peer or back it up`
       )
     const { segment, length, nextToken, recordsCrc } = at
     return [...full, { segment, nextToken, dataLength: length, fileLength: length, recordsCrc }]
@@ -273,7 +276,7 @@ export class ContextTransfer implements StateTransfer {
     const { fs, directory } = this.context.state.options
     const free = await fs.freeBytes(join(directory, '..'))
     if (free - bytes >= this.options.freeBytesMin) return undefined
-    return `The state from a peer needs ${bytes} more bytes, but the disk of ${directory} has ${free} bytes free, and ${this.options.freeBytesMin} must stay free (myelin.storage.free-bytes-min): free some space`
+    return `The state from a peer needs ${bytes} more bytes, but the disk that holds ${directory} has only ${free} bytes free, of which ${this.options.freeBytesMin} must stay free (myelin.storage.free-bytes-min). Free up disk space`
   }
 
   async #install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
@@ -304,7 +307,7 @@ export class ContextTransfer implements StateTransfer {
           .catch(error =>
             this.options.log.warn(
               { context: this.#name, error },
-              'the data of an interrupted transfer could not be removed; the next start removes it'
+              'failed to remove the data of an interrupted transfer; will retry at the next startup'
             )
           )
       })

@@ -10,19 +10,20 @@ import {
 import type { SegmentPlace } from '../state-schema.js'
 import type { SegmentStaging } from './segment-staging.js'
 
+/** The receiving replica's own event files. */
 export interface OwnEvents {
   readonly place: SegmentPlace
-  /** Completely written to their files. */
+  /** The local segments, which must be fully flushed. */
   readonly segments: readonly SegmentSummary[]
   readonly isDropped: (segment: number) => boolean
 }
 
 /**
  * Throws a `ForkedStateError` unless the received segments contain this replica's last transaction, with the same tokens, log index, term
- * and time. These fields do not depend on segment sizes or transformations. Normally nothing is read, because the received segment was
- * built on this replica's own bytes.
+ * and time. These fields do not depend on segment sizes or transformations. Usually nothing has to be read, because the received segment
+ * was built on top of this replica's own bytes.
  *
- * Passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
+ * The check passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
  */
 export async function requireContinuation(
   own: OwnEvents,
@@ -34,12 +35,14 @@ export async function requireContinuation(
   const token = last.nextToken - 1
   const { nextToken } = received.at(-1)!
   if (token >= nextToken)
-    throw new ForkedStateError(`This node has ${token + 1} events, and the leader's state only ${nextToken}`)
+    throw new ForkedStateError(
+      `This node has ${token + 1} events, but the leader's state has only ${nextToken}`
+    )
   if (own.isDropped(last.segment) || staging.continues(last)) return
   const theirs = await staging.stampAt(token)
   const mine = theirs && (await lastStampOf(own.place, last))
   if (mine !== undefined && !isDeepStrictEqual(mine, theirs))
-    throw new ForkedStateError(`The leader's state has another event with token ${token} than this node`)
+    throw new ForkedStateError(`The leader's state and this node have different events at token ${token}`)
 }
 
 async function lastStampOf(place: SegmentPlace, last: SegmentSummary): Promise<TransactionStamp | undefined> {

@@ -2,37 +2,37 @@ import type { SegmentSummary } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { SavedFeatures } from '../state-schema.js'
 
-/** Describes the checkpoint of a context, without its keys. */
+/** Describes a context's checkpoint, without its keys. The sender offers it to the receiver as JSON. */
 export interface Manifest extends SavedFeatures {
   readonly format: number
   readonly contextId: number
-  /** Full segments in order, then the active one. */
+  /** The sealed segments in token order, followed by the active segment. */
   readonly segments: readonly SegmentSummary[]
-  /** First tokens of the segments that the sender has dropped. */
+  /** First tokens of the segments that the sender has offloaded. */
   readonly dropped?: readonly number[]
 }
 
-/** A range of keys, without their key space: above `start`, up to and including `end`. */
+/** The digest of the keys and values in the range `(start, end]`. The bounds are relative keys, without the key space. */
 export interface StateRange {
   readonly start: Buffer
   readonly end: Buffer
   readonly digest: string
 }
 
-/** The data of a manifest that the receiver already has. */
+/** The receiver's response to a manifest, which lists the data that it already has. */
 export interface Have {
-  /** Bytes per segment of the manifest. */
+  /** Number of bytes present for each segment in the manifest. */
   readonly segments: readonly number[]
-  /** In order, without overlap. */
+  /** The key ranges present, sorted and non-overlapping. */
   readonly ranges: readonly StateRange[]
 }
 
-/** Since format 2, keys may hold indexes of segment parts. States of older formats are accepted. */
+/** The format that is sent by default. Since format 2, the keys may hold extent indexes. Older formats are still accepted. */
 export const PLAIN_FORMAT = 2
-/** The newest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
+/** The highest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
 export const MANIFEST_FORMAT = 3
 
-/** Maximum number of ranges in an answer. Keys after these ranges are sent again. */
+/** Maximum number of ranges in an inventory. The keys beyond them are sent again. */
 const RANGES_MAX = 8192
 const RANGE_KEY_BYTES_MAX = 2 * 1024 * 1024
 
@@ -40,12 +40,13 @@ export function encodeManifest(manifest: Manifest): Buffer {
   return Buffer.from(JSON.stringify(manifest), 'utf8')
 }
 
+/** Parses a manifest. Throws AXONIQ-2200 if its format is newer than this build supports. */
 export function decodeManifest(bytes: Buffer): Manifest {
   const manifest = JSON.parse(bytes.toString('utf8')) as Manifest
   if (manifest.format <= MANIFEST_FORMAT) return manifest
   throw new ServerError(
     'AXONIQ-2200',
-    `The state that a peer offers has format ${manifest.format}, this version knows ${MANIFEST_FORMAT}: bring both nodes to the same version`
+    `A peer offered a state in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT}. Upgrade both nodes to the same version`
   )
 }
 

@@ -6,9 +6,9 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 export interface PayloadTransferOptions {
   readonly group: number
   readonly checkpointer: Checkpointer
-  /** The reason why no state can be received now; undefined when it can. */
+  /** Returns the reason why a state cannot be received now, or undefined if it can. */
   readonly refuse: () => string | undefined
-  /** Called when the payload is durable. Must replace the state in memory synchronously. */
+  /** Called once the payload is durable. Must replace the in-memory state synchronously. */
   readonly installed: (payload: unknown, position: GroupPosition) => void
 }
 
@@ -21,9 +21,11 @@ const PIECE_BYTES = 512 * 1024
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024
 const NOTHING = Buffer.alloc(0)
 
-/** For a state machine whose whole state is the payload of its checkpoint. This is small, so that each attempt sends all of it. */
+/**
+ * State transfer for a state machine whose entire state is its checkpoint payload. The payload is small, so each attempt resends all of it.
+ */
 export class PayloadTransfer implements StateTransfer {
-  /** A payload says nothing about the entries that led to it. */
+  /** Entry digests are kept for fork detection, because a payload reveals nothing about the entries that produced it. */
   readonly recentDigestsMax = 256
   #isTaking = false
 
@@ -40,7 +42,7 @@ export class PayloadTransfer implements StateTransfer {
     if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
       throw new ServerError(
         'AXONIQ-7000',
-        `group ${group} has no checkpoint yet that contains log index ${atLeast}`
+        `group ${group} does not have a checkpoint that includes log index ${atLeast} yet`
       )
     const bytes = Buffer.from(JSON.stringify(newest.payload), 'utf8')
     const manifest: PayloadManifest = { bytes: bytes.length, checksum: crc32(bytes) }
@@ -55,7 +57,7 @@ export class PayloadTransfer implements StateTransfer {
   }
 
   async openSink(): Promise<StateSink> {
-    const refusal = this.#isTaking ? 'it already receives one' : this.options.refuse()
+    const refusal = this.#isTaking ? 'it is already receiving one' : this.options.refuse()
     if (refusal !== undefined)
       throw new ServerError('AXONIQ-1900', `group ${this.options.group} cannot receive a state: ${refusal}`)
     this.#isTaking = true
@@ -82,7 +84,7 @@ class PayloadSink implements StateSink {
     if (this.#manifest.bytes > PAYLOAD_BYTES_MAX)
       throw new ServerError(
         'AXONIQ-2200',
-        `A peer offers a state of ${this.#manifest.bytes} bytes, but at most ${PAYLOAD_BYTES_MAX} are accepted`
+        `A peer offered a state of ${this.#manifest.bytes} bytes, but the limit is ${PAYLOAD_BYTES_MAX} bytes`
       )
     return NOTHING
   }
@@ -110,5 +112,5 @@ class PayloadSink implements StateSink {
 }
 
 function notWhole(): ServerError {
-  return new ServerError('AXONIQ-2200', 'The state from a peer is incomplete or damaged')
+  return new ServerError('AXONIQ-2200', 'The state received from a peer is incomplete or corrupt')
 }

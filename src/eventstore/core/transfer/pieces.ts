@@ -1,11 +1,12 @@
 import { ServerError } from '../../../wire/index.js'
 
 /**
- * A piece of a state, at most 1 MiB. For a segment: `u8 1, u32 place in the manifest, u48 offset`, then bytes of the file. For a range of
- * keys: `u8 2, u8 flags, u32 length, end of the range`, then items of the range, or none when the receiver keeps its own.
+ * One chunk of a state transfer, at most 1 MiB. A segment chunk is `u8 1, u32 index in the manifest, u48 offset`, followed by file bytes. A
+ * range chunk is `u8 2, u8 flags, u32 length, end key`, followed by the range's items, unless the receiver keeps its own.
  */
 export type Piece = SegmentPiece | RangePiece
 
+/** A run of bytes of one segment file. */
 export interface SegmentPiece {
   readonly kind: 'segment'
   readonly place: number
@@ -13,13 +14,14 @@ export interface SegmentPiece {
   readonly bytes: Buffer
 }
 
+/** The items of one key range, or a fragment of them. */
 export interface RangePiece {
   readonly kind: 'range'
-  /** The range goes up to this key; empty for the last range, which has no end. */
+  /** The inclusive end key of the range. Empty for the last range, which is unbounded. */
   readonly end: Buffer
-  /** The receiver already has the items of this range and keeps them. */
+  /** Whether the receiver already has this range's items, in which case none are sent. */
   readonly kept: boolean
-  /** Further parts of this range follow. */
+  /** Whether more chunks of this range follow. */
   readonly more: boolean
   readonly items: Buffer
 }
@@ -60,7 +62,7 @@ export function decodePiece(bytes: Buffer): Piece {
     }
   }
   if (kind !== RANGE_KIND)
-    throw new ServerError('AXONIQ-2200', `A piece of a state has the unknown kind ${kind}`)
+    throw new ServerError('AXONIQ-2200', `A state transfer chunk has unknown kind ${kind}`)
   const flags = bytes.readUInt8(1)
   const endAt = RANGE_HEADER_BYTES + bytes.readUInt32BE(2)
   return {
@@ -72,7 +74,7 @@ export function decodePiece(bytes: Buffer): Piece {
   }
 }
 
-/** One item of a range: `u32 length, u32 length, key, value`. */
+/** Encodes one key-value pair as `u32 key length, u32 value length, key, value`. */
 export function encodeItem(key: Buffer, value: Buffer): Buffer {
   const item = Buffer.allocUnsafe(ITEM_HEADER_BYTES + key.length + value.length)
   item.writeUInt32BE(key.length, 0)
@@ -82,6 +84,7 @@ export function encodeItem(key: Buffer, value: Buffer): Buffer {
   return item
 }
 
+/** Decodes a concatenation of `encodeItem` results. The yielded buffers are views into `items`. */
 export function* decodeItems(items: Buffer): Iterable<readonly [key: Buffer, value: Buffer]> {
   for (let offset = 0; offset < items.length; ) {
     const keyEnd = offset + ITEM_HEADER_BYTES + items.readUInt32BE(offset)

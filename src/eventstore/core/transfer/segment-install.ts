@@ -13,7 +13,7 @@ import {
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
 
-/** The folder with the files that a member has brought back from a preserved store. */
+/** Subdirectory of a context that holds the files that a rejoining member has brought back from a preserved store. */
 export const RETURNED = 'returned'
 
 const INCOMING = 'incoming-'
@@ -22,15 +22,15 @@ export function incomingName(number: number): string {
   return INCOMING + number
 }
 
-/** The number for the next incoming directory. It differs from the one that the checkpoint names. */
+/** Returns the number of the next staging directory, which differs from the one that the checkpoint refers to. */
 export function nextIncoming(installed: InstalledSegments | undefined): number {
   return installed === undefined ? 1 : Number(installed.directory.slice(INCOMING.length)) + 1
 }
 
 /**
- * Moves the files of an installed state to the directory of the context, and removes event files that are not part of this state. A file
- * goes to quarantine if the state has only stubs for some of its events. The state is already valid, because the checkpoint is stored. So
- * this can run again after a crash, and has no effect once it is finished.
+ * Moves the files of an installed state into the context's directory, and removes the event files that do not belong to that state. A file
+ * is quarantined instead if the new state has only stubs for some of its events. The stored checkpoint has already committed the state, so
+ * this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
   place: ReplicaDirectory,
@@ -49,7 +49,7 @@ export async function finishInstall(
 
   const own = await tokensIn('')
   const kept = new Set(installed.segments.filter(segment => !arriving.has(segment)))
-  // Earlier segments are left to retention. Later ones were begun after the install, and the log may have lost their events.
+  // Earlier segments are left to retention. Later ones were created after the install, and the log may have lost their events.
   const isOutgoing = (segment: number) =>
     arriving.has(segment) ||
     (!kept.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)
@@ -79,7 +79,7 @@ async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
   return !(await fs.exists(path)) || isStubFile(fs, path)
 }
 
-/** Removes the incoming directories of finished and interrupted transfers. */
+/** Removes the staging directories of finished and interrupted transfers. */
 export async function removeIncoming({ fs, directory, suffix }: SegmentPlace): Promise<void> {
   for (const name of await fs.list(directory)) {
     if (isIncoming(name))
@@ -87,6 +87,7 @@ export async function removeIncoming({ fs, directory, suffix }: SegmentPlace): P
   }
 }
 
+/** Returns whether a file name is that of a staging directory. */
 export function isIncoming(name: string): boolean {
   return STAGING_DIRECTORY.test(name)
 }

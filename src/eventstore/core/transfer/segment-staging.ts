@@ -20,40 +20,40 @@ import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
 import type { SegmentPiece } from './pieces.js'
 
 export interface SegmentStagingOptions extends SegmentPlace {
-  /** Name of a directory below the context's. Events are never read from there. */
+  /** Name of the staging directory within the context's directory. Events are never served from it. */
   readonly incoming: string
-  /** Where this node's own files are, if not in the directory of the context. */
+  /** The location of this node's own files, if they are not in the context's directory. */
   readonly ownDirectory?: string | undefined
   readonly log: Logger
   readonly onStorageFailure: (error: unknown) => void
 }
 
-/** A file in the incoming directory. */
+/** A file in the staging directory. */
 interface Staged {
   length: number
-  /** Set once the whole file was read and matches this summary. */
+  /** Set once the whole file has been verified against this summary. */
   verified: SegmentSummary | undefined
-  /** Bytes that were copied from this node's own file, and not sent by the peer. */
+  /** Number of bytes that were copied from this node's own file instead of being sent by the peer. */
   copied: number
 }
 
 const COPY_BYTES = 1024 * 1024
 
-/** The segments of a state that is being received. Full segments that this node already has stay in their place. */
+/** Stages the segments of an incoming state. Sealed segments that this node already has are left in place. */
 export class SegmentStaging {
   readonly #staged = new Map<number, Staged>()
-  /** Segments of this node whose content differs from the peer's. They are not copied again. */
+  /** Local segments whose content turned out to differ from the peer's. They are not copied again. */
   readonly #distrusted = new Set<number>()
   #wanted: readonly SegmentSummary[] = []
-  /** Places in the manifest whose segments this node already has, full and equal. */
+  /** Manifest indexes of the segments that need no data, because this node has an identical sealed file or has written a stub. */
   #own = new Set<number>()
-  /** First tokens of the stubs in the incoming directory. */
+  /** First tokens of the stubs in the staging directory. */
   readonly #stubs: number[] = []
   #open: { readonly segment: number; readonly file: OpenFile } | undefined
 
   constructor(private readonly options: SegmentStagingOptions) {}
 
-  /** Returns how many bytes of each wanted segment are already here. `own` are this node's segments, completely written to their files. */
+  /** Starts a transfer, and returns how many bytes of each offered segment are already here. The `own` segments must be fully flushed. */
   async begin(
     wanted: readonly SegmentSummary[],
     own: readonly SegmentSummary[],
@@ -77,13 +77,16 @@ export class SegmentStaging {
 
   async write({ place, offset, bytes }: SegmentPiece): Promise<void> {
     const segment = this.#wanted[place]
-    assert(segment !== undefined && !this.#own.has(place), 'a piece belongs to a segment that is missing')
+    assert(
+      segment !== undefined && !this.#own.has(place),
+      'a chunk must belong to a segment that is still missing'
+    )
     const staged = this.#stagedOf(segment.segment)
     const known = staged.length - offset
     if (known < 0 || offset + bytes.length > segment.fileLength)
       throw new ServerError(
         'AXONIQ-2200',
-        `A piece of event segment ${segment.segment} does not follow on the one before`
+        `A chunk of event segment ${segment.segment} does not follow the previous chunk`
       )
     if (known >= bytes.length) return
     const file = await this.#fileOf(segment.segment)
@@ -96,14 +99,14 @@ export class SegmentStaging {
     return this.#wanted.every((segment, place) => this.#isHere(segment, place))
   }
 
-  /** True if the complete state is known to have all bytes of this segment of the node, because it was built on them. */
+  /** Returns whether the fully received state is known to contain every byte of a local segment, because it was built on top of it. */
   continues(mine: SegmentSummary): boolean {
     if (this.#wanted.some(wanted => isSameSegment(wanted, mine))) return true
     const staged = this.#staged.get(mine.segment)
     return staged !== undefined && staged.copied >= mine.dataLength
   }
 
-  /** The transaction of the complete state that holds the token. Undefined: its segment was not received, or only as a stub. */
+  /** Returns the received transaction that holds `token`, or undefined if its segment was not received or is only a stub. */
   async stampAt(token: number): Promise<TransactionStamp | undefined> {
     const wanted = this.#wanted.findLast(({ segment }) => segment <= token)
     if (wanted === undefined || !this.#staged.has(wanted.segment)) return undefined
@@ -111,7 +114,7 @@ export class SegmentStaging {
     return findStamp(token, visit => files.scan(wanted, visit))
   }
 
-  /** Makes the names of the received files durable. After this, they only have to be moved to the directory of the context. */
+  /** Fsyncs the directory entries of the received files. After this, they only need to be moved to the context's directory. */
   async seal(): Promise<InstalledSegments> {
     await this.close()
     await this.options.fs.syncDirectory(this.#directory)
@@ -158,8 +161,8 @@ export class SegmentStaging {
   }
 
   /**
-   * Copies the beginning of this node's own segment, because it normally has the same records as the peer's. If it has not, the check of
-   * the whole file finds this.
+   * Seeds the staged file from the local segment, which normally has the same records as the peer's. If it does not, verifying the complete
+   * file detects the mismatch.
    */
   async #copyOwn(wanted: SegmentSummary, mine: SegmentSummary): Promise<void> {
     const length = Math.min(mine.dataLength, wanted.dataLength)
@@ -182,8 +185,8 @@ export class SegmentStaging {
   }
 
   /**
-   * Shortens a received file to the records of the wanted segment. The segment may have had another length when the file was received, but
-   * the shorter version is always the beginning of the longer one.
+   * Truncates a staged file to the records of the offered segment. The segment may have had a different length in an earlier attempt, but
+   * the shorter version is always a prefix of the longer one.
    */
   async #cutTo(wanted: SegmentSummary, staged: Staged): Promise<void> {
     staged.verified = undefined
@@ -205,13 +208,13 @@ export class SegmentStaging {
       await this.#remove(segment.segment)
       this.options.log.warn(
         { segment: segment.segment, error },
-        'a received event segment is damaged; the peer must send it again'
+        'received event segment is damaged; the peer must resend it'
       )
       throw error
     }
   }
 
-  /** After a failed fsync the content of the file is unknown. The context stops, and discards what was staged when it is reopened. */
+  /** After a failed fsync, the file's content is unknown. The context stops, and discards the staged data when it is reopened. */
   async #sync(segment: number): Promise<void> {
     const file = await this.#fileOf(segment)
     try {

@@ -9,11 +9,11 @@ import { absoluteKey, isLast, rangeDigest } from './state-walk.js'
 const START = Buffer.alloc(0)
 const ZERO = Buffer.alloc(1)
 
-/** The keys of a state that is being received, in a key space that nothing reads yet. */
+/** Stages the keys of an incoming state in a key space that is not being read. */
 export class StateStaging {
-  /** Ranges that this transfer has received or kept, in order. */
+  /** The ranges that this transfer has received or reused, in key order. */
   #done: StateRange[] = []
-  /** Ranges that earlier transfers have received, in order. */
+  /** The ranges that earlier attempts received, in key order. */
   #earlier: StateRange[] = []
   #nextEarlier = 0
   #at: Buffer = START
@@ -27,12 +27,12 @@ export class StateStaging {
     private readonly purge = (keySpace: number) => purgeKeySpaces(store, keyKinds, [keySpace])
   ) {}
 
-  /** Everything was received, up to the end. */
+  /** Whether the last range has been received. */
   get complete(): boolean {
     return this.#complete
   }
 
-  /** Begins a transfer. Returns the ranges of earlier transfers, whose keys are still here. */
+  /** Starts a transfer, and returns the ranges from earlier attempts whose keys are still staged. */
   async begin(): Promise<readonly StateRange[]> {
     this.#earlier = [...this.#done, ...this.#earlier.slice(this.#nextEarlier)]
     this.#nextEarlier = 0
@@ -45,7 +45,7 @@ export class StateStaging {
   }
 
   async write(piece: RangePiece): Promise<void> {
-    assert(!this.#complete, 'nothing follows the last range')
+    assert(!this.#complete, 'no chunk may follow the last range')
     if (piece.kept) this.#keep(piece.end)
     else {
       this.#parts.push(Buffer.from(piece.items))
@@ -60,8 +60,8 @@ export class StateStaging {
 
   #keep(end: Buffer): void {
     const range = this.#earlier[this.#nextEarlier++]
-    assert(range, 'a range can be kept only if it was received before')
-    assert(range.start.equals(this.#at) && range.end.equals(end), 'ranges are kept in their order')
+    assert(range, 'a range can be reused only if it was received earlier')
+    assert(range.start.equals(this.#at) && range.end.equals(end), 'ranges must be reused in order')
     this.#done.push(range)
   }
 
@@ -75,7 +75,9 @@ export class StateStaging {
     this.#done.push({ start, end, digest: rangeDigest(items) })
   }
 
-  /** Removes all earlier keys above `start` up to `end`, also those of ranges that an interrupted transfer has replaced only in part. */
+  /**
+   * Deletes all previously staged keys in `(start, end]`, including those of ranges that an interrupted attempt only partially replaced.
+   */
   async #removeEarlier(start: Buffer, end: Buffer): Promise<void> {
     while (this.#nextEarlier < this.#earlier.length && !isAbove(this.#earlier[this.#nextEarlier]!, end))
       this.#nextEarlier++

@@ -7,38 +7,40 @@ import { encodeItem, PIECE_BYTES_MAX, type RangePiece } from './pieces.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
 
-/** A range ends with the item that reaches this size. */
+/** Target size of a range. A range ends with the item that reaches this size. */
 const RANGE_BYTES = 512 * 1024
-/** Leaves space in a piece for the longest key. */
+/** Maximum bytes of items in a chunk. The remainder leaves space for the longest key. */
 const PART_BYTES = PIECE_BYTES_MAX - 256 * 1024
-/** A range that has grown beyond this size is sent without being compared. */
+/** A range that has grown beyond this size is sent without comparing its digest. */
 const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
 const NOTHING = Buffer.alloc(0)
 
-/** The key without its key space: first the kind, then the rest. Relative keys sort in the same order as the keys. */
+/** Strips the key space from a key, leaving the kind and the rest. Relative keys sort in the same order as absolute ones. */
 export function relativeKey(key: Buffer): Buffer {
   return Buffer.concat([key.subarray(0, 1), key.subarray(BUCKET_BYTES)])
 }
 
+/** Inserts a key space into a relative key. This is the inverse of `relativeKey`. */
 export function absoluteKey(relative: Buffer, keySpace: number): Buffer {
   return Buffer.concat([contextBucket(relative.readUInt8(0), keySpace), relative.subarray(1)])
 }
 
+/** Returns the truncated SHA-256 digest of a range's encoded items. */
 export function rangeDigest(items: Buffer): string {
   return createHash('sha256').update(items).digest('base64').slice(0, 24)
 }
 
-/** Iterates once over all keys of a key space, as they were when this object was created. */
+/** A single-use scan over all keys of a key space, as they were when the scan was created. */
 export class StateWalk {
   readonly #iterators: AsyncIterator<Item>[]
-  /** The first read of each iterator, until it is taken. */
+  /** The first read of each iterator, until it is consumed. */
   #firsts: (Promise<IteratorResult<Item>> | undefined)[] | undefined
   #peeked: Item | undefined
   #current = 0
   #reading: Promise<unknown> = Promise.resolve()
   #closed = false
 
-  /** Creates all iterators without waiting in between, so that they show the same state. Must run between two checkpoints. */
+  /** Creates all iterators in the same tick, so that they see the same snapshot. Must not run concurrently with a checkpoint. */
   constructor(store: KeyValueStore, keyKinds: readonly number[], keySpace: number) {
     this.#iterators = keyKinds.map(kind => {
       const gte = contextBucket(kind, keySpace)
@@ -46,7 +48,7 @@ export class StateWalk {
     })
   }
 
-  /** Waits for a running read, because an engine can't close an iterator while it reads. */
+  /** Closes the iterators. It waits for any read in progress first, because an engine cannot close an iterator during a read. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#reading.catch(() => {})
@@ -54,8 +56,8 @@ export class StateWalk {
   }
 
   /**
-   * All items, in ranges. Items of a range that are the same on the receiver are not sent. No range that is sent crosses a boundary of the
-   * receiver's ranges.
+   * Yields all items, grouped into ranges. The items of a range that is identical on the receiver are omitted. No yielded range crosses a
+   * boundary of the receiver's ranges.
    */
   async *pieces(have: readonly StateRange[]): AsyncGenerator<RangePiece> {
     let at: Buffer = NOTHING
@@ -91,7 +93,7 @@ export class StateWalk {
     else yield* partsOf(range.end, items)
   }
 
-  /** Takes items up to `end`, until they have `bytesMax` bytes; at least one if there is any. */
+  /** Consumes items up to `end` until they total `bytesMax` bytes. Returns at least one item if there is any. */
   async #take(
     end: Buffer | undefined,
     bytesMax: number
@@ -110,7 +112,7 @@ export class StateWalk {
     return { items, last }
   }
 
-  /** Most kinds have no keys, so all iterators begin at the same time. */
+  /** Starts all iterators concurrently, because most kinds have no keys. */
   async #next(): Promise<IteratorResult<Item>> {
     if (this.#firsts === undefined) {
       this.#firsts = this.#iterators.map(iterator => iterator.next())
@@ -123,20 +125,20 @@ export class StateWalk {
 
   async #hasItem(end: Buffer | undefined): Promise<boolean> {
     while (this.#peeked === undefined && this.#current < this.#iterators.length) {
-      assert(!this.#closed, 'a walk that is closed does not go on')
+      assert(!this.#closed, 'the key space scan is closed')
       const reading = this.#next()
       this.#reading = reading
       const next = await reading
       if (next.done === true) this.#current++
       else this.#peeked = [relativeKey(next.value[0]), next.value[1]]
     }
-    assert(!this.#closed, 'a walk that is closed does not go on')
+    assert(!this.#closed, 'the key space scan is closed')
     if (this.#peeked === undefined) return false
     return end === undefined || this.#peeked[0].compare(end) <= 0
   }
 }
 
-/** The last range has an empty `end`: it goes up to the end of the key space. */
+/** Returns whether `end` marks the last range. An empty `end` means that the range extends to the end of the key space. */
 export function isLast(end: Buffer): boolean {
   return end.length === 0
 }
