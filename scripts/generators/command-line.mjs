@@ -1,4 +1,4 @@
-// docs/command-line.md from the commands.
+// Generates docs/command-line.md from the command definitions.
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 
@@ -17,38 +17,48 @@ function document(commands, commonOptions) {
     `## ${group}`,
     ...commands.filter(command => command.group === group).map(section)
   ])
-  return `${[introduction, optionList(commonOptions), failures, ...sections].join('\n\n')}\n`
+  return `${[introduction, optionList(commonOptions), conventions, ...sections].join('\n\n')}\n`
 }
 
 const introduction = `# Command line
 
-<!-- Generated from src/cli/verbs/admin; change the commands and run npm run fix. -->
+<!-- Generated from src/cli/verbs/admin; edit the commands and run npm run fix. -->
 
-\`myelin start\` runs the server, \`myelin config check\` checks its configuration, and \`myelin certs\` creates [certificates](security.md).
-\`myelin backup\` creates, verifies and restores [backups](operations.md#back-up).
-\`myelin help start\`, for example, shows how to use them. All other commands send requests to a running server, over HTTP. They have the names,
-options, output and exit codes of \`axonserver-cli\`, so that scripts work with either of the two programs.
+The \`myelin\` executable runs the server and administers it. These commands are described elsewhere, and by \`myelin help <command>\`:
 
-Send changes to any node that belongs to \`_admin\`, and lists to any node. Send \`register-node\` to the node that is to join.
+* \`myelin start\` runs the server.
+* \`myelin config check\` validates the [configuration](configuration.md).
+* \`myelin certs\` creates [certificates](security.md).
+* \`myelin backup\` creates, verifies and restores [backups](operations.md#back-up).
 
-Every command has these options:`
+The commands on this page call a running server over HTTP. Those that also exist in \`axonserver-cli\` have the same names, options, output and
+exit codes, so scripts work with either program.
 
-const failures = `A list takes at most 5 s, also if a node hangs. Standard error names the nodes that did not answer.
+Send commands that change the cluster to any admin node (a member of \`_admin\`), and commands that only list something to any node. Send
+\`register-node\` to the node that is joining.
 
-Write lists as \`a,b\` or as \`a b\`.
+## Common options
 
-A command that succeeds has the exit code 0. A command that fails prints the reason on standard error. Its exit code is the HTTP status of the answer,
-of which shells show the remainder after division by 256 (400 is 144, 403 is 147, 404 is 148, 503 is 247), or 1 if there was no answer or the options
-were wrong. [Errors](errors.md) explains the codes in brackets.`
+Every command accepts these options:`
+
+const conventions = `Options that take a list accept either \`a,b\` or \`a b\`.
+
+## Errors and exit codes
+
+A successful command exits with code 0. A failed command prints the reason to standard error, and exits with the HTTP status of the response.
+Shells show that status modulo 256, so 400 appears as 144, 403 as 147, 404 as 148 and 503 as 247. The exit code is 1 if there was no response
+or the options were invalid. [Errors](errors.md) explains the error codes in brackets.
+
+List commands finish within 5 seconds even if a node hangs, and report the nodes that did not respond on standard error.`
 
 function section({ name, summary, description, options, example }) {
-  const parts = [
+  const blocks = [
     `### ${name}`,
     `${summary[0].toUpperCase()}${summary.slice(1)}.${description === undefined ? '' : ` ${description}`}`,
     options.length > 0 && optionList(options),
     `\`\`\`\nmyelin ${example}\n\`\`\``
   ]
-  return parts.filter(Boolean).join('\n\n')
+  return blocks.filter(Boolean).join('\n\n')
 }
 
 function optionList(options) {

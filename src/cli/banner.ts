@@ -1,6 +1,6 @@
 import type { KernelInfo, Logger, Settings } from '../kernel/index.js'
 
-/** Prints or logs one line about the server that starts. Not printed when standard output is to have only JSON objects. */
+/** Prints or logs the one-line startup banner. It is not printed when standard output must contain only JSON records. */
 export function writeBanner(
   info: KernelInfo,
   settings: Settings,

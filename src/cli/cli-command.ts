@@ -1,20 +1,23 @@
 import type { AdminCall } from './verbs/admin/admin-call.js'
 import type { AdminOption, GivenOptions } from './verbs/admin/admin-command.js'
 
-/** A verb of `myelin`. A plugin names a file with one as its default export in its `package.json`, under `myelin.commands`. */
+/** A `myelin` subcommand. A plugin adds one by default-exporting it from a file listed under `myelin.commands` in its `package.json`. */
 export interface CliCommand {
-  /** One line, for lists. */
+  /** A one-line summary for the list of commands. */
   readonly summary: string
-  /** Further sentences for help and documentation. */
+  /** Further details for the help text and the documentation. */
   readonly description?: string
   readonly options?: readonly AdminOption[]
-  /** What follows the verb without an option, such as `<name>` or `[files...]`. `given.operands` has the values. */
+  /** The positional arguments, such as `<name>` or `[files...]`. Their values are passed in `args.operands`. */
   readonly operands?: { readonly usage: string; readonly description: string }
-  /** True: the command needs no server, so it does not get `-S`, `-t` and the other options for one. */
+  /** Whether the command runs without a server. If so, it does not get `-S`, `-t` and the other connection options. */
   readonly isLocal?: boolean
-  /** Exit code of every failure. If absent, it is the HTTP status, or 1 without an answer. */
+  /** The exit code for any failure. Defaults to the HTTP status, or 1 if there was no response. */
   readonly failureCode?: number
-  /** Resolves with the text for standard output, its pieces, or the text with an exit code. `server` sends HTTP requests; `warn` writes a line to standard error. */
+  /**
+   * Runs the command. Resolves with the text for standard output, a stream of text chunks, or the text and an exit code. `server` sends
+   * HTTP requests, and `warn` writes a line to standard error.
+   */
   run(
     given: GivenOptions,
     server: AdminCall,
@@ -22,11 +25,12 @@ export interface CliCommand {
   ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number }>
 }
 
+/** A command together with its name and its position in the help output. */
 export interface NamedCommand extends CliCommand {
-  /** Two words make a verb below another one, such as `backup create`. */
+  /** The name of the command. Two words define a subcommand, such as `backup create`. */
   readonly name: string
-  /** True: properties (`--name=value`) and other unknown arguments are passed on among the operands. */
+  /** Whether properties (`--name=value`) and other unknown arguments are passed through as operands. */
   readonly takesProperties?: boolean
-  /** Its heading in the list of verbs. */
+  /** The heading under which the command is listed in the help. */
   readonly group: string
 }

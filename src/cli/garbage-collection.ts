@@ -1,17 +1,17 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
-/** The heap may grow by this much after a collection, to four times its size. V8 permits no more. */
+/** Lets the heap grow to four times its size between collections, the maximum that V8 allows. */
 const GROWTH_PERCENT_MAX = 300
-/** A large heap, as that of many contexts, only doubles. In between, a heap grows by `GROWTH_BYTES`. */
+/** A large heap, such as that of a node with many contexts, only doubles. Between the two limits, the heap grows by `GROWTH_BYTES`. */
 const GROWTH_PERCENT_MIN = 100
 const GROWTH_BYTES = 120 * 1024 * 1024
 
-/** Calls back after the full collection that frees a registered object. */
+/** Retunes the growth rate after each full collection, which is detected when it frees a registered object. */
 const afterCollection = new FinalizationRegistry<undefined>(collectLessOften)
 
 /**
- * V8 counts the buffers of events as part of the heap, although they are outside. The heap itself is small, so a few dozen megabytes of
- * short-lived buffers start a full collection, several times per second under load. This setting makes full collections less frequent.
+ * Makes full garbage collections less frequent. V8 counts event buffers towards the heap limit although they live off-heap. The heap itself
+ * is small, so by default a few dozen megabytes of short-lived buffers trigger a full collection, several times per second under load.
  */
 export function collectLessOften(): void {
   const wanted = Math.round((100 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)

@@ -19,12 +19,12 @@ export type {
   Surroundings
 } from './verb.js'
 export type { GivenOptions } from './verbs/admin/admin-command.js'
-/** @public Read by scripts/generators/command-line.mjs, where knip does not see it. */
+/** @public Used by scripts/generators/command-line.mjs, which knip cannot detect. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './verbs/admin/commands.js'
 
 const VERBS: readonly Verb[] = [start, config, admin]
 
-/** Runs one verb and returns the exit code for the process. */
+/** Parses the arguments, runs the command, and returns the process exit code. */
 export async function runCommandLine(argv: readonly string[], surroundings: Surroundings): Promise<number> {
   let exitCode = 0
   const program = createProgram(surroundings)
@@ -47,7 +47,7 @@ export async function runCommandLine(argv: readonly string[], surroundings: Surr
   }
 }
 
-/** Leaves out the options of an unknown verb. The parser would take its `-h` for a request for help, and not report the verb. */
+/** Strips the options from an unknown command. Otherwise the parser would treat `-h` as a request for help and not report the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
   const [verb = 'help'] = argv
   const isKnown =
@@ -61,8 +61,8 @@ function createProgram({ version, print, printError }: Surroundings): Command {
     .version(version, '-V, --version', 'print the version')
     .commandsGroup('Server:')
     .configureHelp({ subcommandTerm: command => command.name() })
-    .helpCommand('help [verb]', 'show how to use a verb')
+    .helpCommand('help [command]', 'show help for a command')
     .exitOverride()
     .configureOutput({ writeOut: print, writeErr: printError })
-    .showHelpAfterError('(myelin help lists the verbs)')
+    .showHelpAfterError('(run "myelin help" to list the commands)')
 }

@@ -11,8 +11,8 @@ interface Invocation {
 }
 
 /**
- * Adds the verbs of plugins. The configuration is read only for help and for a verb that Myelin does not have, so that a broken
- * plugin cannot affect the other verbs. Throws if the verb that the user names cannot be loaded.
+ * Registers the commands of third-party plugins. The configuration is read only for help or for a command that is not built in, so that a
+ * broken plugin cannot affect the other commands. Throws if the requested command cannot be loaded.
  */
 export async function addOfferedCommands(
   program: Command,
@@ -22,16 +22,18 @@ export async function addOfferedCommands(
   const has = (name: string | undefined) => program.commands.some(verb => verb.name() === name)
   if (has(wanted) || wanted === '-V' || wanted === '--version') return
   const offers = await surroundings.findCommands().catch((error: Error) => {
-    surroundings.printError(`The verbs of plugins are not available: ${error.message}\n`)
+    surroundings.printError(`Plugin commands are unavailable: ${error.message}\n`)
     return []
   })
   for (const offer of offers) {
     const { name, plugin } = offer
     if (has(name) || name === 'help')
-      surroundings.printError(`The verb ${name} of ${plugin} is ignored, because its name is taken\n`)
+      surroundings.printError(
+        `Ignoring the command ${name} from plugin ${plugin}, because that name is already in use\n`
+      )
     else if (name === wanted)
       addCommand(program, { ...(await load(offer)), name, group: 'Plugins' }, surroundings, finish)
-    else program.command(name).helpGroup('Plugins:').summary(`a verb of ${plugin}`)
+    else program.command(name).helpGroup('Plugins:').summary(`provided by ${plugin}`)
   }
 }
 
@@ -39,9 +41,9 @@ async function load({ name, plugin, load }: CommandFile): Promise<CliCommand> {
   try {
     const command = (await load()) as CliCommand | undefined
     if (command?.summary && typeof command.run === 'function') return command
-    throw new Error('its default export must be an object with summary and run')
+    throw new Error('its default export must be an object with "summary" and "run"')
   } catch (error) {
-    throw new Error(`The verb ${name} of ${plugin} cannot be loaded: ${(error as Error).message}`, {
+    throw new Error(`Cannot load the command ${name} from plugin ${plugin}: ${(error as Error).message}`, {
       cause: error
     })
   }

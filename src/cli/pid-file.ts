@@ -5,9 +5,9 @@ import type { Logger } from '../kernel/index.js'
 
 const FILE_NAME = 'AxonIQ.pid'
 
-/** Tells scripts the process id of the server. The server does not need the file, and also runs if it cannot be written. */
+/** The server's PID file. It exists only for scripts, so the server keeps running if it cannot be written. */
 export class PidFile {
-  /** Content of the file before this server replaced it. */
+  /** The file's contents before this server overwrote it. */
   #other: string | undefined
 
   private constructor(
@@ -22,14 +22,14 @@ export class PidFile {
     return pidFile
   }
 
-  /** Removes the file unless another server has replaced it. Restores the previous content if its server is still running. */
+  /** Removes the file, unless another server has overwritten it. Restores the previous contents if that process is still running. */
   remove(): void {
     try {
       if (!existsSync(this.file) || readFileSync(this.file, 'utf8').trim() !== this.content) return
       if (this.#other !== undefined && isRunning(this.#other)) writeFileSync(this.file, `${this.#other}\n`)
       else rmSync(this.file)
     } catch (error) {
-      this.log.warn({ file: this.file, error }, 'the process id file could not be removed')
+      this.log.warn({ file: this.file, error }, 'failed to remove PID file')
     }
   }
 
@@ -39,10 +39,7 @@ export class PidFile {
       if (existsSync(this.file)) this.#warnAboutOther()
       writeFileSync(this.file, `${this.content}\n`)
     } catch (error) {
-      this.log.warn(
-        { file: this.file, error },
-        'the process id file could not be written; the server starts without it'
-      )
+      this.log.warn({ file: this.file, error }, 'failed to write PID file; continuing without it')
     }
   }
 
@@ -50,7 +47,7 @@ export class PidFile {
     this.#other = readFileSync(this.file, 'utf8').trim()
     this.log.warn(
       { file: this.file, content: this.#other },
-      'a process id file is there already, and is replaced: the last stop was not clean, or another server runs in this directory'
+      'replacing existing PID file; either the last shutdown was unclean or another server is running in this directory'
     )
   }
 }

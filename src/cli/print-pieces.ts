@@ -1,10 +1,10 @@
 import type { Writable } from 'node:stream'
 
-/** Writes as fast as the output is read. Ends quietly when its reader has gone, as in `myelin events -f | head`. */
+/** Writes chunks to `output`, respecting backpressure. Returns silently if the reader closes the pipe, as in `myelin events -f | head`. */
 export async function printPieces(pieces: AsyncIterable<string>, output: Writable): Promise<void> {
   if (!pieces?.[Symbol.asyncIterator])
-    throw new TypeError('run must return the text to print: use JSON.stringify for an object')
-  // The callback of `write` gets the error too.
+    throw new TypeError('run() must return the text to print; use JSON.stringify for an object')
+  // Errors are handled in the `write` callback.
   output.on('error', () => {})
   for await (const piece of pieces) {
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>(done =>

@@ -1,5 +1,5 @@
 export interface SplitArguments {
-  /** `--name=value`, `--name`, `-Dname=value` */
+  /** Arguments of the form `--name=value`, `--name` or `-Dname=value`. */
   readonly properties: readonly string[]
   readonly others: readonly string[]
 }
@@ -10,6 +10,7 @@ export function splitArguments(args: readonly string[]): SplitArguments {
   return { properties: args.filter(isProperty), others: args.filter(arg => !isProperty(arg)) }
 }
 
+/** Returns the error message for an argument that is not a property. */
 export function describeStray(verb: string, stray: string): string {
-  return `error: myelin ${verb} does not know what ${stray} means. Write properties as --name=value.\n`
+  return `error: unexpected argument ${stray} for myelin ${verb}. Specify properties as --name=value.\n`
 }

@@ -1,13 +1,13 @@
 import { constants } from 'node:os'
 
-/** The request of an operator to stop the server. */
+/** A shutdown request, triggered by a signal. */
 export interface StopRequest {
   readonly signal: AbortSignal
   /** Resolves with the name of the signal. */
   readonly requested: Promise<NodeJS.Signals>
 }
 
-/** The first SIGTERM or SIGINT requests a stop, the second one ends the process at once. */
+/** Installs signal handlers. The first SIGTERM or SIGINT requests a graceful shutdown, and a second one exits immediately. */
 export function listenForStop(onSecond: (exitCode: number) => void = process.exit): StopRequest {
   const controller = new AbortController()
   const requested = new Promise<NodeJS.Signals>(resolve => {

@@ -1,11 +1,11 @@
 import type { Kernel } from '../kernel/index.js'
 
-/** `EX_SOFTWARE` of sysexits.h */
+/** `EX_SOFTWARE` from sysexits.h. */
 const UNEXPECTED_EXIT_CODE = 70
 
 /**
- * After an uncaught error or an unhandled rejection, the state of the process is unknown. It therefore ends as in a crash, which loses
- * nothing that was confirmed.
+ * Exits the process on an uncaught exception or unhandled rejection, because its state is then unknown. This is equivalent to a crash,
+ * which loses no acknowledged data.
  */
 export function endOnUnexpectedErrors(kernel: Kernel): void {
   let isEnding = false
@@ -13,7 +13,7 @@ export function endOnUnexpectedErrors(kernel: Kernel): void {
     if (isEnding) return
     isEnding = true
     process.stderr.write(`${origin}: ${error instanceof Error ? error.stack : String(error)}\n`)
-    kernel.log.error({ error, origin }, 'an unexpected error ends the process')
+    kernel.log.error({ error, origin }, 'exiting because of an unexpected error')
     void kernel.logging.close().finally(() => process.exit(UNEXPECTED_EXIT_CODE))
   })
 }

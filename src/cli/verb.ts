@@ -3,9 +3,9 @@ import type { CommandFile } from '../kernel/index.js'
 import type { NamedCommand } from './cli-command.js'
 
 export interface StartRequest {
-  /** The properties on the command line. */
+  /** The properties from the command line. */
   readonly argv: readonly string[]
-  /** Print how long each part of the start took, and the stack if it fails. */
+  /** Whether to print the duration of each startup step, and the stack trace on failure. */
   readonly explain: boolean
 }
 
@@ -14,24 +14,24 @@ export interface CheckResult {
   readonly exitCode: number
 }
 
-/** The functions that a verb may use. Only `main` uses the process itself. */
+/** Everything that commands need from the process. Only `main` accesses the process directly. */
 export interface Surroundings {
   readonly version: string
   print(text: string): void
   printPieces(pieces: AsyncIterable<string>): Promise<void>
   printError(text: string): void
-  /** Runs the server until it is stopped, and gives the exit code. */
+  /** Runs the server until it is stopped, and resolves with the exit code. */
   startServer(request: StartRequest): Promise<number>
-  /** Checks the configuration as a start would. `file` is read instead of the files in the usual places. */
+  /** Validates the configuration as startup would. If given, `file` is read instead of the default locations. */
   checkServer(argv: readonly string[], file: string | undefined): Promise<CheckResult>
-  /** The verbs of built-in plugins. */
+  /** The commands of built-in plugins. */
   readonly commands: readonly NamedCommand[]
-  /** The verbs of the plugins in `myelin.plugins`. Reads the configuration. */
+  /** Reads the configuration and lists the commands of the plugins in `myelin.plugins`. */
   findCommands(): Promise<readonly CommandFile[]>
 }
 
-/** Adds a verb to the command line. Its action calls `finish` with the exit code. */
+/** Registers commands with the argument parser. Their actions report the exit code through `finish`. */
 export type Verb = (program: Command, surroundings: Surroundings, finish: (exitCode: number) => void) => void
 
-/** Wrong use of the command line. */
+/** The exit code for invalid command-line usage. */
 export const USAGE_EXIT_CODE = 2

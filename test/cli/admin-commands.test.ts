@@ -12,7 +12,7 @@ import { myelin } from '../support/command-line.js'
 import { MemoryAdministration } from '../support/memory-administration.js'
 import { repository } from '../support/repository.js'
 
-/** Starts nodes that can reach each other. Commands go to the first node unless they name a server with -S. */
+/** Starts nodes that can reach each other. Commands go to the first node unless they specify a server with -S. */
 async function startNodes(t: Test, ...names: string[]) {
   const network = new Map<string, MemoryAdministration>()
   const nodes = await Promise.all(
@@ -35,7 +35,7 @@ async function startNodes(t: Test, ...names: string[]) {
 
 const done = (printed: string | RegExp = '') => ({ exitCode: 0, printed, complaint: '' })
 
-t.test('a cluster can be formed, listed and reduced as the manual describes', async t => {
+t.test('a cluster can be formed, listed and shrunk as the manual describes', async t => {
   const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2', 'node-3')
   t.same(await run('init-cluster'), done())
   t.same(await run('init-cluster', '-c', 'other'), done(), 'repeating the command changes nothing')
@@ -64,24 +64,21 @@ t.test('a cluster can be formed, listed and reduced as the manual describes', as
   )
 })
 
-t.test(
-  'the list of nodes is the same in a degraded cluster, and the findings go to standard error',
-  async t => {
-    const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2')
-    await run('init-cluster')
-    await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1')
-    administration.connect('node-2', false)
-    const { printed, complaint, exitCode } = await run('cluster')
-    t.equal(exitCode, 0)
-    t.match(printed, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
-    t.match(
-      complaint,
-      /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2\.\n$/
-    )
-  }
-)
+t.test('a degraded cluster lists the same nodes, and prints its findings to standard error', async t => {
+  const { nodes, run, administration } = await startNodes(t, 'node-1', 'node-2')
+  await run('init-cluster')
+  await run('register-node', '-S', nodes[1]!.url, '-h', 'node-1')
+  administration.connect('node-2', false)
+  const { printed, complaint, exitCode } = await run('cluster')
+  t.equal(exitCode, 0)
+  t.match(printed, /^Name .*\nnode-1 .*\*\nnode-2 +node-2.example.com +8124 +8024 *\n$/)
+  t.match(
+    complaint,
+    /^node-2 is unreachable \(since 20.*Z\)\. Service is not affected.*unregister-node -n node-2\.\n$/
+  )
+})
 
-t.test('a server that takes the connection and hangs is named after a while', async t => {
+t.test('times out on a server that accepts the connection but never responds', async t => {
   const server = createServer(() => {})
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => {
@@ -98,7 +95,7 @@ t.test('a server that takes the connection and hangs is named after a while', as
   })
   await t.rejects(
     call.list('/v1/public', String),
-    new RegExp(`${url} has not answered within 0.1 s. It hangs`)
+    new RegExp(`${url} did not respond within 0.1 s. The server may be hung`)
   )
   await t.rejects(call.get('/v1/backups', 200), /within 0.2 s/, 'a command can wait longer')
 })
@@ -134,7 +131,11 @@ t.test('context commands pass every option to the server', async t => {
     ['c', 'MESSAGING_ONLY']
   ].map(([node, role]) => ({ node, role }))
   t.match(orders(), { replicationGroup: 'sales', roles, metaData: { x: '1', y: 'a=b', z: '3' } })
-  t.same(await run('register-context', '-c', 'spread', '-n', 'a', 'b', '-s', 'c'), done(), 'a list of words')
+  t.same(
+    await run('register-context', '-c', 'spread', '-n', 'a', 'b', '-s', 'c'),
+    done(),
+    'a space-separated list'
+  )
   t.match(administration.contexts().at(-1), { context: 'spread', roles: [{}, {}, { role: 'SECONDARY' }] })
   t.same(await run('register-context', '-c', 'plain'), done())
   t.match(await run('update-context', '-c', 'orders', '-prop', 'x=2'), {
@@ -180,7 +181,7 @@ t.test('replication groups can be created, changed, listed and deleted', async t
   t.notOk(administration.contexts().some(({ context }) => context === 'orders'))
 })
 
-t.test('a failed command prints where and why, and its exit code tells the HTTP status', async t => {
+t.test('a failed command prints the URL and the reason, and exits with the HTTP status', async t => {
   const { nodes, run, administration } = await startNodes(t, 'node-1')
   await administration.initialise(['default'])
   const { url } = nodes[0]!
@@ -197,17 +198,17 @@ t.test('a failed command prints where and why, and its exit code tells the HTTP 
   const before = administration.asked.length
   for (const [args, complaint] of [
     [['register-node'], /'register-node': required option '-h, --internal-host <host>' not specified/],
-    [['register-node', '-h', 'a', '-c', 'b', '--no-contexts'], /exclude each other/],
-    [['register-node', '-h', 'a', '-p', 'x'], /"x" is no port number/],
-    [['register-context', '-c', 'x', '-n', 'a,b', '-p', 'b'], /b is given twice/],
-    [['register-context', '-c', 'x', '-prop', 'y'], /"y" is no property/],
+    [['register-node', '-h', 'a', '-c', 'b', '--no-contexts'], /are mutually exclusive/],
+    [['register-node', '-h', 'a', '-p', 'x'], /"x" is not a valid port number/],
+    [['register-context', '-c', 'x', '-n', 'a,b', '-p', 'b'], /b is listed twice/],
+    [['register-context', '-c', 'x', '-prop', 'y'], /"y" is not a valid property/],
     [['cluster', '--wrong'], /unknown option '--wrong'/],
-    [['cluster', '-S', 'localhost:8024'], /write http:\/\/host:port/],
-    [['cluster', '-S', 'http://127.0.0.1:1'], /no server answers at http:\/\/127\.0\.0\.1:1 /],
+    [['cluster', '-S', 'localhost:8024'], /must have the form http:\/\/host:port/],
+    [['cluster', '-S', 'http://127.0.0.1:1'], /cannot connect to http:\/\/127\.0\.0\.1:1 /],
     [['cluster', '-S', `${url}/nowhere`], /404 Not Found/]
   ] as const)
     t.match(await run(...args), { exitCode: 1, complaint }, args.join(' '))
-  t.equal(administration.asked.length, before, 'nothing was asked of the server')
+  t.equal(administration.asked.length, before, 'no request was sent')
 })
 
 t.test('a command sends the given token, or else the one from the server’s token file', async t => {
@@ -232,7 +233,7 @@ t.test('a command sends the given token, or else the one from the server’s tok
   t.equal(await token(repository), undefined)
   t.match(seen.at(-1), { path: '/prefix/v1/public/context', accept: 'application/json' })
   t.match(await myelin(repository, 'cluster', '-S', url.replace('prefix', 'closed')), {
-    complaint: /401 Unauthorized .*Give a token with -t, or run the command in the node's directory/
+    complaint: /401 Unauthorized .*Pass a token with -t, or run the command on the node's machine/
   })
   t.match(await myelin(withFile, 'update-license', '-f', 'a.license', '-S', url), done())
   t.match(seen.at(-1), {

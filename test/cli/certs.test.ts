@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import t from 'tap'
 import { myelin } from '../support/command-line.js'
 
-t.test('myelin certs makes an authority, and certificates for nodes and clients', async t => {
+t.test('myelin certs creates a CA and certificates for nodes and clients', async t => {
   const directory = t.testdir()
   const made = await myelin(directory, 'certs', 'node-1.example.com,10.0.0.1', 'node-2', '--client', 'orders')
   t.match(made, {
@@ -29,7 +29,7 @@ t.test('myelin certs makes an authority, and certificates for nodes and clients'
 
   const again = await myelin(directory, 'certs', 'node-2')
   t.match(again, { exitCode: 0, printed: /^Authority: certs.ca\.pem\n/ })
-  t.equal(read('ca').serialNumber, authority.serialNumber, 'the existing authority is used again')
+  t.equal(read('ca').serialNumber, authority.serialNumber, 'the existing CA is reused')
   t.ok(read('node-2').checkIssued(authority))
   t.match(await myelin(directory, 'certs', '--days', 'many'), { exitCode: 1, complaint: /--days is "many"/ })
 })

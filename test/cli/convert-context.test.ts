@@ -13,7 +13,7 @@ const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 const DCB = `${PACKAGE}.dcb.DcbEventStore`
 
 t.test(
-  'a converted context serves both kinds of calls, and stays converted',
+  'a converted context serves both aggregate and DCB calls, and stays converted',
   { timeout: 400_000 },
   async t => {
     const root = t.testdir({ node: {}, restored: {} })
@@ -53,8 +53,11 @@ t.test(
     await t.rejects(getHead(), /myelin convert-context -c default/)
     for (const context of ['nowhere', '_admin'])
       t.not((await myelin('convert-context', '-c', context, '--yes')).exitCode, 0)
-    t.match(await myelin('convert-context', '-c', 'default', '--yes'), { exitCode: 0, output: /no way back/ })
-    await until('DCB calls are answered', () => getHead().then(Boolean, () => false))
+    t.match(await myelin('convert-context', '-c', 'default', '--yes'), {
+      exitCode: 0,
+      output: /cannot be undone/
+    })
+    await until('DCB calls are served', () => getHead().then(Boolean, () => false))
 
     await client.unary(
       `${DCB}/Append`,
@@ -73,7 +76,7 @@ t.test(
       'b0,b1,b2,a0,a1,a5,b6,a7'
     )
 
-    await t.test('search and dashboard show the tags that events have now', async t => {
+    await t.test('search and the dashboard show the current tags of events', async t => {
       await client.unary(`${DCB}/AddTags`, tagsRequest(4, ['till=1']))
       await client.unary(`${DCB}/RemoveTags`, tagsRequest(5, ['till=1']))
       const search = async (query: string) =>

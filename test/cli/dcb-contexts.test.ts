@@ -9,7 +9,7 @@ import { ServerProcess } from '../support/server-process.js'
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbEventStore'
 
 t.test(
-  'the command line creates, searches, saves and restores DCB contexts',
+  'the command line creates, searches, backs up and restores DCB contexts',
   { timeout: 400_000 },
   async t => {
     const root = t.testdir({ node: {}, restored: {} })

@@ -14,7 +14,7 @@ async function startThreeNodes(t: Test) {
   return { nodes, first, second }
 }
 
-t.test('an operator lists, restores and purges what an unregistered node has kept', async t => {
+t.test('an operator can list, restore and purge the quarantine entries of an unregistered node', async t => {
   const { nodes, first, second } = await startThreeNodes(t)
   const run = async (node: string, line: string) => {
     const { exitCode, output, errors } = await nodes.run(node, ...line.split(' '))
@@ -32,7 +32,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
     const client = new EventClient(first.address, context)
     await client.append('a', 0, 3).finally(() => client.close())
   }
-  // A purge needs the word of both remaining members.
+  // An automatic purge would need confirmation from both remaining members.
   await nodes.kill('node-3')
   await run('node-1', 'unregister-node -n node-2')
 
@@ -44,7 +44,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   const [kept, purged] = (await list()).map(({ id }) => id)
   t.match(
     await run('node-2', 'quarantine list'),
-    /context default, tokens 0 to 2, .*\n {2}kept because too few members/
+    /context default, tokens 0 to 2, .*\n {2}retained because too few members/
   )
   t.match(await nodes.run('node-2', 'quarantine', 'purge', purged!), {
     exitCode: 1,
@@ -56,7 +56,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   await run('node-2', `quarantine purge ${purged} --yes`)
 
   await until('node-2 has left', () => second.output.includes('removed from its cluster'))
-  await until('node-2 can found a cluster', async () => (await nodes.contexts('node-2')).length === 0)
+  await until('node-2 can bootstrap a cluster', async () => (await nodes.contexts('node-2')).length === 0)
   await run('node-2', 'init-cluster')
   t.match(
     await run('node-2', `quarantine restore ${kept} --as saved`),
@@ -71,7 +71,7 @@ t.test('an operator lists, restores and purges what an unregistered node has kep
   t.match(await run('node-2', 'quarantine list'), /is empty/)
 })
 
-t.test('the command that a restore prints works for a node that is no member of _admin', async t => {
+t.test('the command that a restore suggests works for a node that is not a member of _admin', async t => {
   const { nodes, first, second } = await startThreeNodes(t)
   const run = async (node: string, line: string) => (await nodes.run(node, ...line.split(' '))).output
   await run('node-1', 'init-cluster')
@@ -86,7 +86,7 @@ t.test('the command that a restore prints works for a node that is no member of 
     const client = new EventClient(second.address, context)
     return client.lastToken().finally(() => client.close())
   }
-  // So that the entry is not purged.
+  // Prevents the entry from being purged automatically.
   await nodes.kill('node-3')
   await run('node-1', 'delete-node-from-context -c default -n node-2')
   await until('there is an entry', async () => /too few/.test(await run('node-2', 'quarantine list')))

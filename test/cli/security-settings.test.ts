@@ -18,46 +18,50 @@ async function isReachable(host: string, port: number): Promise<boolean> {
     .finally(() => socket.destroy())
 }
 
-t.test('required client certificates without TLS stop the start', async t => {
+t.test('requiring client certificates without TLS prevents startup', async t => {
   const server = ServerProcess.launch({ properties: { [`${PREFIX}.ssl.client-auth`]: 'require' } })
   t.teardown(() => server.remove())
   t.not(await server.exited, 0)
   t.match(server.output, /requires client certificates, but TLS is disabled/)
 })
 
-t.test('mutual TLS beside open HTTP and internal ports shows in the log, the status and health', async t => {
-  const authority = new TestAuthority(t.testdir())
-  const { certificate, key } = authority.write('node')
-  const server = await ServerProcess.start({
-    properties: {
-      [`${PREFIX}.ssl.enabled`]: 'true',
-      [`${PREFIX}.ssl.cert-chain-file`]: certificate,
-      [`${PREFIX}.ssl.private-key-file`]: key,
-      [`${PREFIX}.ssl.trust-manager-file`]: authority.file,
-      [`${PREFIX}.ssl.client-auth`]: 'require'
-    }
-  })
-  t.teardown(() => server.remove())
-  const url = `http://localhost:${server.httpPort}`
-  t.match(server.output, /WARN.*The HTTP port accepts clients without a certificate/)
-  t.match(server.output, /WARN.*The internal port accepts peers without a certificate/)
-  const status = await myelin(server.directory, 'status', '-S', url)
-  t.match(status, {
-    exitCode: 1,
-    printed: /^WARNING - The HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/s
-  })
-  t.match(
-    status.printed,
-    /The internal port accepts peers without a certificate.*internal-client-auth=require/s
-  )
-  const health = await fetch(`${url}/actuator/health`)
-  t.equal(health.status, 200, 'probes still pass')
-  t.match(await health.json(), {
-    components: { cluster: { status: 'WARN', details: { findings: [{ kind: 'insecureConfiguration' }] } } }
-  })
-})
+t.test(
+  'mutual TLS with unprotected HTTP and internal ports is reported in the log, the status and health',
+  async t => {
+    const authority = new TestAuthority(t.testdir())
+    const { certificate, key } = authority.write('node')
+    const server = await ServerProcess.start({
+      properties: {
+        [`${PREFIX}.ssl.enabled`]: 'true',
+        [`${PREFIX}.ssl.cert-chain-file`]: certificate,
+        [`${PREFIX}.ssl.private-key-file`]: key,
+        [`${PREFIX}.ssl.trust-manager-file`]: authority.file,
+        [`${PREFIX}.ssl.client-auth`]: 'require'
+      }
+    })
+    t.teardown(() => server.remove())
+    const url = `http://localhost:${server.httpPort}`
+    t.match(server.output, /WARN.*The HTTP port accepts clients without a certificate/)
+    t.match(server.output, /WARN.*The internal port accepts peers without a certificate/)
+    const status = await myelin(server.directory, 'status', '-S', url)
+    t.match(status, {
+      exitCode: 1,
+      printed:
+        /^WARNING - The HTTP port accepts clients without a certificate.*Set security\.require-ssl=true/s
+    })
+    t.match(
+      status.printed,
+      /The internal port accepts peers without a certificate.*internal-client-auth=require/s
+    )
+    const health = await fetch(`${url}/actuator/health`)
+    t.equal(health.status, 200, 'probes still pass')
+    t.match(await health.json(), {
+      components: { cluster: { status: 'WARN', details: { findings: [{ kind: 'insecureConfiguration' }] } } }
+    })
+  }
+)
 
-t.test('config check refuses protection whose plugin is left out', async t => {
+t.test('config check rejects a protection whose plugin is not loaded', async t => {
   const directory = t.testdir()
   for (const [plugin, property, problem] of [
     ['tls', `${PREFIX}.ssl.enabled`, /ssl\.enabled requires TLS, but no plugin provides it/],
@@ -74,7 +78,7 @@ t.test('config check refuses protection whose plugin is left out', async t => {
 })
 
 t.test(
-  'bind addresses and the switches of HTTP take effect',
+  'bind addresses and HTTP security flags take effect',
   { skip: process.platform !== 'linux' && 'needs 127.0.0.2' },
   async t => {
     const [internal, actuator] = (await freePorts(2)) as [number, number]

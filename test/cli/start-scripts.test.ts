@@ -10,7 +10,7 @@ const hasIpv6 = Object.values(networkInterfaces()).some(found =>
   found?.some(({ address }) => address === '::1')
 )
 
-t.test('a node says that it does not apply its template, and a script can initialise it', async t => {
+t.test('a node logs that it is not applying its template, and a script can initialize it', async t => {
   const directory = t.testdir({ 'cluster-template.yml': 'axoniq: {}' })
   const nodes = new ClusterProcesses()
   t.teardown(() => nodes.remove())
@@ -69,7 +69,10 @@ for (const { hostname, written, skip } of [
     await nodes.settled('a')
     const register = (...args: string[]) =>
       myelin(b.directory, 'register-node', '-S', `HTTP://${written}:${b.httpPort}`, ...args)
-    t.match(await register('-h', `${written}:1`, '-p', '2'), { exitCode: 1, complaint: /give one of them/ })
+    t.match(await register('-h', `${written}:1`, '-p', '2'), {
+      exitCode: 1,
+      complaint: /use only one of them/
+    })
     t.same(await register('-h', written, '-p', `${internal}`), { exitCode: 0, printed: '', complaint: '' })
     await nodes.settled('b')
   })

@@ -56,7 +56,7 @@ t.test('rejects an argument that is not a property before starting', async t => 
   for (const argv of [['foo'], ['--a.b', 'c'], ['-x']]) {
     const { exitCode, complaint, start } = await run('start', ...argv)
     t.equal(exitCode, 2)
-    t.match(complaint, /does not know what .* means. Write properties as --name=value/)
+    t.match(complaint, /unexpected argument .* for myelin start. Specify properties as --name=value/)
     t.equal(start, undefined)
   }
 })
@@ -138,7 +138,7 @@ t.test('replaces a stale PID file and logs a warning', async t => {
   const directory = t.testdir({ run: { 'AxonIQ.pid': '4711@elsewhere' } })
   const server = launch(t, 'good', { 'axoniq.axonserver.pid-file-location': './run' }, directory)
   await server.waitFor(started, 20_000)
-  t.match(server.output, /WARN .*process id file is there already.*4711@elsewhere/)
+  t.match(server.output, /WARN .*replacing existing PID file.*4711@elsewhere/)
   const pidFile = join(directory, 'run', 'AxonIQ.pid')
   t.match(readFileSync(pidFile, 'utf8'), `${server.pid}@`)
   writeFileSync(pidFile, '4712@elsewhere')
@@ -195,7 +195,7 @@ t.test('an uncaught error is reported and exits the process with code 70', async
   const rejected = launch(t, 'rejects-later')
   t.same(await Promise.all([thrown.exited, rejected.exited]), [70, 70])
   await says(t, thrown, /uncaughtException: SyntaxError/)
-  await says(t, thrown, /ERROR .*an unexpected error ends the process/)
+  await says(t, thrown, /ERROR .*exiting because of an unexpected error/)
   await says(t, rejected, /unhandledRejection: Error: nobody waits/)
 })
 

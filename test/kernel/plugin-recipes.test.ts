@@ -131,16 +131,16 @@ t.test('the recipe for an authenticator works', async t => {
 })
 
 t.test('the recipe for a command works, and a broken command does not affect the others', async t => {
-  await follow(t, 'A verb')
+  await follow(t, 'A command')
   writeFileSync(join(directory, 'moon-command.mjs'), 'throw new Error("eclipse")')
   t.match(await myelin(directory, 'help'), {
     exitCode: 0,
-    printed: /Plugins:\n +moon +a verb of/,
+    printed: /Plugins:\n +moon +provided by/,
     complaint: /^$/
   })
   t.match(await myelin(directory, 'moon'), {
     exitCode: 1,
-    complaint: /verb moon of .* cannot be loaded: eclipse/
+    complaint: /Cannot load the command moon from plugin .*: eclipse/
   })
 })
 

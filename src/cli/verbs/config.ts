@@ -7,12 +7,12 @@ export const config: Verb = (program, surroundings, finish) => {
     .summary('check the configuration')
     .description('Checks the configuration.')
     .command('check')
-    .summary('check the configuration as a start would')
+    .summary('validate the configuration without starting the server')
     .description(
-      'Reads the configuration as a start would, loads the plugins that it names without starting them, and prints which properties are set, where, and what is wrong. The exit code is 1 if anything is wrong.'
+      'Reads the configuration and loads the configured plugins without starting them. Prints the properties that are set, their sources, and any errors or warnings. The exit code is 1 if there are any errors or warnings.'
     )
     .usage('[FILE] [--<property>=<value> ...]')
-    .argument('[file]', 'read this file instead of those in the usual places')
+    .argument('[file]', 'read this file instead of the default locations')
     .argument('[properties...]')
     .allowUnknownOption()
     .action(async (file: string | undefined, args: string[]) => {

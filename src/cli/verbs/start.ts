@@ -6,11 +6,11 @@ export const start: Verb = (program, surroundings, finish) => {
     .command('start')
     .summary('start the server')
     .description(
-      'Starts the server. Every property can be given: --axoniq.axonserver.port=8124, or -Daxoniq.axonserver.port=8124.'
+      'Starts the server. Any property can be set as an argument, such as --axoniq.axonserver.port=8124 or -Daxoniq.axonserver.port=8124.'
     )
     .usage('[--explain] [--<property>=<value> ...] [-D<property>=<value> ...]')
     .argument('[properties...]')
-    .option('--explain', 'print how long each part of the start took, and the stack if it fails')
+    .option('--explain', 'print the duration of each startup step, and the stack trace on failure')
     .allowUnknownOption()
     .action(async (args: string[], { explain = false }: { explain?: boolean }) => {
       const { properties, others } = splitArguments(args)

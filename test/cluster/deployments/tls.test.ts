@@ -185,7 +185,7 @@ else {
     })
     await t.rejects(
       nodes.type('axonserver-1', 'contexts', '-i', '-S', `https://axonserver-2.${domain}:8024`),
-      /AXONIQ-1000.* Give a token with -t/,
+      /AXONIQ-1000.* Pass a token with -t/,
       'the token of one machine is not sent to another'
     )
     const token = 'a-token-of-their-own'
@@ -238,7 +238,7 @@ else {
       return (JSON.parse(list) as ListedContext[]).map(({ roles }) => roles.length)
     }
     await until('all have joined', async () => String(await members()) === '3,3')
-    await t.rejects(nodes.type('axonserver-1', 'contexts', ...server), /name yours with --cert and --key/)
+    await t.rejects(nodes.type('axonserver-1', 'contexts', ...server), /specify one with --cert and --key/)
 
     const register = [
       'register-application',

@@ -95,7 +95,10 @@ t.test('a node and a context come back with the commands of the manual, while a 
   await t.test('a terminal asks for the name', { skip: process.platform !== 'linux' }, async t => {
     const names = async () => (await nodes.contexts('node-1')).map(({ context }) => context)
     const command = `delete-context -c orders -S ${url}`
-    t.match(await atTerminal(command, 'yes'), /cannot be undone.*Type its name.*Nothing was changed/s)
+    t.match(
+      await atTerminal(command, 'yes'),
+      /cannot be undone.*Type orders to confirm.*Nothing was changed/s
+    )
     t.same(await names(), ['_admin', 'orders'])
     await atTerminal(command, 'orders')
     t.same(await names(), ['_admin'])
@@ -123,7 +126,7 @@ async function atTerminal(command: string, answer: string): Promise<string> {
   let shown = ''
   child.stdout.on('data', chunk => {
     shown += chunk
-    if (shown.endsWith('go on: ')) child.stdin.write(`${answer}\n`)
+    if (shown.endsWith('to confirm: ')) child.stdin.write(`${answer}\n`)
   })
   await once(child, 'close')
   return shown

@@ -119,9 +119,9 @@ t.test('an operator sees and steers the clients of all nodes from a shell', { ti
 
   process.kill(b.pid, 'SIGSTOP')
   const [listed, unknown] = await Promise.all([myelin('clients'), myelin(`status -S ${b.url}`)])
-  t.match(listed, { code: 0, output: /b did not answer/ })
+  t.match(listed, { code: 0, output: /b did not respond/ })
   t.match(listed.output, /idle/)
-  t.match(unknown, { code: 3, output: /^UNKNOWN - .* has not answered within 4 s/ })
+  t.match(unknown, { code: 3, output: /^UNKNOWN - .* did not respond within 4 s/ })
   await until('the verdict changes', async () =>
     /broken/.test((await call(`${a.url}/v1/public/verdict`)).text)
   )

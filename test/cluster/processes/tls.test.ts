@@ -69,7 +69,10 @@ t.test(
       return contexts.every(({ roles, changePending }) => roles.length === 3 && !changePending)
     })
 
-    t.match(await ask('node-1', 'contexts'), { exitCode: 1, errors: /name its file with --cacert/ })
+    t.match(await ask('node-1', 'contexts'), {
+      exitCode: 1,
+      errors: /specify the CA certificate with --cacert/
+    })
     t.match(await ask('node-1', 'contexts', '--cacert', certs('ca.pem')), { errors: /--cert and --key/ })
 
     await order('node-2', 'register-application', '-a', 'orders', '-r', 'USE_CONTEXT@default')

@@ -156,11 +156,11 @@ t.test('a single node names lost events, and goes on with a backup or without th
   })
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--from', 'monday'), {
     exitCode: 1,
-    output: new RegExp(`^Repaired the tokens 0\ndefault: tokens ${late} in`)
+    output: new RegExp(`^Repaired tokens 0\ndefault: tokens ${late} in`)
   })
   t.match(await cluster.run('n1', 'repair', '-c', 'default', '--accept-loss'), {
     exitCode: 0,
-    output: `taken the place of the tokens ${late}`
+    output: `Replaced tokens ${late} with empty placeholder events`
   })
   t.match(await cluster.run('n1', 'status'), { exitCode: 0 })
   t.same(

@@ -3,12 +3,12 @@ import { BlockList, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { bareHost, lookupAddresses } from '../../../kernel/index.js'
 
-/** A server with access control writes this file, for commands that run in its directory. */
+/** The system token file, which a server with access control writes for commands that are run in its directory. */
 const TOKEN_FILE = 'security/.token'
 
 /**
- * The token given with `-t`, else the first line of the server's file, if it exists. The token in the file has all rights on its own node,
- * and only there, so it is never sent to another machine.
+ * Returns the token from `-t`, or else the first line of the system token file. The system token grants full access to its own node and is
+ * valid only there, so it is never sent to another machine.
  */
 export async function accessToken(given: string | undefined, server: URL): Promise<string | undefined> {
   if (given !== undefined) return given
@@ -16,7 +16,7 @@ export async function accessToken(given: string | undefined, server: URL): Promi
   return token !== undefined && (await isThisMachine(server.hostname)) ? token : undefined
 }
 
-/** Whether all addresses of the host belong to this machine. */
+/** Returns whether every address of the host belongs to this machine. */
 export async function isThisMachine(host: string): Promise<boolean> {
   const own = new BlockList()
   own.addSubnet('127.0.0.0', 8)

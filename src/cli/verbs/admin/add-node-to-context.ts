@@ -6,10 +6,10 @@ export const addNodeToContext: AdminCommand = {
   group: 'Context',
   summary: 'add a node to a context, or change its role',
   description:
-    'The node joins the replication group of the context, and so all contexts in it. Repeated with another role it changes the role.',
+    "The node joins the context's replication group, and therefore every context in that group. To change the role, run the command again with a different one.",
   options: [
-    { flags: '-c, --context <name>', description: 'the context', isRequired: true },
-    { flags: '-n, --node <name>', description: 'the node', isRequired: true },
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
     ROLE_OPTION
   ],
   example: 'add-node-to-context -c orders -n node-3 -r MESSAGING_ONLY',

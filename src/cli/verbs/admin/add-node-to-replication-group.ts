@@ -6,8 +6,12 @@ export const addNodeToReplicationGroup: AdminCommand = {
   group: 'Replication group',
   summary: 'add a node to a replication group, or change its role',
   options: [
-    { flags: '-g, --replication-group <name>', description: 'the replication group', isRequired: true },
-    { flags: '-n, --node <name>', description: 'the node', isRequired: true },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'name of the replication group',
+      isRequired: true
+    },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
     ROLE_OPTION
   ],
   example: 'add-node-to-replication-group -g sales -n node-3',

@@ -8,15 +8,15 @@ import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
 import { type ClientTls, describeTlsError } from './tls-options.js'
 
 export interface AdminCallOptions {
-  /** URL of the server, with the common prefix of its paths if it has one. */
+  /** The server's base URL, including its context path if it has one. */
   readonly server: string
   readonly tls: ClientTls
   readonly token: string | undefined
-  /** Lists are printed as the server sends them. */
+  /** Whether to print lists as the raw JSON from the server. */
   readonly isJson: boolean
-  /** Time for the answer to a list. A list waits at most 2 s for other nodes, so a server that takes longer hangs. */
+  /** Timeout for list requests. The server waits at most 2 s for other nodes, so a server that takes longer is unresponsive. */
   readonly listMsMax?: number
-  /** Gets a line for each node whose part is missing in an answer. */
+  /** Called with a warning for each node whose data is missing from a response. */
   readonly warn?: (text: string) => void
 }
 
@@ -27,24 +27,24 @@ interface Content {
 }
 
 const LIST_MS_MAX = 4000
-/** A server refuses a change earlier than this if it waits too long for other nodes. */
+/** Timeout for changes. It is longer than the server's own timeout for waiting on other nodes. */
 const CHANGE_MS_MAX = 120_000
-/** A stream of events may have to wait for an election. */
+/** Timeout for opening an event stream, which may have to wait for a leader election. */
 const STREAM_START_MS_MAX = 10_000
 const EVENT_STREAM = 'text/event-stream'
-/** A server writes a comment into a quiet stream every 15 s. */
+/** Idle timeout for streams. The server sends a keep-alive comment every 15 s. */
 const SILENCE_MS_MAX = 60_000
-const NO_TOKEN = "Give a token with -t, or run the command in the node's directory, on its machine"
+const NO_TOKEN = "Pass a token with -t, or run the command on the node's machine, in its working directory"
 const MISSING_PARTS = {
-  [MISSING_NODE_HEADERS.silent]: 'did not answer, so its part is missing',
-  [MISSING_NODE_HEADERS.older]: 'runs an older release, so its part may be incomplete'
+  [MISSING_NODE_HEADERS.silent]: 'did not respond, so its data is missing',
+  [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'
 }
 
-/** The server has answered with an error. Also used for failures that must have an HTTP status as their exit code. */
+/** An HTTP error response. Also used for local failures whose exit code must be an HTTP status. */
 export class AnswerError extends Error {
   constructor(
     message: string,
-    /** HTTP status. It becomes the exit code of the process, of which shells show the last eight bits. */
+    /** The HTTP status, which becomes the process exit code. Shells show only its low eight bits. */
     readonly status: number,
     readonly url: string
   ) {
@@ -52,34 +52,34 @@ export class AnswerError extends Error {
   }
 }
 
-/** Requests of one command to the REST interface. */
+/** The client through which a command calls the server's REST API. */
 export class AdminCall {
   readonly #missingNodes = new Set<string>()
 
   constructor(private readonly options: AdminCallOptions) {}
 
-  /** The URL that gets the requests. */
+  /** The server's base URL. */
   get server(): string {
     return this.options.server
   }
 
-  /** The user wants JSON (`-o json`). */
+  /** Whether the user requested JSON output (`-o json`). */
   get isJson(): boolean {
     return this.options.isJson
   }
 
-  /** Gets a list: the JSON of the server with `-o json`, otherwise the text that `show` makes of the entries. */
+  /** Fetches a list. Returns the raw JSON with `-o json`, and otherwise the entries as formatted by `show`. */
   async list<Entry>(path: string, show: (entries: readonly Entry[]) => string): Promise<string> {
     const text = await this.#get(path)
     return this.options.isJson ? `${text}\n` : show(JSON.parse(text) as Entry[])
   }
 
-  /** Gets an object for the command itself, whatever the user wants printed. Without `timeoutMs` it waits as long as for a list. */
+  /** Fetches and parses a JSON response, regardless of the output format. `timeoutMs` defaults to the timeout for lists. */
   async get<T>(path: string, timeoutMs?: number): Promise<T> {
     return JSON.parse(await this.#get(path, timeoutMs)) as T
   }
 
-  /** Gets server-sent events, for as long as the server sends them. */
+  /** Yields server-sent events until the server closes the stream. */
   async *stream(path: string): AsyncGenerator<EventSourceMessage> {
     const response = await this.#open('GET', path, {
       headers: { Accept: `${EVENT_STREAM}, application/json` }
@@ -94,13 +94,13 @@ export class AdminCall {
       }
     } catch (cause) {
       throw new Error(
-        `the answer of ${this.options.server} broke off: see its log, or ask another node with -S`,
+        `the response from ${this.options.server} was interrupted; check the server's log, or try another node with -S`,
         { cause }
       )
     }
   }
 
-  /** Requests a change, and resolves with the message of the server. */
+  /** Sends a request that changes something, and resolves with the message in the response. */
   async change<Body>(
     method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
     path: string,
@@ -111,6 +111,7 @@ export class AdminCall {
     return messageOf(await this.#send(method, path, content))
   }
 
+  /** Uploads a file as one part of a multipart/form-data request. */
   async upload(
     path: string,
     content: Buffer,
@@ -146,8 +147,8 @@ export class AdminCall {
     path: string,
     { headers = {}, body, timeoutMs }: Content
   ): Promise<IncomingMessage> {
-    // Without the slash, the path could change the host that gets the token.
-    if (!path.startsWith('/')) throw new Error(`The path ${path} must begin with a slash`)
+    // Without a leading slash, the path could alter the host name and send the token elsewhere.
+    if (!path.startsWith('/')) throw new Error(`The path ${path} must start with a slash`)
     const url = new URL(this.options.server.replace(/\/+$/, '') + path)
     const { token, tls, listMsMax = LIST_MS_MAX } = this.options
     const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
@@ -184,9 +185,9 @@ async function request(
     const timer = setTimeout(() => {
       const advice =
         options.method === 'GET'
-          ? 'It hangs, is overloaded, or is cut off: see its log, or ask another node with -S'
-          : 'The change may still happen: list the contexts or nodes to see it'
-      sent.destroy(new Error(`${url.origin} has not answered within ${timeoutMs / 1000} s. ${advice}`))
+          ? 'The server may be hung, overloaded or unreachable; check its log, or try another node with -S'
+          : 'The change may still take effect; list the contexts or nodes to check'
+      sent.destroy(new Error(`${url.origin} did not respond within ${timeoutMs / 1000} s. ${advice}`))
     }, timeoutMs)
     sent.once(
       'response',
@@ -198,24 +199,24 @@ async function request(
   })
 }
 
-/** The message in an answer: the member `message` of a JSON object, or the first line of a text. */
+/** Extracts the message from a response body: the `message` field of a JSON object, or else the first line. */
 function messageOf(text: string): string {
   try {
     const { message } = JSON.parse(text) as { message?: unknown }
     if (typeof message === 'string') return message
   } catch {
-    // Errors with a code are plain text.
+    // Not JSON: errors with a code are sent as plain text.
   }
   return text.split('\n')[0]!
 }
 
-/** If a host name has several addresses, Node reports one error for each in `errors`, and its own message is empty. */
+/** Describes a connection error. For a host with several addresses, Node leaves `message` empty and lists the causes in `errors`. */
 function describe(error: NodeJS.ErrnoException & { errors?: readonly Error[] }, url: URL): string {
   const reason = error.message || error.errors?.[0]?.message || error.code
   if (error.code === 'ECONNREFUSED' || error.code === 'ENOTFOUND') {
-    return `no server answers at ${url.origin} (${reason}): start it, or name another one with -S`
+    return `cannot connect to ${url.origin} (${reason}); start the server, or specify another one with -S`
   }
   if (error.code === 'ECONNRESET' && url.protocol === 'http:')
-    return `${url.origin} has closed the connection: if it speaks TLS, ask https://${url.host}`
+    return `${url.origin} closed the connection; if it uses TLS, try https://${url.host}`
   return describeTlsError(error, url) ?? `${reason}`
 }

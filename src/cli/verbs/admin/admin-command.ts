@@ -1,6 +1,6 @@
 import type { NamedCommand } from '../../cli-command.js'
 
-/** A command for a running server. Name, options, output and exit codes are those of `axonserver-cli`. */
+/** A command that calls a running server. Its name, options, output and exit codes match those of `axonserver-cli`. */
 export interface AdminCommand extends NamedCommand {
   readonly group:
     | 'Cluster'
@@ -11,55 +11,61 @@ export interface AdminCommand extends NamedCommand {
     | 'Users'
     | 'Metrics'
   readonly options: readonly AdminOption[]
-  /** A working command line, without `myelin` at the beginning. */
+  /** A working example, without the leading `myelin`. */
   readonly example: string
 }
 
+/** The definition of a command-line option. */
 export interface AdminOption {
   /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */
   readonly flags: string
   readonly description: string
-  /** The environment variable that gives the value if the option is absent. */
+  /** The environment variable to use if the option is not given. */
   readonly variable?: string
   readonly isRequired?: boolean
 }
 
-/** The options of one call, by their long name without dashes. */
+/** The parsed arguments of one invocation. Options are identified by their long name, without the leading dashes. */
 export class GivenOptions {
   constructor(
     private readonly values: Readonly<Record<string, unknown>>,
-    /** The values that belong to no option. */
+    /** The positional arguments. */
     readonly operands: readonly string[] = []
   ) {}
 
-  /** Also undefined for an empty text, because scripts pass one when they do not need the option. */
+  /** Returns an option's value, or undefined if it is absent or empty. Scripts often pass an empty string for an unused option. */
   text(name: string): string | undefined {
     const value = this.values[name]
     return typeof value === 'string' && value !== '' ? value : undefined
   }
 
+  /** Returns an option's value. Throws if it is absent or empty. */
   required(name: string): string {
     const text = this.text(name)
     if (text === undefined) throw new Error(`--${name} must not be empty`)
     return text
   }
 
+  /** Returns whether a boolean flag was given. */
   has(name: string): boolean {
     return this.values[name] === true
   }
 
-  /** The items of a list that is written as `a,b` or as `a b`. */
+  /** Returns the items of a list option, which may be written as `a,b` or as `a b`. */
   list(name: string): string[] {
     const values = (this.values[name] ?? []) as readonly string[]
     return values.flatMap(value => value.split(',')).filter(value => value !== '')
   }
 
-  /** A list of `key=value`. */
+  /** Parses a list of `key=value` pairs. Throws if an item is malformed. */
   map(name: string): Record<string, string> {
     return Object.fromEntries(
       this.list(name).map(entry => {
         const end = entry.indexOf('=')
-        if (end < 1) throw new Error(`"${entry}" is no property: write key=value, several joined by commas`)
+        if (end < 1)
+          throw new Error(
+            `"${entry}" is not a valid property; use key=value, and separate multiple properties with commas`
+          )
         return [entry.slice(0, end), entry.slice(end + 1)]
       })
     )

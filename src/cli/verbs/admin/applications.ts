@@ -5,7 +5,7 @@ import { byName, table } from './table.js'
 export const applications: AdminCommand = {
   name: 'applications',
   group: 'Applications',
-  summary: 'list the applications that have a token, and their roles',
+  summary: 'list the registered applications and their roles',
   options: [],
   example: 'applications',
   run: (_given, call) =>

@@ -4,8 +4,8 @@ import { Writable } from 'node:stream'
 const TRIES = 5
 
 /**
- * Asks for the password twice, until both are equal. A terminal does not show it. A script may send it only once. Prompt libraries such as
- * `@inquirer/password` fail on piped input.
+ * Prompts for a password and its confirmation until they match, without echoing them. A script may pipe the password in just once. Prompt
+ * libraries such as `@inquirer/password` fail on piped input.
  */
 export async function askPassword(): Promise<string> {
   const silent = new Writable({ write: (_chunk, _encoding, done) => done() })
@@ -24,7 +24,7 @@ export async function askPassword(): Promise<string> {
       if (password === undefined) break
       const again = await ask('Re-enter password for user: ')
       if (password !== '' && password === (again ?? (terminal ? '' : password))) return password
-      process.stderr.write('The passwords differ, or are empty: enter them again\n')
+      process.stderr.write('The passwords are empty or do not match. Try again\n')
     }
     throw new Error('no password was entered')
   } finally {

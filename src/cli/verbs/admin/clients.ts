@@ -5,8 +5,8 @@ import { byName, fittedTable } from './table.js'
 export const clients: AdminCommand = {
   name: 'clients',
   group: 'Applications',
-  summary: 'list the clients that are connected to any node',
-  options: [{ flags: '-c, --context <name>', description: 'only those of this context' }],
+  summary: 'list the clients connected to the cluster',
+  options: [{ flags: '-c, --context <name>', description: 'list only the clients of this context' }],
   example: 'clients',
   run: async (given, call) => {
     const listed = (await call.get<ClientJson[]>('/v1/components/clients'))

@@ -4,11 +4,11 @@ import { type AdminCall, AnswerError } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
 
-/** The table goes to standard output, where scripts read it, and what is wrong in the cluster to standard error. */
+/** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */
 export const cluster: AdminCommand = {
   name: 'cluster',
   group: 'Cluster',
-  summary: 'list the nodes, and what is wrong in the cluster',
+  summary: 'list the nodes of the cluster, and report any problems',
   options: [],
   example: 'cluster',
   failureCode: 1,
@@ -29,6 +29,7 @@ export const cluster: AdminCommand = {
   }
 }
 
+/** Formats a health finding as one line. */
 export function findingLine({ title, meaning, remedy, since }: HealthReport['findings'][number]): string {
   return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`
 }
@@ -37,7 +38,7 @@ async function findings(call: AdminCall): Promise<HealthReport['findings']> {
   try {
     return (await call.get<Partial<HealthReport>>('/v1/public/verdict')).findings ?? []
   } catch (error) {
-    // Other servers that speak the protocol have no verdict.
+    // Other servers that implement the protocol do not have this endpoint.
     if (error instanceof AnswerError && error.status === 404) return []
     throw error
   }

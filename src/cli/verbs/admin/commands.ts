@@ -34,7 +34,7 @@ import { updateContext } from './update-context.js'
 import { updateLicense } from './update-license.js'
 import { users } from './users.js'
 
-/** In the order of help and documentation. */
+/** The admin commands, in the order in which the help and the documentation list them. */
 export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   initCluster,
   registerNode,
@@ -72,27 +72,27 @@ export const ADMIN_COMMANDS: readonly AdminCommand[] = [
   metrics
 ]
 
-/** Options of every command. If a command has its own short option with the same letter, the common one has only its long name. */
+/** The options of every admin command. If a command uses the same short flag for something else, only the long form is available. */
 export const COMMON_OPTIONS: readonly AdminOption[] = [
   {
     flags: '-S, --server <url>',
     variable: 'MYELIN_SERVER',
-    description: 'the server that gets the request; default: http://localhost:8024'
+    description: 'URL of the server (default: http://localhost:8024)'
   },
   { flags: '-s, --https', description: 'use https://localhost:8024 if -S is not given' },
-  { flags: '-i, --insecure-ssl', description: 'accept any certificate' },
+  { flags: '-i, --insecure-ssl', description: "do not verify the server's certificate" },
   {
     flags: '--cacert <file>',
     variable: 'MYELIN_CACERT',
-    description: 'certificates (PEM) of the authorities to trust, instead of the public ones'
+    description: 'CA certificates (PEM) to trust instead of the public CAs'
   },
-  { flags: '--cert <file>', description: 'certificate (PEM) to show to a server that asks for one' },
-  { flags: '--key <file>', description: 'private key (PEM) of --cert' },
-  { flags: '-o, --output <format>', description: 'json: print a list as the server sends it' },
+  { flags: '--cert <file>', description: 'client certificate (PEM), for mutual TLS' },
+  { flags: '--key <file>', description: 'private key (PEM) for --cert' },
+  { flags: '-o, --output <format>', description: 'set to json to print the result as JSON' },
   {
     flags: '-t, --access-token <token>',
     variable: 'MYELIN_TOKEN',
     description:
-      'access token; default: the first line of the file security/.token, if it exists and the server is on this machine'
+      'access token (default: the first line of security/.token, if that file exists and the server is on this machine)'
   }
 ]

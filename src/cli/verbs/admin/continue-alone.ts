@@ -5,20 +5,23 @@ import { askForName } from './confirm-name.js'
 import { parameters } from './members.js'
 import { fittedTable } from './table.js'
 
-/** The node waits for the answers of all others. */
+/** Timeout for the preview, for which the node queries all other nodes. */
 const PREVIEW_MS_MAX = 30_000
 
 export const continueAlone: AdminCommand = {
   name: 'continue-alone',
   group: 'Cluster',
-  summary: 'go on with the data of one node when a majority is lost for good',
+  summary: 'recover from permanent quorum loss, using the data of one surviving node',
   description:
-    'Send it to the surviving node. It shows what this node has and what may be missing, and asks before it changes anything. Read "A majority lost for good" in docs/operations.md first.',
+    'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read about quorum loss in docs/operations.md first.',
   options: [
-    { flags: '-c, --context <name>', description: 'only this context; default: the whole cluster' },
-    { flags: '-g, --replication-group <name>', description: 'only the contexts of this group' },
-    { flags: '--dry-run', description: 'only show what would happen' },
-    { flags: '--yes', description: 'do not ask' }
+    { flags: '-c, --context <name>', description: 'recover only this context (default: the whole cluster)' },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'recover only the contexts of this replication group'
+    },
+    { flags: '--dry-run', description: 'show what would happen without changing anything' },
+    { flags: '--yes', description: 'skip the confirmation prompt' }
   ],
   example: 'continue-alone --dry-run',
   run: async (given, call) => steps(given, call)
@@ -34,10 +37,10 @@ async function* steps(given: GivenOptions, call: AdminCall): AsyncGenerator<stri
   const { node, cluster, without, copies, warnings } = preview
   yield call.isJson
     ? `${JSON.stringify(preview)}\n`
-    : `${node} would continue ${part ?? 'the whole cluster'} without ${without.join(', ')}. It has:\n${tableOf(copies)}${warnings.join('\n')}\n`
+    : `${node} would continue ${part ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${tableOf(copies)}${warnings.join('\n')}\n`
   if (given.has('dry-run')) return
   if (!given.has('yes'))
-    await askForName(node, `This cannot be undone. Type ${node} to go on, or give --yes: `)
+    await askForName(node, `This cannot be undone. Type ${node} to confirm, or use --yes: `)
   const answer = await call.change('POST', '/v1/recoveries', { ...scope, node, cluster })
   yield call.isJson
     ? `${answer}\n`
@@ -58,8 +61,8 @@ function tableOf(copies: readonly ReplicaSummary[]): string {
 
 function outcomeOf(node: string, copies: readonly ReplicaSummary[], isCluster: boolean): string {
   const next = isCluster
-    ? 'Start the other nodes empty, and register them'
+    ? 'Start the other nodes with empty data directories, and register them'
     : 'Add members with add-node-to-context'
   const contexts = copies.length === 1 ? copies[0]!.context : `${copies.length} contexts`
-  return `${node} now has the only copy of ${contexts}. ${next}.\nReset every projection that has read beyond these tokens.\n`
+  return `${node} now has the only replica of ${contexts}. ${next}.\nReset every projection that has read beyond these tokens.\n`
 }

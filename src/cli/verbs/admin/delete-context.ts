@@ -5,9 +5,9 @@ import { fateOfEvents, PRESERVE_OPTION, preserving } from './members.js'
 export const deleteContext: AdminCommand = {
   name: 'delete-context',
   group: 'Context',
-  summary: 'remove a context with all its events',
+  summary: 'delete a context and all of its events',
   options: [
-    { flags: '-c, --context <name>', description: 'its name', isRequired: true },
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
     PRESERVE_OPTION,
     YES_OPTION
   ],

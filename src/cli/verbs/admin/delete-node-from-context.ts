@@ -5,10 +5,10 @@ export const deleteNodeFromContext: AdminCommand = {
   name: 'delete-node-from-context',
   group: 'Context',
   summary: 'remove a node from a context',
-  description: 'The node leaves the replication group of the context, and so all contexts in it.',
+  description: "The node leaves the context's replication group, and therefore every context in that group.",
   options: [
-    { flags: '-c, --context <name>', description: 'the context', isRequired: true },
-    { flags: '-n, --node <name>', description: 'the node', isRequired: true },
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
     PRESERVE_OPTION
   ],
   example: 'delete-node-from-context -c orders -n node-3',

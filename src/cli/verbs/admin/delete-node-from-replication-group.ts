@@ -6,8 +6,12 @@ export const deleteNodeFromReplicationGroup: AdminCommand = {
   group: 'Replication group',
   summary: 'remove a node from a replication group',
   options: [
-    { flags: '-g, --replication-group <name>', description: 'the replication group', isRequired: true },
-    { flags: '-n, --node <name>', description: 'the node', isRequired: true },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'name of the replication group',
+      isRequired: true
+    },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
     PRESERVE_OPTION
   ],
   example: 'delete-node-from-replication-group -g sales -n node-3',

@@ -5,16 +5,24 @@ import { fateOfEvents, PRESERVE_OPTION, preserving } from './members.js'
 export const deleteReplicationGroup: AdminCommand = {
   name: 'delete-replication-group',
   group: 'Replication group',
-  summary: 'remove a replication group with its contexts and all their events',
+  summary: 'delete a replication group, its contexts and all of their events',
   options: [
-    { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'name of the replication group',
+      isRequired: true
+    },
     PRESERVE_OPTION,
     YES_OPTION
   ],
   example: 'delete-replication-group -g sales',
   run: async (given, call) => {
     const name = given.required('replication-group')
-    await confirmName(given, name, `This deletes the group ${name} with its contexts. ${fateOfEvents(given)}`)
+    await confirmName(
+      given,
+      name,
+      `This deletes the replication group ${name} and its contexts. ${fateOfEvents(given)}`
+    )
     await call.change('DELETE', `/v1/replicationgroups/${encodeURIComponent(name)}${preserving(given)}`)
     return ''
   }

@@ -3,8 +3,8 @@ import type { AdminCommand } from './admin-command.js'
 export const deleteUser: AdminCommand = {
   name: 'delete-user',
   group: 'Users',
-  summary: 'remove a user',
-  options: [{ flags: '-u, --username <name>', description: 'the name', isRequired: true }],
+  summary: 'delete a user',
+  options: [{ flags: '-u, --username <name>', description: 'name of the user', isRequired: true }],
   example: 'delete-user -u ann',
   run: async (given, call) => {
     await call.change('DELETE', `/v1/users/${encodeURIComponent(given.required('username'))}`)

@@ -3,9 +3,9 @@ import type { AdminCall } from './admin-call.js'
 import type { AdminCommand, GivenOptions } from './admin-command.js'
 import { bySortValues, parseRow, type SearchRow, SearchTable } from './search-table.js'
 
-/** The server's, unless `axoniq.axonserver.query.limit` is set. */
+/** The server's default row limit (`axoniq.axonserver.query.limit`). */
 const USUAL_LIMIT = 200
-/** Above the number of rows that may wait in the server, so that it drops none before it has sent it. */
+/** Higher than the number of rows that the server buffers, so that the limit never evicts a row before it has been sent. */
 const FOLLOW_LIMIT = 20_000
 const REOPEN_DELAY_MS = 500
 const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
@@ -14,15 +14,18 @@ const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
 export const events: AdminCommand = {
   name: 'events',
   group: 'Events',
-  summary: 'show the newest events, those of an aggregate, or those that a query finds',
+  summary: 'show the newest events, the events of an aggregate, or the results of a query',
   description:
-    'A query in the language of docs/search.md may follow the verb. With -o json each line is one object with all columns, and long texts are not shortened.',
-  operands: { usage: '[query]', description: 'in the language of docs/search.md' },
+    'The optional argument is a query in the search language (see docs/search.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',
+  operands: { usage: '[query]', description: 'a query in the search language (see docs/search.md)' },
   options: [
-    { flags: '-c, --context <name>', description: 'the context; default: default' },
-    { flags: '-a, --aggregate <id>', description: 'only the events of this aggregate' },
-    { flags: '-n, --limit <count>', description: `how many of the newest rows; default: ${USUAL_LIMIT}` },
-    { flags: '-f, --follow', description: 'go on with new events, until interrupted' }
+    { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
+    { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },
+    {
+      flags: '-n, --limit <count>',
+      description: `show at most this many of the newest rows (default: ${USUAL_LIMIT})`
+    },
+    { flags: '-f, --follow', description: 'keep printing new events until interrupted' }
   ],
   example: `events 'payloadType contains "Paid" | last hour' --follow`,
   run: async (given, call, warn) => show(given, call, warn)
@@ -36,7 +39,7 @@ async function* show(
   const { stages, limit } = queryOf(given)
   const context = given.text('context') ?? 'default'
   const table = new SearchTable(call.isJson)
-  // The rows of groups cannot be continued from a token, so one search must bring the stored and the new ones.
+  // An aggregating query cannot resume from a token, so a single search must cover both stored and live events.
   const isGrouped = AGGREGATING.test(stages.join().replace(QUOTED, ''))
   let lastToken = -1
   for (let isFirst = true; isFirst || given.has('follow'); isFirst = false) {
@@ -50,10 +53,10 @@ async function* show(
       for (const { idValues } of rows) lastToken = Math.max(lastToken, Number(String(idValues[0])))
       yield table.format(rows)
       if (rows.length === USUAL_LIMIT && limit.length === 0)
-        warn(`These are the last ${USUAL_LIMIT} rows; --limit shows more.`)
-      if (rows.length === 0 && !given.has('follow')) warn(`Nothing is found in context ${context}.`)
+        warn(`Showing the last ${USUAL_LIMIT} rows; use --limit to see more.`)
+      if (rows.length === 0 && !given.has('follow')) warn(`No events found in context ${context}.`)
     }
-    // The server ends every search after some minutes.
+    // The server times out every search after a few minutes, so the loop reopens it.
     if (liveupdates === 'true') await delay(REOPEN_DELAY_MS)
   }
 }
@@ -61,11 +64,11 @@ async function* show(
 function queryOf(given: GivenOptions): Record<'stages' | 'limit', string[]> {
   const stages = given.operands.filter(query => query.trim() !== '')
   const aggregate = given.text('aggregate')
-  // The line break keeps a backslash at the end of the id from hiding the closing quote.
+  // The line break prevents a trailing backslash in the id from escaping the closing quote.
   if (aggregate !== undefined) stages.unshift(`aggregateIdentifier = "${aggregate.replaceAll('"', '\\"')}"\n`)
   const count = given.text('limit')
   if (count !== undefined && !/^[1-9]\d*$/.test(count))
-    throw new Error(`--limit is "${count}": write a number above 0`)
+    throw new Error(`--limit must be a positive integer, not "${count}"`)
   return { stages, limit: count === undefined ? [] : [`limit(${count})`] }
 }
 
@@ -80,7 +83,7 @@ async function* search(
   }
 }
 
-/** Each row as it comes. With `isCollecting`, those of the stored events come together and sorted, when they no longer change. */
+/** Yields rows as they arrive. If `isCollecting`, first buffers the rows for stored events and yields them sorted once they are final. */
 async function* printable(
   changes: AsyncIterable<SearchRow | 'done'>,
   isCollecting: boolean

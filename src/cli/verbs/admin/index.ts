@@ -9,18 +9,19 @@ import { tlsOptions } from './tls-options.js'
 
 const FAILED = 1
 
-/** The commands of built-in plugins, and those of `axonserver-cli`. */
+/** Registers the commands of the built-in plugins and the admin commands. */
 export const admin: Verb = (program, surroundings, finish) => {
   for (const command of [...surroundings.commands, ...ADMIN_COMMANDS])
     addCommand(program, command, surroundings, finish)
 }
 
-/** Rewrites `-prop` and `-h=node-1` for the parser: it knows only short options of one letter, and would take `=` as part of the value. */
+/** Rewrites `-prop` and `-h=node-1` for the parser, which supports only single-letter short options and would include `=` in the value. */
 export function adminArguments(argv: readonly string[]): readonly string[] {
   if (!ADMIN_COMMANDS.some(({ name }) => name === argv[0])) return argv
   return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
 }
 
+/** Registers one command with the parser, including its options, output and error handling. */
 export function addCommand(
   program: Command,
   command: NamedCommand,
@@ -38,8 +39,8 @@ export function addCommand(
   if (command.takesProperties) verb.allowUnknownOption().allowExcessArguments()
   if (!isLocal)
     verb
-      // Not -h, which is a host in register-node.
-      .helpOption('--help', 'show how to use the command')
+      // No -h, because register-node uses it for the host.
+      .helpOption('--help', 'show help for this command')
       .showHelpAfterError(false)
       .configureOutput({
         outputError: text => {
@@ -85,7 +86,9 @@ function createVerb(program: Command, { name, group }: NamedCommand): Command {
 async function callFor(given: GivenOptions, warn: (text: string) => void): Promise<AdminCall> {
   const server = given.text('server') ?? `${given.has('https') ? 'https' : 'http'}://localhost:8024`
   if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server)) {
-    throw new Error(`-S is "${server}": write http://host:port, with an IPv6 address in brackets`)
+    throw new Error(
+      `-S must have the form http://host:port, with an IPv6 address in brackets, not "${server}"`
+    )
   }
   return new AdminCall({
     server,
@@ -113,7 +116,7 @@ function toOption({ flags, description, variable, isRequired = false }: AdminOpt
   return variable === undefined ? option : option.env(variable)
 }
 
-/** The parser treats `--no-contexts` as `--contexts` with the value false. Here it is an option of its own. */
+/** Returns the option values by long name. The parser treats `--no-contexts` as `--contexts=false`; here it is a flag in its own right. */
 function byLongName(verb: Command): Readonly<Record<string, unknown>> {
   const value = (option: Option) => {
     const given: unknown = verb.getOptionValue(option.attributeName())

@@ -4,12 +4,12 @@ import { parameters } from './members.js'
 export const initCluster: AdminCommand = {
   name: 'init-cluster',
   group: 'Cluster',
-  summary: 'start a new cluster with this node',
+  summary: 'bootstrap a new cluster on this node',
   description:
-    'Creates the contexts _admin and default, which this node leads. Only the first node of a cluster needs this command; the others join with register-node. Repeating it changes nothing.',
+    'Creates the contexts _admin and default, with this node as their leader. Run it only on the first node; the other nodes join with register-node. The command is idempotent.',
   options: [
-    { flags: '-c, --context <name>', description: 'create this context instead of default' },
-    { flags: '--dcb', description: 'make it a DCB context, as Axon Framework 5 needs' }
+    { flags: '-c, --context <name>', description: 'name of the context to create instead of default' },
+    { flags: '--dcb', description: 'create a DCB context, which Axon Framework 5 requires' }
   ],
   example: 'init-cluster -S http://node-1:8024',
   run: async (given, call) => {

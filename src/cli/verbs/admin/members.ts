@@ -1,7 +1,7 @@
 import type { MemberJson } from '../../../api/index.js'
 import type { AdminOption, GivenOptions } from './admin-command.js'
 
-/** The role for each option. */
+/** Maps each member option to the role that it assigns. */
 const ROLES = {
   nodes: 'PRIMARY',
   'active-backup': 'ACTIVE_BACKUP',
@@ -14,46 +14,50 @@ export const MEMBER_OPTIONS: readonly AdminOption[] = [
   { flags: '-n, --nodes <names...>', description: 'primary nodes' },
   { flags: '-a, --active-backup <names...>', description: 'active backup nodes' },
   { flags: '-p, --passive-backup <names...>', description: 'passive backup nodes' },
-  { flags: '-m, --messaging-only <names...>', description: 'nodes that only route messages' },
+  {
+    flags: 'messaging-only nodes, which route messages but store no events',
+    description: 'nodes that only route messages'
+  },
   {
     flags: '-s, --secondary <names...>',
-    description: 'secondary nodes, which keep the old events that primaries drop'
+    description: 'secondary nodes, which store the older events that primaries offload'
   }
 ]
 
 export const ROLE_OPTION: AdminOption = {
   flags: '-r, --role <role>',
-  description: `${Object.values(ROLES).join(', ')}; default: PRIMARY`
+  description: `role of the node: ${Object.values(ROLES).join(', ')} (default: PRIMARY)`
 }
 
 export const PRESERVE_OPTION: AdminOption = {
   flags: '--preserve-event-store',
-  description: 'keep the event store on disk, for when the context or node comes back'
+  description: 'keep the event store on disk, in case the context or node is added again'
 }
 
-/** The nodes given by all member options. Throws if a node is given in two roles. */
+/** Returns the nodes and roles from all member options. Throws if a node is listed more than once. */
 export function givenMembers(given: GivenOptions): MemberJson[] {
   const members = Object.entries(ROLES).flatMap(([option, role]) =>
     given.list(option).map(node => ({ node, role }))
   )
   const twice = members.find(({ node }, i) => members.findIndex(other => other.node === node) !== i)
-  if (twice !== undefined) throw new Error(`${twice.node} is given twice: a node has one role`)
+  if (twice !== undefined) throw new Error(`${twice.node} is listed twice; a node can have only one role`)
   return members
 }
 
-/** The query part of a URL, or an empty text. */
+/** Builds a URL query string, including the `?`, from the defined values. Returns an empty string if there are none. */
 export function parameters(values: Readonly<Record<string, string | undefined>>): string {
   const given = Object.entries(values).filter(([, value]) => value !== undefined) as [string, string][]
   return given.length === 0 ? '' : `?${new URLSearchParams(given)}`
 }
 
+/** Returns the query string for `--preserve-event-store`. */
 export function preserving(given: GivenOptions): string {
   return parameters({ preserveEventStore: given.has('preserve-event-store') ? 'true' : undefined })
 }
 
-/** What a deletion does to the events, as a sentence. */
+/** Returns a sentence that tells the user what a deletion does to the events. */
 export function fateOfEvents(given: GivenOptions): string {
   return given.has('preserve-event-store')
-    ? 'The events stay on disk.'
-    : 'The events are deleted on every node, which cannot be undone.'
+    ? 'The events will remain on disk.'
+    : 'The events will be deleted from every node. This cannot be undone.'
 }

@@ -8,10 +8,10 @@ const PATH = '/actuator/metrics'
 export const metrics: AdminCommand = {
   name: 'metrics',
   group: 'Metrics',
-  summary: 'list the metrics of a node whose names begin with axon',
+  summary: 'list a node\'s metrics whose names start with "axon"',
   description:
-    'Each line has the count or value, summed over all tags and cut to a whole number; -o json prints an object with the exact values. If the actuator has its own port (management.server.port), give that port with -S.',
-  options: [{ flags: '--all', description: 'also list the metrics with other names' }],
+    'Each line shows the count or value, summed over all tags and truncated to an integer. With -o json, prints an object with the exact values. If the actuator has its own port (management.server.port), specify that port with -S.',
+  options: [{ flags: '--all', description: 'list all metrics, regardless of name' }],
   example: 'metrics',
   run: async (given, call, warn) => {
     const { names } = await call.get<MetricNames>(PATH)
@@ -20,7 +20,7 @@ export const metrics: AdminCommand = {
       try {
         values.push([name, countOrValue(await call.get<MetricJson>(`${PATH}/${encodeURIComponent(name)}`))])
       } catch (error) {
-        // A metric may be gone by now, with the client or context that it measured.
+        // The metric may have disappeared in the meantime, along with the client or context that it measured.
         if (!(error instanceof AnswerError)) throw error
         warn(`${name}: ${error.message}`)
       }

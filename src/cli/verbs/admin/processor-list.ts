@@ -4,7 +4,7 @@ import { fittedTable } from './table.js'
 
 type LaggingProcessor = ReturnType<typeof withLag>
 
-/** Adds `lag` to processors and segments: the events after their position, or null if that is not known. */
+/** Adds `lag` to each processor and segment: the number of events after its position, or null if unknown. */
 export async function withLags(
   processors: readonly ProcessorJson[],
   call: AdminCall
@@ -65,5 +65,5 @@ function stateOf({ mode, canPause, canPlay, trackers }: LaggingProcessor): strin
   if (canPause === undefined) return mode.toLowerCase()
   if (trackers.some(({ errorState }) => errorState !== '')) return 'error'
   if (!canPause) return 'paused'
-  return canPlay ? 'partly paused' : 'running'
+  return canPlay ? 'partially paused' : 'running'
 }

@@ -10,18 +10,18 @@ const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
 export const processors: AdminCommand = {
   name: 'processors',
   group: 'Applications',
-  summary: 'list the event processors with their lag, or start, pause, split, merge or move one',
+  summary: 'list event processors and their lag, or start, pause, split, merge or move one',
   description:
-    'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists each segment. "processors start NAME", "pause NAME", "split NAME" (the largest segment), "merge NAME" (the smallest) and "move NAME" instruct the clients.',
+    'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
   operands: {
     usage: '[action-and-name...]',
-    description: `${[...LISTS, ...CHANGES].join(', ')}, followed by the name of a processor; default: list`
+    description: `one of ${[...LISTS, ...CHANGES].join(', ')}, followed by the name of a processor (default: list)`
   },
   options: [
-    { flags: '-c, --context <name>', description: 'only processors of this context' },
-    { flags: '--token-store <id>', description: 'only processors with this token store' },
+    { flags: '-c, --context <name>', description: 'select only processors in this context' },
+    { flags: '--token-store <id>', description: 'select only processors that use this token store' },
     { flags: '--segment <number>', description: 'the segment to move' },
-    { flags: '--to <client>', description: 'the client that gets the segment' }
+    { flags: '--to <client>', description: 'the client to move the segment to' }
   ],
   example: 'processors move orders --segment 1 --to 2@shop',
   run: async (given, call) => {
@@ -29,7 +29,7 @@ export const processors: AdminCommand = {
     const isChange = CHANGES.includes(action)
     if (rest.length > 0 || (isChange ? name === undefined : !LISTS.includes(action)))
       throw new Error(
-        `write "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
+        `expected "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
       )
     const found = (await call.get<ProcessorJson[]>('/v1/processors'))
       .filter(
@@ -40,7 +40,9 @@ export const processors: AdminCommand = {
       )
       .sort(byName(processor => `${processor.context}\n${processor.name}`))
     if (name !== undefined && found.length === 0)
-      throw new Error(`no connected client runs such a processor ${name}: "myelin processors" lists them`)
+      throw new Error(
+        `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
+      )
     if (isChange) return change(theOnly(found), given, call)
     const listed = await withLags(found, call)
     if (call.isJson) return `${JSON.stringify(listed)}\n`
@@ -59,7 +61,7 @@ function theOnly(found: readonly ProcessorJson[]): ProcessorJson {
       `-c ${context} --token-store ${JSON.stringify(tokenStoreIdentifier)}`
   )
   throw new Error(
-    `${found.length} processors have this name, so nothing was changed: add ${choices.join(' or ')}`
+    `${found.length} processors have this name, so nothing was changed; add ${choices.join(' or ')}`
   )
 }
 

@@ -4,17 +4,18 @@ import type { AdminCommand } from './admin-command.js'
 import { askForName } from './confirm-name.js'
 
 const PATH = '/v1/quarantine'
-/** The node reads the newest file of every entry once. */
+/** A long timeout, because the first listing reads the newest file of every entry. */
 const LIST_MS_MAX = 120_000
-const OPERANDS = { usage: '<id>', description: 'the id of the entry, from "myelin quarantine list"' }
+const OPERANDS = { usage: '<id>', description: 'ID of the entry, as shown by "myelin quarantine list"' }
 
-/** The verbs below `myelin quarantine`. They concern the one node that gets the request. */
+/** The subcommands of `myelin quarantine`. Each affects only the node that receives the request. */
 export const quarantineCommands: readonly AdminCommand[] = [
   {
     name: 'quarantine list',
     group: 'Cluster',
-    summary: 'list the event files that a node keeps although no replica uses them',
-    description: 'The node purges an entry by itself once other members have the same events intact.',
+    summary: "list a node's quarantined event files, which no replica uses anymore",
+    description:
+      'The node purges an entry automatically once other members have intact copies of the same events.',
     options: [],
     example: 'quarantine list',
     run: async (_given, call) => {
@@ -26,9 +27,9 @@ export const quarantineCommands: readonly AdminCommand[] = [
   {
     name: 'quarantine restore',
     group: 'Cluster',
-    summary: 'make a quarantine entry the event store of a new context',
+    summary: 'restore a quarantine entry as the event store of a new context',
     operands: OPERANDS,
-    options: [{ flags: '--as <name>', description: 'the name of the new context', isRequired: true }],
+    options: [{ flags: '--as <name>', description: 'name of the new context', isRequired: true }],
     example: 'quarantine restore orders.member-4 --as orders-recovered',
     run: async (given, call) => {
       const answer = await call.change('POST', `${pathOf(given.operands)}/restore`, {
@@ -40,23 +41,23 @@ export const quarantineCommands: readonly AdminCommand[] = [
       const without = hasState
         ? ''
         : ', without snapshots, scheduled events, persistent streams and changed tags'
-      return `Restored ${events} events${without}. Create the context, after "myelin init-cluster" if the node is in no cluster:\n  myelin register-context -c ${context}${dcb ? ' --dcb' : ''} ${targetOptions(restored, call.server)}\n`
+      return `Restored ${events} events${without}. Now create the context (if the node is not in a cluster, run "myelin init-cluster" first):\n  myelin register-context -c ${context}${dcb ? ' --dcb' : ''} ${targetOptions(restored, call.server)}\n`
     }
   },
   {
     name: 'quarantine purge',
     group: 'Cluster',
-    summary: 'destroy a quarantine entry',
+    summary: 'permanently delete a quarantine entry',
     description: 'This cannot be undone, and the entry may hold the last copy of some events.',
     operands: OPERANDS,
-    options: [{ flags: '--yes', description: 'do not ask' }],
+    options: [{ flags: '--yes', description: 'skip the confirmation prompt' }],
     example: 'quarantine purge orders.member-4',
     run: async (given, call) => {
       const id = given.operands[0]!
       if (!given.has('yes'))
         await askForName(
           id,
-          `This may destroy the last copy of some events. Type ${id} to go on, or give --yes: `
+          `This may destroy the last copy of some events. Type ${id} to confirm, or use --yes: `
         )
       await call.change('DELETE', pathOf(given.operands))
       return call.isJson ? '' : `Purged ${id}.\n`
@@ -64,7 +65,7 @@ export const quarantineCommands: readonly AdminCommand[] = [
   }
 ]
 
-/** Only a member of `_admin` creates contexts, and by default only such nodes become members. */
+/** Returns the options for the suggested command. Only admin nodes can create contexts, and by default only they become members. */
 function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
   if (adminNode === undefined) return `-S ${server}`
   const { protocol, pathname } = new URL(server)
@@ -87,5 +88,5 @@ function describe({
 }: QuarantineStatus): string {
   const tokens = firstToken === undefined ? '' : `, tokens ${firstToken} to ${lastToken}`
   const since = atMs === 0 ? '' : ` at ${new Date(atMs).toISOString()}`
-  return `${id}\n  context ${context}${tokens}, ${(bytes / 1e6).toFixed(1)} MB, ${reason}${since}\n  kept because ${keptBecause}\n`
+  return `${id}\n  context ${context}${tokens}, ${(bytes / 1e6).toFixed(1)} MB, ${reason}${since}\n  retained because ${keptBecause}\n`
 }

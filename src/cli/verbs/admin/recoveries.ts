@@ -4,20 +4,20 @@ import type { AdminCommand } from './admin-command.js'
 export const recoveries: AdminCommand = {
   name: 'recoveries',
   group: 'Cluster',
-  summary: 'list when a node has continued alone, and with which events',
+  summary: 'list past quorum-loss recoveries and the events that each preserved',
   options: [],
   example: 'recoveries',
   run: (_given, call) =>
     call.list<RecoveryRecord>(
       '/v1/recoveries',
-      all => all.map(textOf).join('') || 'No node has continued alone.\n'
+      all => all.map(textOf).join('') || 'No quorum-loss recovery has taken place.\n'
     )
 }
 
 function textOf({ atMs, by, node, without, lostCluster, contexts }: RecoveryRecord): string {
   const what = lostCluster === undefined ? 'contexts' : `the cluster ${lostCluster}`
   return [
-    `${new Date(atMs).toISOString()} ${node} continued ${what} without ${without.join(', ')}, ordered by ${by}\n`,
+    `${new Date(atMs).toISOString()} ${node} continued ${what} without ${without.join(', ')}, requested by ${by}\n`,
     ...contexts.map(({ name, lastToken }) => `  ${name}: complete up to token ${lastToken}\n`)
   ].join('')
 }

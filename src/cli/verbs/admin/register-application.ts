@@ -6,20 +6,20 @@ const TOKEN_CHARACTERS_MIN = 16
 export const registerApplication: AdminCommand = {
   name: 'register-application',
   group: 'Applications',
-  summary: 'give an application a token and roles',
+  summary: 'register an application, with an access token and roles',
   description:
-    'Prints the token, which is shown only once. For an existing application, the command changes description and roles, and the application keeps its token.',
+    'Prints the token, which is shown only once. If the application already exists, updates its description and roles and keeps its token.',
   options: [
-    { flags: '-a, --application <name>', description: 'its name', isRequired: true },
+    { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
     {
       flags: '-r, --roles <list...>',
-      description: 'ROLE for all contexts or ROLE@context, joined by commas',
+      description: 'comma-separated roles, each as ROLE@context, or as ROLE for all contexts',
       isRequired: true
     },
-    { flags: '-d, --description <text>', description: 'for people' },
+    { flags: '-d, --description <text>', description: 'human-readable description' },
     {
       flags: '-T, --token <text>',
-      description: `its token, with at least ${TOKEN_CHARACTERS_MIN} characters; default: a random one`
+      description: `token to assign, at least ${TOKEN_CHARACTERS_MIN} characters long (default: a random token)`
     },
     { flags: '-prop, --property <key=value...>', description: 'properties of the application' }
   ],
@@ -27,7 +27,7 @@ export const registerApplication: AdminCommand = {
   run: async (given, call, warn) => {
     const token = given.text('token')
     if (token !== undefined && token.length < TOKEN_CHARACTERS_MIN) {
-      warn(`A token has at least ${TOKEN_CHARACTERS_MIN} characters: nothing was changed`)
+      warn(`A token must be at least ${TOKEN_CHARACTERS_MIN} characters long; nothing was changed`)
       return ''
     }
     const created = await call.change<SaveApplicationBody>('POST', '/v1/applications', {
@@ -37,8 +37,8 @@ export const registerApplication: AdminCommand = {
       roles: rolesPerContext(given.list('roles')),
       metaData: given.map('property')
     })
-    if (created === '') return 'The application keeps its token\n'
-    return `AccessToken is: ${created}\nKeep it: it is shown this once\n`
+    if (created === '') return 'The application keeps its existing token\n'
+    return `AccessToken is: ${created}\nSave this token now: it is shown only once\n`
   }
 }
 

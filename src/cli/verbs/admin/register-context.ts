@@ -7,11 +7,11 @@ export const registerContext: AdminCommand = {
   group: 'Context',
   summary: 'create a context',
   description:
-    'If -g names an existing replication group, the context has the members of that group. Otherwise it gets a new group with the given nodes, or, if none are given, with all admin nodes as PRIMARY.',
+    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created from the given nodes or, if none are given, from all admin nodes as PRIMARY.',
   options: [
-    { flags: '-c, --context <name>', description: 'its name', isRequired: true },
-    { flags: '-g, --replication-group <name>', description: 'an existing or a new replication group' },
-    { flags: '--dcb', description: 'make it a DCB context, as Axon Framework 5 needs' },
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-g, --replication-group <name>', description: 'name of an existing or new replication group' },
+    { flags: '--dcb', description: 'create a DCB context, which Axon Framework 5 requires' },
     ...MEMBER_OPTIONS,
     { flags: '-prop, --property <key=value...>', description: 'properties of the context' }
   ],
@@ -28,7 +28,7 @@ export const registerContext: AdminCommand = {
       ...(given.has('dcb') && { dcbContext: true }),
       metaData
     })
-    // The message names the properties that have no effect.
+    // The message lists any properties that have no effect.
     if (Object.keys(metaData).length > 0) warn(message)
     return ''
   }

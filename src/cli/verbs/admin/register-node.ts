@@ -7,35 +7,34 @@ const INTERNAL_PORT = '8224'
 export const registerNode: AdminCommand = {
   name: 'register-node',
   group: 'Cluster',
-  summary: 'make a new node a member of a cluster',
+  summary: 'add a new node to a cluster',
   description:
-    'Send this command to the new node (-S), which then asks the node at -h to let it join. By default it joins all contexts as PRIMARY. It copies their events after the command has ended.',
+    'Send this command to the new node (-S), which then joins through the existing node given with -h. By default, it joins all contexts as PRIMARY. Their events are replicated in the background after the command returns.',
   options: [
     {
       flags: '-h, --internal-host <host>',
-      description:
-        'a node of the cluster: the name or address under which the new node reaches it, with or without :port',
+      description: 'internal host[:port] of an existing node, as reachable from the new node',
       isRequired: true
     },
     {
       flags: '-p, --internal-port <port>',
-      description: `the port of that node for other nodes; default: ${INTERNAL_PORT}`
+      description: `internal port of that node (default: ${INTERNAL_PORT})`
     },
-    { flags: '-c, --context <names>', description: 'join only this context, or several, joined by commas' },
-    { flags: '--no-contexts', description: 'join the cluster, but no context' }
+    { flags: '-c, --context <names>', description: 'join only these contexts (comma-separated)' },
+    { flags: '--no-contexts', description: 'join the cluster without joining any context' }
   ],
   example: 'register-node -S http://node-2:8024 -h node-1',
   run: async (given, call) => {
     const context = given.text('context')
     const noContexts = given.has('no-contexts')
-    if (context !== undefined && noContexts) throw new Error('-c and --no-contexts exclude each other')
+    if (context !== undefined && noContexts) throw new Error('-c and --no-contexts are mutually exclusive')
     const written = given.required('internal-host')
     const address = parseAddress(written)
-    if (address === undefined) throw new Error(`-h is "${written}": write ${ADDRESS_FORMS}`)
+    if (address === undefined) throw new Error(`-h must be ${ADDRESS_FORMS}, not "${written}"`)
     const port = given.text('internal-port') ?? String(address.port ?? INTERNAL_PORT)
-    if (!/^\d+$/.test(port)) throw new Error(`"${port}" is no port number`)
+    if (!/^\d+$/.test(port)) throw new Error(`"${port}" is not a valid port number`)
     if (address.port !== undefined && address.port !== Number(port))
-      throw new Error(`-h names the port ${address.port}, and -p the port ${port}: give one of them`)
+      throw new Error(`-h specifies port ${address.port} but -p specifies port ${port}; use only one of them`)
     await call.change<JoinClusterBody>('POST', '/v1/cluster', {
       internalHostName: address.host,
       internalGrpcPort: Number(port),

@@ -7,7 +7,11 @@ export const registerReplicationGroup: AdminCommand = {
   group: 'Replication group',
   summary: 'create a replication group',
   options: [
-    { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'name of the replication group',
+      isRequired: true
+    },
     ...MEMBER_OPTIONS.map(option => ({ ...option, isRequired: option.flags.startsWith('-n') }))
   ],
   example: 'register-replication-group -g sales -n node-1,node-2,node-3 -p backup-1',

@@ -5,18 +5,22 @@ import { askPassword } from './ask-password.js'
 export const registerUser: AdminCommand = {
   name: 'register-user',
   group: 'Users',
-  summary: 'create a user, or change password or roles of an existing one',
-  description: 'Asks for the password unless -p or --no-password is given.',
+  summary: 'create a user, or change the password or roles of an existing user',
+  description: 'Prompts for the password unless -p or --no-password is given.',
   options: [
-    { flags: '-u, --username <name>', description: 'the name', isRequired: true },
+    { flags: '-u, --username <name>', description: 'name of the user', isRequired: true },
     {
       flags: '-r, --roles <list...>',
-      description: 'ROLE for all contexts or ROLE@context, joined by commas'
+      description: 'comma-separated roles, each as ROLE@context, or as ROLE for all contexts'
     },
-    { flags: '-p, --password <text>', description: 'the password; other users of this machine can see it' },
+    {
+      flags: '-p, --password <text>',
+      description: 'the password (visible to other users of this machine in the process list)'
+    },
     {
       flags: '--no-password',
-      description: 'set no password: an existing user keeps the old one, and a new user cannot log in'
+      description:
+        'do not set a password: an existing user keeps the current one, and a new user cannot log in'
     }
   ],
   example: 'register-user -u ann -r ADMIN --no-password',

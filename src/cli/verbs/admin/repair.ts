@@ -6,23 +6,23 @@ import { corruptLines } from './scrub.js'
 export const repair: AdminCommand = {
   name: 'repair',
   group: 'Cluster',
-  summary: 'repair events that no replica has intact from a backup, or give them up',
+  summary: 'restore events that are corrupt on every replica from a backup, or accept their loss',
   description:
-    'Nodes repair each other without this command. Send it to the node that "myelin status" names, and read "Corruption" in docs/operations.md first. The exit code is 1 if something stays corrupt.',
+    'Nodes repair each other automatically, so you need this command only if no replica has the events intact. Send it to the node that "myelin status" names, and read "Corruption" in docs/operations.md first. The exit code is 1 if any corruption remains.',
   options: [
-    { flags: '-c, --context <name>', description: 'the context', isRequired: true },
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
     {
-      flags: '--from <folder>',
+      flags: '--from <directory>',
       description:
-        'a backup, or a directory with event files of the context, on the node; absolute, or relative to its backup location'
+        "path on the node to a backup, or to a directory with event files of the context (absolute, or relative to the node's backup location)"
     },
     {
       flags: '--accept-loss',
-      description: 'put empty events in the place of those that are intact nowhere; this cannot be undone'
+      description: 'replace unrecoverable events with empty placeholder events; this cannot be undone'
     },
     {
       flags: '--forget-folders',
-      description: 'do without the folders that earlier commands have named with --from'
+      description: 'stop using the directories that earlier commands specified with --from'
     },
     YES_OPTION
   ],
@@ -31,7 +31,7 @@ export const repair: AdminCommand = {
     const context = given.required('context')
     const acceptLoss = given.has('accept-loss')
     if (acceptLoss)
-      await confirmName(given, context, `The corrupt events of ${context} will be lost for good.`)
+      await confirmName(given, context, `The corrupt events in ${context} will be lost permanently.`)
     const answer = await call.change<RepairBody>('POST', '/v1/repair', {
       context,
       from: given.text('from'),
@@ -41,11 +41,9 @@ export const repair: AdminCommand = {
     const status = JSON.parse(answer) as RepairResult
     const corrupt = status.corrupt.filter(one => one.context === context)
     const lines = [
-      ...(status.repaired === undefined ? [] : [`Repaired the tokens ${status.repaired}`]),
-      ...(status.lost === undefined
-        ? []
-        : [`Empty events have taken the place of the tokens ${status.lost}`]),
-      ...(corrupt.length === 0 ? [`${status.node} knows of no corrupt events in ${context}`] : []),
+      ...(status.repaired === undefined ? [] : [`Repaired tokens ${status.repaired}`]),
+      ...(status.lost === undefined ? [] : [`Replaced tokens ${status.lost} with empty placeholder events`]),
+      ...(corrupt.length === 0 ? [`${status.node} has no known corrupt events in ${context}`] : []),
       ...corruptLines({ ...status, corrupt })
     ]
     return { text: `${call.isJson ? answer : lines.join('\n')}\n`, exitCode: corrupt.length === 0 ? 0 : 1 }

@@ -5,16 +5,18 @@ import { parameters } from './members.js'
 
 const POLL_MS = 250
 const POLLS_PER_LINE = 20
-/** A scrub loads the disk, so a node that answers late has not failed. */
+/** A long timeout, because a scrub puts load on the disk and can slow the node's responses. */
 const POLL_TIMEOUT_MS = 120_000
 
 export const scrub: AdminCommand = {
   name: 'scrub',
   group: 'Cluster',
-  summary: 'verify all data of one node now, and repair what is corrupt',
+  summary: 'verify all data on one node now, and repair any corruption',
   description:
-    'Every node does this in the background all the time. The command runs a pass at myelin.scrub.rate-max on the node that gets it, and shows the progress; the pass goes on if the command is interrupted. The exit code is 1 if something stays corrupt or unreadable.',
-  options: [{ flags: '-c, --context <name>', description: 'only this context; default: all' }],
+    'Every node scrubs its data continuously in the background. This command runs a full pass at myelin.scrub.rate-max on the node that receives it, and shows the progress. The pass continues if the command is interrupted. The exit code is 1 if any data remains corrupt or unreadable.',
+  options: [
+    { flags: '-c, --context <name>', description: 'verify only this context (default: all contexts)' }
+  ],
   example: 'scrub',
   run: async (given, call, warn) => {
     const context = given.text('context')
@@ -29,9 +31,9 @@ export const scrub: AdminCommand = {
     const left = { ...status, corrupt: status.corrupt.filter(isAsked), closed: status.closed.filter(isAsked) }
     const repaired = status.filesRepaired - before.filesRepaired
     const lines = [
-      `${status.node} has verified ${megabytes(before.bytesTotal)} of events. Files repaired: ${repaired}, still corrupt: ${left.corrupt.length}`,
+      `${status.node} verified ${megabytes(before.bytesTotal)} of events. Files repaired: ${repaired}, still corrupt: ${left.corrupt.length}`,
       ...corruptLines(left),
-      ...left.closed.map(one => `${one.context} is closed, and was not verified: ${one.reason}`),
+      ...left.closed.map(one => `${one.context} is closed and was not verified: ${one.reason}`),
       ...(status.problem === undefined ? [] : [`The scrub is incomplete: ${status.problem}`])
     ]
     const text = `${call.isJson ? JSON.stringify(left) : lines.join('\n')}\n`
@@ -40,27 +42,28 @@ export const scrub: AdminCommand = {
   }
 }
 
+/** Formats one line for each corrupt file, followed by a hint. Returns no lines if nothing is corrupt. */
 export function corruptLines({ corrupt }: ScrubStatus): string[] {
   const lines = corrupt.flatMap(({ context, tokens, file, reason, problem, supplied }) => [
-    `${context}: tokens ${tokens} in ${file}: ${reason}. Not repaired: ${problem ?? 'the node is working on it'}`,
+    `${context}: tokens ${tokens} in ${file}: ${reason}. Not repaired: ${problem ?? 'repair in progress'}`,
     ...(supplied === undefined
       ? []
       : [
-          `  Tokens ${supplied.tokens} are in ${supplied.folders.join(', ')}${supplied.lacking && `; ${supplied.lacking} are not`}. Leave that in place: --accept-loss takes them from there`
+          `  Tokens ${supplied.tokens} are in ${supplied.folders.join(', ')}${supplied.lacking && `; ${supplied.lacking} are not`}. Leave those files in place: --accept-loss restores the events from them`
         ])
   ])
-  return lines.length === 0 ? [] : [...lines, '"myelin status" says what to do']
+  return lines.length === 0 ? [] : [...lines, 'Run "myelin status" for the next steps']
 }
 
-/** Until the pass is over, and each corrupt file has had an attempt. */
+/** Returns true until the pass has finished and a repair has been attempted for every corrupt file. */
 function isBusy({ state, corrupt }: ScrubStatus): boolean {
   return state === 'requested' || corrupt.some(({ problem }) => problem === undefined)
 }
 
 function progressLine({ state, bytesDone, bytesTotal, corrupt }: ScrubStatus): string {
   if (state !== 'requested') return `files to repair: ${corrupt.length}`
-  if (bytesDone >= bytesTotal) return 'events verified; reading the indexes'
-  return `${Math.floor((100 * bytesDone) / bytesTotal)} %: ${megabytes(bytesDone)} of ${megabytes(bytesTotal)}`
+  if (bytesDone >= bytesTotal) return 'events verified; verifying the indexes'
+  return `${Math.floor((100 * bytesDone) / bytesTotal)}%: ${megabytes(bytesDone)} of ${megabytes(bytesTotal)}`
 }
 
 function megabytes(bytes: number): string {

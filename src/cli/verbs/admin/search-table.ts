@@ -1,15 +1,15 @@
 import { LosslessNumber, parse, stringify } from 'lossless-json'
 import { table } from './table.js'
 
-/** The event `row` of `/v1/search`. Numbers are `LosslessNumber`s. */
+/** A `row` event from `/v1/search`. Numbers are `LosslessNumber`s. */
 export interface SearchRow {
   readonly idValues: readonly unknown[]
   readonly sortValues?: readonly unknown[]
-  /** Absent: the row is removed. */
+  /** The column values, or undefined if the row has been removed from the result. */
   readonly value?: Readonly<Record<string, unknown>>
 }
 
-/** What a table shows of whole events, under shorter headings. */
+/** The columns to show when rows are whole events, with their headings. */
 const EVENT_HEADINGS = new Map(
   Object.entries({
     token: 'Token',
@@ -21,7 +21,7 @@ const EVENT_HEADINGS = new Map(
     payloadData: 'Payload'
   })
 )
-/** The columns by which rows are known to be whole events. */
+/** The column sequence that identifies rows as whole events. */
 const WHOLE_EVENT = 'aggregateType,payloadType,payloadRevision,payloadData,timestamp,metaData'
 const CELL_LENGTH_MAX = 200
 
@@ -41,7 +41,7 @@ export function bySortValues(
   return left.length - right.length
 }
 
-/** Formats the rows of a search as they come: as a table whose columns only grow, or as one JSON object a line. */
+/** Formats search results incrementally, either as a table whose columns widen as needed or as one JSON object per line. */
 export class SearchTable {
   #widths: number[] = []
 

@@ -4,7 +4,7 @@ import type { AdminCall } from './admin-call.js'
 import type { AdminCommand } from './admin-command.js'
 import { findingLine } from './cluster.js'
 
-/** The states and exit codes of Nagios plugins, which most monitoring systems read. */
+/** The states and exit codes of Nagios plugins, which most monitoring systems understand. */
 const EXIT_CODES = { OK: 0, WARNING: 1, CRITICAL: 2, UNKNOWN: 3 }
 const STATES = { works: 'OK', degraded: 'WARNING', broken: 'CRITICAL' } as const
 
@@ -16,9 +16,9 @@ interface Status extends Partial<HealthReport> {
 export const status: AdminCommand = {
   name: 'status',
   group: 'Cluster',
-  summary: 'say in one line whether applications can work, then list the findings',
+  summary: 'summarize the health of the cluster in one line, then list any findings',
   description:
-    'The exit code is 0 for OK, 1 for WARNING (everything works, and the next failure hurts), 2 for CRITICAL, and 3 for UNKNOWN (the node does not answer, or refuses).',
+    'The exit code is 0 for OK, 1 for WARNING (everything works, but the cluster is at risk), 2 for CRITICAL, and 3 for UNKNOWN (the node does not respond, or rejects the request).',
   options: [],
   example: 'status',
   failureCode: EXIT_CODES.UNKNOWN,
@@ -43,7 +43,7 @@ async function ask(call: AdminCall): Promise<Status> {
   if (first === undefined && me.contextNames.length === 0)
     return {
       status: 'CRITICAL',
-      summary: `${me.name} has no contexts: let it join its cluster with register-node. Run init-cluster only to begin a new cluster`
+      summary: `${me.name} has no contexts; add it to its cluster with register-node. Run init-cluster only to bootstrap a new cluster`
     }
   const summary = (first?.title ?? 'all is well') + (others.length > 0 ? `, and ${others.length} more` : '')
   return { status: STATES[verdict.severity], summary, ...verdict }

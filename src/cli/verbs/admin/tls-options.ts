@@ -4,38 +4,38 @@ import type { GivenOptions } from './admin-command.js'
 
 export interface ClientTls
   extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'allowPartialTrustChain'> {
-  /** False: any certificate of the server is accepted. */
+  /** Whether to verify the server's certificate. */
   readonly rejectUnauthorized: boolean
 }
 
-/** The TLS options of a command, with the contents of the files that they name. */
+/** Builds the TLS options for a command, reading the certificate and key files. */
 export function tlsOptions(given: GivenOptions): ClientTls {
   const [ca, cert, key] = ['cacert', 'cert', 'key'].map(name => contentOf(given, name))
   if (key !== undefined && cert === undefined)
-    throw new Error('--key needs --cert, the certificate that it belongs to')
-  // As with curl, the file of --cert may also contain the key.
+    throw new Error('--key requires --cert, the matching certificate')
+  // As in curl, the --cert file may also contain the key.
   return {
     rejectUnauthorized: !given.has('insecure-ssl'),
-    // The file may hold the issuing authority without its root, also as with curl.
+    // As in curl, the --cacert file may contain an intermediate CA without its root.
     allowPartialTrustChain: true,
     ...(ca && { ca }),
     ...(cert && { cert, key: key ?? cert })
   }
 }
 
-/** Explains the error codes of TLS, and names the option that helps. */
+/** Explains a TLS error and suggests the option that fixes it. Returns undefined for any other error. */
 export function describeTlsError(
   { code = '', message }: NodeJS.ErrnoException,
   url: URL
 ): string | undefined {
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return `the certificate of the server is not for ${url.hostname}: name the server with -S as its certificate does (${message})`
+    return `the server's certificate is not valid for ${url.hostname}; with -S, use a host name that the certificate lists (${message})`
   if (/^(UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code))
-    return `the server's certificate is from an unknown authority: name its file with --cacert, or accept any certificate with -i`
+    return "the server's certificate was issued by an unknown CA; specify the CA certificate with --cacert, or skip verification with -i"
   if (/CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/.test(code))
-    return 'the server asks for a certificate: name yours with --cert and --key'
+    return 'the server requires a client certificate; specify one with --cert and --key'
   if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
-    return `${url.host} speaks no TLS: ask http://${url.host}`
+    return `${url.host} does not use TLS; try http://${url.host}`
   return undefined
 }
 

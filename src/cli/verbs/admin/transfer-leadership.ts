@@ -4,11 +4,18 @@ import { parameters } from './members.js'
 export const transferLeadership: AdminCommand = {
   name: 'transfer-leadership',
   group: 'Replication group',
-  summary: 'make another node the leader of a replication group',
-  description: 'Useful before a machine is stopped, for example. Prints the new leader.',
+  summary: 'transfer the leadership of a replication group to another node',
+  description: 'Useful before shutting down a machine, for example. Prints the new leader.',
   options: [
-    { flags: '-g, --replication-group <name>', description: 'its name', isRequired: true },
-    { flags: '-n, --node <name>', description: 'the primary node that is to lead; default: the best one' }
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'name of the replication group',
+      isRequired: true
+    },
+    {
+      flags: '-n, --node <name>',
+      description: 'the primary node that should become leader (default: the best candidate)'
+    }
   ],
   example: 'transfer-leadership -g default -n node-2',
   run: async (given, call) => {

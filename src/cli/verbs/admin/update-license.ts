@@ -7,9 +7,10 @@ const PATH = '/v1/cluster/upload-license'
 export const updateLicense: AdminCommand = {
   name: 'update-license',
   group: 'Cluster',
-  summary: 'send a license to the cluster',
-  description: 'For scripts that were written for Axon Server: this server needs no license and keeps none.',
-  options: [{ flags: '-f, --file <path>', description: 'the license', isRequired: true }],
+  summary: 'upload a license file (no effect)',
+  description:
+    'Provided for compatibility with scripts written for Axon Server. Myelin does not need a license key, and discards the file.',
+  options: [{ flags: '-f, --file <path>', description: 'the license file', isRequired: true }],
   example: 'update-license -f axoniq.license',
   run: async (given, call) => {
     await call.upload(PATH, read(given.required('file')), { part: 'licenseFile', fileName: 'axoniq.license' })

@@ -5,7 +5,7 @@ import { byName, table } from './table.js'
 export const users: AdminCommand = {
   name: 'users',
   group: 'Users',
-  summary: 'list the users; -o json also shows their roles',
+  summary: 'list the users (with -o json, including their roles)',
   options: [],
   example: 'users',
   run: (_given, call) =>
