@@ -21,17 +21,17 @@ function breaks(t: Test, rule: Rule, action: () => void): void {
     t.equal(error instanceof Violation ? error.rule : error, rule)
     return
   }
-  t.fail(`${rule} was not broken`)
+  t.fail(`expected a violation of ${rule}`)
 }
 
-/** One append that begins, is logged at the end, and is acknowledged. */
+/** Records an append that is invoked, committed at the end of the log, and acknowledged. */
 function appended(checker: HistoryChecker, value: number, token: number): void {
   const record = checker.invoke(append(value))
   checker.logged([logged(value, token)])
   checker.complete(record, { kind: 'ok', token })
 }
 
-t.test('a valid history is accepted', async t => {
+t.test('accepts a valid history', async t => {
   const checker = new HistoryChecker()
   appended(checker, 1, 0)
   const late = checker.invoke(append(2, 3))
@@ -58,10 +58,10 @@ t.test('an operation with an unknown outcome may take effect at any later time',
   checker.finish()
 })
 
-t.test('detects an acknowledged value that is missing in the log', async t => {
+t.test('detects an acknowledged value that is missing from the log', async t => {
   const checker = new HistoryChecker()
   const record = checker.invoke(append(1))
-  breaks(t, 'token is place', () => checker.complete(record, { kind: 'ok', token: 0 }))
+  breaks(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
 })
 
 t.test('detects a value that is in the log twice', async t => {
@@ -70,7 +70,7 @@ t.test('detects a value that is in the log twice', async t => {
   breaks(t, 'appended once', () => checker.logged([logged(1, 1)]))
 })
 
-t.test('detects a refused value that takes effect before or after the refusal', async t => {
+t.test('detects a rejected value that takes effect before or after the rejection', async t => {
   const after = new HistoryChecker()
   after.complete(after.invoke(append(1)), { kind: 'fail' })
   breaks(t, 'appended once', () => after.logged([logged(1, 0)]))
@@ -80,31 +80,34 @@ t.test('detects a refused value that takes effect before or after the refusal', 
   breaks(t, 'appended once', () => before.complete(record, { kind: 'fail' }))
 })
 
-t.test('detects a token that is not the position in the log, also within a batch', async t => {
+t.test('detects a token that does not match the log position, even within a batch', async t => {
   const checker = new HistoryChecker()
   const record = checker.invoke(append(1, 2))
   checker.logged([logged(1, 0), logged(3, 1), logged(2, 2)])
-  breaks(t, 'token is place', () => checker.complete(record, { kind: 'ok', token: 0 }))
+  breaks(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
 })
 
-t.test('detects an append that is logged before one that was acknowledged before it began', async t => {
+t.test('detects an append that is ordered before one that was acknowledged before it started', async t => {
   const checker = new HistoryChecker()
   checker.logged([logged(1, 0), logged(2, 1)])
   checker.complete(checker.invoke(append(2)), { kind: 'ok', token: 1 })
   const later = checker.invoke(append(1))
-  breaks(t, 'appends in real time', () => checker.complete(later, { kind: 'ok', token: 0 }))
+  breaks(t, 'linearizable appends', () => checker.complete(later, { kind: 'ok', token: 0 }))
 })
 
-t.test('detects a read that misses an acknowledged append or a value of an earlier read', async t => {
-  const checker = new HistoryChecker()
-  appended(checker, 1, 0)
-  breaks(t, 'reads in real time', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 0 }))
-  checker.logged([logged(2, 1)])
-  checker.complete(checker.invoke(READ), { kind: 'ok', token: 2 })
-  breaks(t, 'reads in real time', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
-})
+t.test(
+  'detects a read that misses an acknowledged append or a value that an earlier read returned',
+  async t => {
+    const checker = new HistoryChecker()
+    appended(checker, 1, 0)
+    breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 0 }))
+    checker.logged([logged(2, 1)])
+    checker.complete(checker.invoke(READ), { kind: 'ok', token: 2 })
+    breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
+  }
+)
 
-t.test('a read may miss an append that was acknowledged after the read began', async () => {
+t.test('a read may miss an append that was acknowledged after the read started', async () => {
   const checker = new HistoryChecker()
   const read = checker.invoke(READ)
   appended(checker, 1, 0)
@@ -113,27 +116,27 @@ t.test('a read may miss an append that was acknowledged after the read began', a
 
 t.test('detects a read of a value that does not exist', async t => {
   const checker = new HistoryChecker()
-  breaks(t, 'reads in real time', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
+  breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
 })
 
-t.test('detects a scan with a gap, a wrong value or a missing end', async t => {
+t.test('detects a scan that has a gap, has a wrong value or ends early', async t => {
   const checker = new HistoryChecker()
   for (const value of [1, 2, 3]) appended(checker, value, value - 1)
   const scan = (...values: number[]) => {
     const record = checker.invoke({ kind: 'scan', from: 0 })
     return () => checker.complete(record, { kind: 'ok', token: values.length, values })
   }
-  breaks(t, 'scan without holes', scan(1, 3))
-  breaks(t, 'scan without holes', scan(1, 2, 4))
-  breaks(t, 'reads in real time', scan(1, 2))
+  breaks(t, 'gapless scans', scan(1, 3))
+  breaks(t, 'gapless scans', scan(1, 2, 4))
+  breaks(t, 'linearizable reads', scan(1, 2))
   scan(1, 2, 3)()
 })
 
 t.test('detects a sequence number that is skipped or used twice', async t => {
   const checker = new HistoryChecker()
   checker.logged([logged(1, 0), logged(2, 0, 1)])
-  breaks(t, 'sequence without holes', () => checker.logged([logged(3, 2)]))
-  breaks(t, 'sequence without holes', () => checker.logged([logged(4, 0, 1)]))
+  breaks(t, 'gapless sequence numbers', () => checker.logged([logged(3, 2)]))
+  breaks(t, 'gapless sequence numbers', () => checker.logged([logged(4, 0, 1)]))
 })
 
 t.test('detects an acknowledged value that is missing at the end of the run', async t => {

@@ -4,11 +4,11 @@ import { repository } from '../support/repository.js'
 import type { SeedRequest } from './run-set.js'
 
 interface KeptSeed extends SeedRequest {
-  /** The error that this seed found. */
+  /** The bug that this seed found. */
   readonly found: string
 }
 
-/** Seeds that failed in the past. They run before all others. */
+/** Returns the seeds that have found bugs in the past. They run before all others. */
 export function keptSeeds(): readonly KeptSeed[] {
   return JSON.parse(readFileSync(join(repository, 'test/simulation/seeds.json'), 'utf8')) as KeptSeed[]
 }

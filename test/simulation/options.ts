@@ -8,28 +8,28 @@ import { FAULTS } from './world/faults.js'
 import { PROFILES, type Profile } from './world/profiles.js'
 
 const LEVELS = ['core', 'node', 'cluster', 'mixed'] as const
-/** At level `mixed`, one seed in so many runs whole nodes, because such a run takes about ten times as long. */
+/** At level `mixed`, only one in this many seeds runs at level `node`, because such a run takes about ten times as long. */
 const NODE_EVERY = 8
 
 export const USAGE = `npm run simulate -- [options]
-  --seeds N       how many seeds (100)
-  --seed S        the first of them (1); without it, the seeds kept in test/simulation/seeds.json run before
-  --steps M       steps with faults per seed (600; at level cluster ${CLUSTER_STEPS}), each one tick of the nodes
-  --level L       core: the consensus core with simulated disks
-                  node: the product's driver, over a simulated disk, its journal, or its event store
-                  mixed: one seed in ${NODE_EVERY} runs whole nodes (the default)
-                  cluster: whole servers with clients, an operator and the durability oracle
-  --profile P     ${PROFILES.join(', ')}; by the seed when absent
-  --storage S     of whole nodes: ${STORAGES.join(', ')}; by the seed when absent
-  --without A,B   fault classes to leave out: ${FAULTS.join(', ')}
+  --seeds N       number of seeds to run (default: 100)
+  --seed S        first seed (default: 1, after the regression seeds in test/simulation/seeds.json)
+  --steps M       length of the fault phase in steps (default: 600, or ${CLUSTER_STEPS} at level cluster)
+  --level L       core: the consensus core on simulated disks
+                  node: the consensus driver on a simulated log, the journal, or the event store
+                  mixed: level node for one seed in ${NODE_EVERY}, otherwise level core (default)
+                  cluster: complete servers with clients, an operator and the durability oracle
+  --profile P     ${PROFILES.join(', ')} (default: chosen by the seed)
+  --storage S     at level node: ${STORAGES.join(', ')} (default: chosen by the seed)
+  --without A,B   fault classes to disable: ${FAULTS.join(', ')}
                   at level cluster: ${TRIGGERS.join(', ')}
-  --with A,B      at level cluster: switches these on and makes them frequent, even those of known failures
-  --trace         at level cluster: prints every fault, command and log line
-  --keep-going    does not stop at the first seed that fails
-  --quiet         only failures and the sum
-  --mutants       shows that planted faults are found; --seeds and --steps bound the search for each
-  --known         shows that the known failures of level cluster are still found
-  --only A,B      at level cluster: only these mutants, or the known failures with these triggers`
+  --with A,B      at level cluster: enable these triggers and make them more frequent, even those of known failures
+  --trace         at level cluster: print every fault, command and log line
+  --keep-going    continue after a seed fails
+  --quiet         print only failures and the summary
+  --mutants       check that every mutant is caught; --seeds and --steps limit the search for each
+  --known         check that the known failures of level cluster still reproduce
+  --only A,B      at level cluster: check only these mutants, or the known failures with these triggers`
 
 export interface RunOptions {
   readonly isHelp: boolean
@@ -38,7 +38,7 @@ export interface RunOptions {
   readonly only: readonly string[]
   readonly isQuiet: boolean
   readonly keepsGoing: boolean
-  /** Whether the run is long enough to expect a minimum of each kind of event. */
+  /** Whether the seed alone chooses the faults, so that every kind of event can be expected to occur a minimum number of times. */
   readonly isSwarm: boolean
   readonly level: Level | 'mixed'
   readonly seeds: number
@@ -112,7 +112,7 @@ function only({ profile, storage }: { profile: Profile | undefined; storage: Sto
 function count(name: string, text: string): number {
   const value = Number(text)
   if (Number.isSafeInteger(value) && value >= 0) return value
-  throw new Error(`--${name} is a number, not ${text}`)
+  throw new Error(`--${name} must be a non-negative integer, got ${text}`)
 }
 
 function names(option: string, text: string, choices: readonly string[]): string[] {
@@ -125,5 +125,5 @@ function chosen<T extends string>(
   choices: readonly T[]
 ): T | undefined {
   if (text === undefined || (choices as readonly string[]).includes(text)) return text as T | undefined
-  throw new Error(`--${name} is one of ${choices.join(', ')}, not ${text}`)
+  throw new Error(`--${name} must be one of ${choices.join(', ')}, got ${text}`)
 }

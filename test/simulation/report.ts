@@ -3,7 +3,7 @@ import { commandOf, faultsOf, shrink } from './shrink.js'
 import { drawConfig } from './world/config.js'
 import type { RunResult } from './world/run-result.js'
 
-/** Prints the broken rule and the command that reproduces it. */
+/** Prints the violated invariant and the command that reproduces it. Unless quiet, also shrinks the run. */
 export async function reportFailure(
   request: SeedRequest,
   result: RunResult,
@@ -13,12 +13,12 @@ export async function reportFailure(
   console.log(
     `${request.level} seed ${request.seed}${profile}, tick ${result.atTick}: ${words(result.failure, isQuiet)}`
   )
-  console.log(`  again: ${commandOf(request)}`)
+  console.log(`  reproduce: ${commandOf(request)}`)
   if (isQuiet) return
   const smallest = await shrink(request)
-  console.log(`  smaller: ${commandOf(smallest)}`)
+  console.log(`  shrunk: ${commandOf(smallest)}`)
   for (const [fault, description] of faultsOf(smallest))
-    console.log(`    still there: ${fault}: ${description}`)
+    console.log(`    still enabled: ${fault}: ${description}`)
 }
 
 function words(failure: unknown, isQuiet: boolean): string {

@@ -6,18 +6,20 @@ import { type ConfigRequest, drawConfig } from './world/config.js'
 import type { RunCounts, RunResult } from './world/run-result.js'
 
 /**
- * core: the consensus core with simulated disks. node: the driver of the product, sometimes with journal, checkpoints and event store.
- * cluster: whole servers with clients and an operator.
+ * How much of the system a run simulates.
+ * - `core`: the consensus core on simulated disks.
+ * - `node`: the consensus driver, in some runs with the journal, checkpoints and the event store.
+ * - `cluster`: complete servers with clients and an operator.
  */
 export type Level = 'core' | 'node' | 'cluster'
 
 export interface SeedRequest extends ConfigRequest {
   readonly level: Level
-  /** At level `cluster`: triggers that are on and frequent. */
+  /** At level `cluster`, the triggers to enable and make more frequent. */
   readonly with?: readonly string[]
-  /** At level `cluster`: prints everything that happens. */
+  /** At level `cluster`, whether to print a trace of the run. */
   readonly isTraced?: boolean
-  /** The storage of whole nodes. By default the seed chooses it. */
+  /** The storage to use at level `node`. By default the seed chooses it. */
   readonly storage?: Storage
 }
 
@@ -30,10 +32,10 @@ export function runSeed(request: SeedRequest): Promise<RunResult> {
   return level === 'core' ? runCore(config) : runNode(config, storage === undefined ? {} : { storage })
 }
 
-/** Runs many seeds and counts what happened. */
+/** Runs seeds and accumulates their statistics. */
 export class RunSet {
   runs = 0
-  /** Number of runs with whole nodes. */
+  /** Number of runs at level `node`. */
   nodeRuns = 0
   steps = 0
   failed = 0
@@ -62,7 +64,7 @@ export class RunSet {
     return result
   }
 
-  /** Describes events that happened too seldom. A simulator without elections, for example, is broken. */
+  /** Describes each kind of event that occurred too rarely. A simulator that produces no elections, for example, is broken. */
   get tooFew(): string[] {
     const { runs, steps, nodeRuns, totals: had } = this
     const least = {
@@ -78,6 +80,6 @@ export class RunSet {
     }
     return (Object.keys(least) as (keyof typeof least)[])
       .filter(name => had[name] < least[name])
-      .map(name => `${had[name]} ${name} in ${runs} runs, at least ${Math.ceil(least[name])} were expected`)
+      .map(name => `${had[name]} ${name} in ${runs} runs, expected at least ${Math.ceil(least[name])}`)
   }
 }

@@ -7,7 +7,7 @@ import { type RunOptions, readOptions, USAGE } from './options.js'
 import { reportFailure } from './report.js'
 import { RunSet } from './run-set.js'
 
-/** From this number of runs on, a minimum of each kind of event is expected. */
+/** Number of runs from which every kind of event must have occurred a minimum number of times. */
 const SWARM_RUNS_MIN = 20
 
 async function main(): Promise<number> {
@@ -60,7 +60,7 @@ async function huntAll(options: RunOptions): Promise<number> {
     console.log(`${mutant.name}: ${mutant.words}\n  ${verdict}: ${words}`)
     if (foundBySeed === undefined) survivors++
   }
-  console.log(`${MUTANTS.length - survivors} of ${MUTANTS.length} planted faults were found`)
+  console.log(`${MUTANTS.length - survivors} of ${MUTANTS.length} mutants were caught`)
   return survivors === 0 ? 0 : 1
 }
 

@@ -4,12 +4,12 @@ import { runSeed, type SeedRequest } from './run-set.js'
 import { drawConfig } from './world/config.js'
 import { FAULT_WORDS, FAULTS } from './world/faults.js'
 
-/** Removes one class of faults after the other, and then steps, as long as the run still fails. */
+/** Shrinks a failing run: disables fault classes one at a time and then reduces the number of steps, as long as the run still fails. */
 export async function shrink(request: SeedRequest): Promise<SeedRequest> {
   return shorten(await withoutFaults({ ...request, isTraced: false }))
 }
 
-/** The classes of faults that are on in a run, with their descriptions. */
+/** Returns the fault classes that are enabled in a run, with their descriptions. */
 export function faultsOf(request: SeedRequest): Map<string, string> {
   if (request.level === 'cluster')
     return new Map([...drawClusterConfig(request).triggers].map(each => [each, TRIGGER_DESCRIPTIONS[each]]))
@@ -41,6 +41,7 @@ async function fails(request: SeedRequest): Promise<boolean> {
   return (await runSeed(request)).failure !== undefined
 }
 
+/** Returns the command line that reproduces a run. */
 export function commandOf({
   level,
   seed,

@@ -3,8 +3,8 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 
 /**
- * Runs the simulator's command line and returns its standard output, whatever the exit code. It gets its own process because the async
- * hooks of the test framework make promises several times slower.
+ * Runs the simulator's CLI and returns its standard output, regardless of the exit code. It runs in a child process because the test
+ * framework's async hooks make promises several times slower.
  */
 export async function simulate(...args: string[]): Promise<string> {
   const command = [fileURLToPath(new URL('run.js', import.meta.url)), ...args]

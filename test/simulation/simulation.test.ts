@@ -6,32 +6,32 @@ import { type Level, RunSet, runSeed, type SeedRequest } from './run-set.js'
 import { commandOf } from './shrink.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
-/** Limited by seeds and not by time, so that the runs can be repeated. */
+/** The tests are bounded by seeds rather than by time, so that they are reproducible. */
 const CORE_SEEDS = IS_FULL ? 1500 : 240
 const NODE_SEEDS = IS_FULL ? 240 : 40
 const DCB_SEEDS = IS_FULL ? 200 : 12
 const CORE_STEPS = 600
 const NODE_STEPS = 300
-/** Share of new random seeds. */
+/** Fraction of the seeds that are chosen at random on each test run. */
 const NEW_SHARE = 0.1
 const NEWEST_SEED = 2 ** 31
 
-t.test('seeds that failed in the past now keep every rule', async t => {
+t.test('the regression seeds violate no invariant', async t => {
   for (const { found, ...request } of keptSeeds()) {
     const { failure } = await runSeed(request)
     t.equal(failure, undefined, `${commandOf(request)}: ${found}`)
   }
 })
 
-t.test('the core keeps every rule during faults, and becomes stable after them', t =>
+t.test('the core violates no invariant under faults, and converges once they stop', t =>
   runMany(t, { level: 'core', seeds: CORE_SEEDS, steps: CORE_STEPS })
 )
 
-t.test('whole nodes keep every rule during faults, and become stable after them', t =>
+t.test('nodes violate no invariant under faults, and converge once they stop', t =>
   runMany(t, { level: 'node', seeds: NODE_SEEDS, steps: NODE_STEPS })
 )
 
-t.test('conditional appends get the verdicts of a plain scan during faults', async t => {
+t.test('conditional appends have the same results as a full scan, even under faults', async t => {
   for (let seed = 1; seed <= DCB_SEEDS; seed++) {
     const request: SeedRequest = { level: 'node', seed, steps: NODE_STEPS, storage: 'dcb' }
     t.equal((await runSeed(request)).failure, undefined, commandOf(request))
@@ -56,14 +56,14 @@ t.test('two runs with the same seed are identical in every step', async t => {
   t.not((await runSeed(requests[0]!)).hash, (await runSeed(requests[1]!)).hash)
 })
 
-t.test('the simulator finds deliberate bugs in driver, journal and checkpoint', async t => {
+t.test('the simulator catches injected bugs in the driver, the journal and checkpointing', async t => {
   for (const mutant of MUTANTS) {
     const { foundBySeed, words } = await hunt(mutant, { seeds: 30, steps: 250 })
     t.not(foundBySeed, undefined, `${mutant.name}: ${mutant.words}: ${words}`)
   }
 })
 
-t.test('a deliberate bug that needs a class of faults is not found without these faults', async t => {
+t.test('a mutant that needs a fault class is not caught when that class is disabled', async t => {
   for (const mutant of MUTANTS) {
     if (mutant.onlyBy === undefined) continue
     const { words, foundBySeed } = await hunt(mutant, { seeds: 10, steps: 250, without: [mutant.onlyBy] })
@@ -87,6 +87,6 @@ async function runMany(t: Test, { level, seeds, steps }: ManyRuns): Promise<void
     if (failure !== undefined)
       t.fail(`${commandOf(request)}: ${failure instanceof Error ? failure.message : failure}`)
   }
-  t.same(set.tooFew, [], 'each kind of event has happened often enough')
+  t.same(set.tooFew, [], 'every kind of event occurred often enough')
   t.comment(`${set.runs} runs, ${set.steps} steps: ${JSON.stringify(set.totals)}`)
 }

@@ -52,7 +52,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'a transaction that was torn apart',
-    'token is place',
+    'token matches position',
     history => {
       const torn = append(history, [1, 2], 0)
       const other = append(history, [3], 1)
@@ -63,7 +63,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'an append that began after another was acknowledged and stands before it',
-    'appends in real time',
+    'linearizable appends',
     history => {
       history.end(append(history, [1], 0), OK)
       history.end(append(history, [2], 1), OK)
@@ -72,7 +72,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'a read that does not see what was acknowledged before it began',
-    'reads in real time',
+    'linearizable reads',
     history => {
       history.end(append(history, [1], 0), OK)
       history.end(history.invoke({ kind: 'read' }), { kind: 'ok', length: 0 })
@@ -81,7 +81,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'a read after another that sees less',
-    'reads in real time',
+    'linearizable reads',
     history => {
       append(history, [1, 2], 0)
       history.end(history.invoke({ kind: 'read' }), { kind: 'ok', length: 2 })
@@ -91,7 +91,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'a read that sees a value before its append was requested',
-    'reads in real time',
+    'linearizable reads',
     history => {
       history.end(history.invoke({ kind: 'read' }), { kind: 'ok', length: 1 })
       history.end(append(history, [1], 0), OK)
@@ -100,7 +100,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'a stream with a hole',
-    'scan without holes',
+    'gapless scans',
     history => {
       history.end(append(history, [1, 2, 3], 0), OK)
       history.streamed({ from: 0, values: [1, 3] })
@@ -109,7 +109,7 @@ const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedVal
   ],
   [
     'an aggregate whose sequence numbers have a hole',
-    'sequence without holes',
+    'gapless sequence numbers',
     history => {
       history.end(append(history, [1, 2], 0), OK)
       return [

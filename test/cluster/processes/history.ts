@@ -92,7 +92,7 @@ function checkEnd({ invocation, outcome }: Step & { kind: 'ended' }, judging: Ju
     const length = outcome.length!
     demand(
       length <= known[at]!,
-      'reads in real time',
+      'linearizable reads',
       () => `a read saw ${length} values when at most ${known[at]} were asked for`
     )
     checker.complete(record, { kind: 'ok', token: length })
@@ -119,7 +119,7 @@ function checkPiece({ from, values }: Piece, places: ReadonlyMap<number, number>
     const place = places.get(value)
     demand(
       place === from + i,
-      'scan without holes',
+      'gapless scans',
       () => `a stream from ${from} had value ${value} at ${from + i}, it is at ${place}`
     )
   })

@@ -109,7 +109,7 @@ async function wholeLog(node: RaftProcess): Promise<LoggedValue[]> {
     const values = length === 0 ? [] : await calls.stream(0, length, READ_DEADLINE_MS, true)
     demand(
       values.length === length,
-      'scan without holes',
+      'gapless scans',
       () => `${node.name} gave ${values.length} of ${length} events`
     )
     return values

@@ -3,20 +3,20 @@ import { KNOWN_FAILURES } from './known-failures.js'
 import { isIncident, isVariant, TRIGGERS, type Trigger } from './triggers.js'
 
 export const STEP_MS = 100
-/** The default length of the phase with faults. */
+/** Default length of the fault phase, in steps. */
 export const CLUSTER_STEPS = 300
 
 export interface ClusterRequest {
   readonly seed: number
-  /** Length of the phase with faults, in steps of `STEP_MS`. */
+  /** Length of the fault phase, in steps of `STEP_MS`. */
   readonly steps: number
-  /** Triggers that are off. */
+  /** Triggers to disable. */
   readonly without?: readonly string[]
-  /** Triggers that are on and frequent, even those of known failures. Other incidents are off then. */
+  /** Triggers to enable and make more frequent, even those of known failures. Unless all are variants, other incidents are disabled. */
   readonly with?: readonly string[]
 }
 
-/** All random settings of a run, drawn before it begins. */
+/** The randomized settings of a run, all drawn before it starts. */
 export interface ClusterConfig {
   readonly seed: number
   readonly steps: number
@@ -24,13 +24,16 @@ export interface ClusterConfig {
   readonly emphasized: ReadonlySet<Trigger>
   /** Number of nodes that form the cluster. The other machines are spares. */
   readonly founders: number
-  /** False: the operator initialises the first node and registers the others. */
+  /** Whether the cluster forms automatically. Otherwise the operator initializes the first node and registers the others. */
   readonly usesAutocluster: boolean
   readonly segmentBytes: number
   readonly checkpointIntervalMs: number
 }
 
-/** Swarm testing: each trigger is off in half of the runs, because one fault can hide the bug that another would show. */
+/**
+ * Draws the settings of a run. Each trigger is disabled in half of the runs (swarm testing), because one fault can mask a bug that another
+ * would expose.
+ */
 export function drawClusterConfig(request: ClusterRequest): ClusterConfig {
   const { seed, steps, without = [], with: forced = [] } = request
   const isDrawn = (trigger: Trigger) =>

@@ -20,7 +20,7 @@ const EPOCH_MS = 1_800_000_000_000
 const REQUEST_TIMEOUT_MS = 75_000
 const BUGS = ['TypeError', 'RangeError', 'ReferenceError', 'AssertionError']
 
-/** Without `value` and `error`, the process has ended before it answered. */
+/** The result of a request. If it has neither `value` nor `error`, the process stopped before it responded. */
 export type Answer<T> =
   | { readonly isOk: true; readonly value: T }
   | { readonly isOk: false; readonly error?: unknown }
@@ -46,19 +46,19 @@ export class ClusterWorld {
     appends: 0,
     losses: 0
   }
-  /** No background faults strike at the moment. */
+  /** Whether background faults are currently suspended. */
   isCalm = false
-  /** A quorum was rolled back, so two histories have acknowledged events. Clients and convergence are not checked any more. */
+  /** Whether a quorum was rolled back, so that two histories have acknowledged events. Clients and convergence are then not checked. */
   isForked = false
   isOver = false
   /** The ids of the events in which a bit has flipped on some disk. */
   readonly flipped = new Set<number>()
   failure: unknown
-  /** Requests that wait for an answer, and how to end them without one. */
+  /** The pending requests, keyed by the function that completes each of them without a response. */
   readonly #requests = new Map<() => void, { server: Server; sinceMs: number }>()
   #ids = 0
 
-  /** `print` gets everything that happens, and the logs of the nodes. */
+  /** `print` receives the trace of the run, including the logs of the nodes. */
   constructor(
     readonly config: ClusterConfig,
     private readonly print?: (line: string) => void
@@ -82,7 +82,7 @@ export class ClusterWorld {
     return EPOCH_MS + this.clock.now
   }
 
-  /** The servers that take requests. */
+  /** The servers that are accepting requests. */
   get servers(): Server[] {
     return this.machines.flatMap(({ serving }) => serving ?? [])
   }
@@ -103,7 +103,7 @@ export class ClusterWorld {
     return this.machines[NAMES.indexOf(name)]!
   }
 
-  /** The server that believes it leads the context. */
+  /** Returns a server that believes it is the leader of the context. */
   leaderOf(context: string): Server | undefined {
     return this.servers.find(({ metadata, consensus }) => {
       const record = context === ADMIN_CONTEXT ? metadata.admin : metadata.find(context)
@@ -124,13 +124,13 @@ export class ClusterWorld {
     return new Promise(resolve => this.clock.after(durationMs, resolve))
   }
 
-  /** Fails the run if the condition does not hold in time. */
+  /** Waits for a condition, and fails the run with a liveness violation if it does not hold in time. */
   async until(condition: () => boolean, timeoutMs: number, problem: () => string): Promise<void> {
     for (const endMs = this.clock.now + timeoutMs; !condition(); await this.sleep(STEP_MS))
       if (this.clock.now >= endMs) throw new Violation('liveness', problem())
   }
 
-  /** Sends a request to a server, and runs it in that process. Never rejects. */
+  /** Sends a request to a server by running `task` in its process. Never rejects. */
   request<T>(server: Server, task: () => Promise<T>): Promise<Answer<T>> {
     return new Promise(resolve => {
       const answer = (result: Answer<T> = { isOk: false }) => {
@@ -154,7 +154,7 @@ export class ClusterWorld {
     actor.catch((error: unknown) => this.fail(error))
   }
 
-  /** For checks that run inside the product, which must not catch their errors. */
+  /** Runs a check from within production code. A violation fails the run, but is not thrown into the calling code. */
   guard(check: () => void): void {
     try {
       check()
@@ -206,7 +206,9 @@ export class ClusterWorld {
       const isGone = server.process.hasEnded || server.machine.server !== server
       if (isGone) abandon()
       else if (this.clock.now - sinceMs > REQUEST_TIMEOUT_MS)
-        this.fail(new Violation('liveness', `${server.name} has not answered a request from ${sinceMs} ms`))
+        this.fail(
+          new Violation('liveness', `${server.name} has not responded to a request sent at ${sinceMs} ms`)
+        )
     }
   }
 }

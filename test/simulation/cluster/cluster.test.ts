@@ -5,14 +5,14 @@ const SEEDS = process.env.CI_FULL === '1' ? 1000 : 30
 
 t.setTimeout(3_600_000)
 
-t.test('clusters keep every rule during faults and changes, and converge after them', async t => {
+t.test('clusters violate no invariant under faults and changes, and converge afterwards', async t => {
   t.match(
     await simulate('--level', 'cluster', '--seeds', String(SEEDS), '--quiet'),
     /^\d+ runs, .*; 0 failed\n$/
   )
 })
 
-t.test('a seed gives the same trace twice, whatever has run before it', async t => {
+t.test('a seed always produces the same trace, regardless of what ran before it', async t => {
   const traceOfLast = async (first: number, seeds: number) => {
     const output = await simulate(
       '--level',
@@ -28,6 +28,6 @@ t.test('a seed gives the same trace twice, whatever has run before it', async t 
     return output.slice(output.indexOf('{"seed":3,'), output.lastIndexOf(`\n${seeds} runs`))
   }
   const trace = await traceOfLast(3, 1)
-  t.match(trace, /operator: done.*the faults end.*cluster seed 3: [0-9a-f]{16}$/s)
+  t.match(trace, /operator: done.*the faults stop.*cluster seed 3: [0-9a-f]{16}$/s)
   t.equal(await traceOfLast(1, 3), trace)
 })

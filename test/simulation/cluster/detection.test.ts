@@ -6,7 +6,7 @@ import { SEARCH_SEEDS, search } from './search.js'
 t.setTimeout(3_600_000)
 
 for (const known of KNOWN_FAILURES.filter(({ seed }) => seed !== undefined)) {
-  t.test(`still found, and so still listed in known-failures.ts: ${known.description}`, async t => {
+  t.test(`the known failure still reproduces: ${known.description}`, async t => {
     const { seed, message } = await search(targetOf(known), SEARCH_SEEDS)
     t.not(seed, undefined, message)
   })

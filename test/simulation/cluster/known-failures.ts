@@ -2,16 +2,16 @@ import type { Rule } from '../world/violation.js'
 import type { Target } from './search.js'
 import type { Trigger } from './triggers.js'
 
-/** A bug of the product that the simulator finds, and that is not fixed yet. */
+/** A bug that the simulator finds and that has not been fixed yet. */
 export interface KnownFailure {
   readonly rule: Rule
-  /** Off in default runs for as long as it is listed here. */
+  /** The trigger that exposes the bug. It is disabled in default runs for as long as the bug is listed here. */
   readonly trigger: Trigger
-  /** Other triggers that it needs, or that make it frequent. */
+  /** Other triggers that the bug needs, or that make it more likely. */
   readonly with: readonly Trigger[]
   /**
-   * A seed that shows it. Any change of the product shifts traces, so the test searches on from there. Absent: no seed shows it at present,
-   * although its cause was not removed, and the test does not search.
+   * A seed that reproduces the bug. Any code change can shift the traces, so the test falls back to other seeds. Omit it if no seed
+   * currently reproduces the bug even though it is not fixed; the test then skips the search.
    */
   readonly seed?: number
   readonly description: string
@@ -21,5 +21,5 @@ export function targetOf(known: KnownFailure): Target {
   return { seed: 1, ...known, with: [known.trigger, ...known.with] }
 }
 
-/** Whoever fixes one removes it here, which switches its trigger on for all runs, and adds a mutant that undoes the fix. */
+/** When you fix one of these, remove it here, which enables its trigger in default runs, and add a mutant that reverts the fix. */
 export const KNOWN_FAILURES: readonly KnownFailure[] = []

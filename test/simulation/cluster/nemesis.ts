@@ -13,7 +13,10 @@ import type { Trigger } from './triggers.js'
 
 const YEAR_MS = 365 * 24 * 3600 * 1000
 const EMPHASIS = 3
-/** A failed fsync drops the unsynced data, as on Linux. The last one is a file system that has become read-only. */
+/**
+ * The sets of operations that can fail together. A failed fsync discards the dirty data, as on Linux. The last set models a file system
+ * that has become read-only.
+ */
 const VOLUME_FAULTS = [
   ['write'],
   ['sync'],
@@ -21,10 +24,10 @@ const VOLUME_FAULTS = [
   ['write', 'truncate', 'remove', 'rename']
 ]
 const CLOCK_REST_MS = 15_000
-/** Probability per step that a node that is down is started. */
+/** Probability per step that a stopped node is restarted. */
 const RESTART_CHANCE = 0.12
 
-/** Strikes with the background faults, and restarts nodes as a supervisor would. */
+/** Injects the background faults, and restarts nodes as a supervisor would. */
 export class Nemesis {
   readonly #random: SeededRandom
   #nextClockStepMs = 0
@@ -72,7 +75,7 @@ export class Nemesis {
     }
   }
 
-  /** Ends a process at once, or at one of its next operations on event files, where the windows are short. */
+  /** Stops a process either immediately or during one of its next operations on event files, where the race windows are short. */
   #soon(machine: Machine, end: () => void): void {
     const { world } = this
     const { server } = machine
@@ -105,7 +108,7 @@ export class Nemesis {
 
   #clog(machine: Machine): void {
     const other = pick(this.#random, this.world.machines)
-    this.world.note(`nothing gets from ${machine.name} to ${other.name} for a while`)
+    this.world.note(`traffic from ${machine.name} to ${other.name} is blocked for a while`)
     this.world.network.clog(machine.id, other.id, between(this.#random, 100, 3000))
   }
 
@@ -117,7 +120,7 @@ export class Nemesis {
     world.note(`partition: ${kind}, leader ${leader?.name}`)
     world.network.partition(kind, running, leader?.id)
     await world.sleep(between(this.#random, 300, 6000))
-    world.note('the partition ends')
+    world.note('the partition heals')
     world.network.healCut()
   }
 
@@ -130,8 +133,8 @@ export class Nemesis {
   }
 
   /**
-   * One wrong clock at a time: a majority with the same wrong time cannot be told from a right one. For the same reason, the clock of a lone
-   * node is wrong for less than any retention time, and then right for long enough to be read.
+   * Steps one clock at a time, because a majority with the same wrong time is indistinguishable from a correct one. For the same reason,
+   * the clock of a single node stays wrong for less than any retention time, and is then correct for long enough to be read.
    */
   async #stepClock(anyMachine: Machine): Promise<void> {
     const { world } = this
@@ -178,7 +181,7 @@ export class Nemesis {
     )
   }
 
-  /** Another program takes nearly all free space on some volumes of a machine. */
+  /** Uses up nearly all free space on some of a machine's volumes, as another program might. */
   async #fillDisks({ disks, backupVolume, name, world }: Machine): Promise<void> {
     const volumes = Object.entries({ events: disks.events, journal: disks.control, backups: backupVolume.fs })
     const full = volumes.filter(
@@ -189,7 +192,7 @@ export class Nemesis {
       volume.spaceBytes -= (await volume.freeBytes()) - pick(this.#random, [0, 300, 3000])
     const untilMs = world.clock.now + between(this.#random, 500, 8000)
     while (world.clock.now < untilMs && !world.isCalm) await world.sleep(STEP_MS)
-    world.note(`the disks of ${name} have room again`)
+    world.note(`the disks of ${name} have free space again`)
     for (const [, volume] of full) volume.spaceBytes = Number.MAX_SAFE_INTEGER
   }
 
@@ -203,13 +206,13 @@ export class Nemesis {
     if (frames.length === 0) return
     const { path, id, from, to } = pick(this.#random, frames)
     const event = world.ledger.events[id]!
-    // While a context is deleted and preserved, no member vouches for another copy.
+    // Skips a context that is deleted and preserved, because no member then guarantees that another copy exists.
     const isLive = world.bestInformed?.metadata.contexts.some(
       context => world.ledger.historyOf(context) === event.history
     )
-    // An event that may be deleted needs no copy, but a replica still has to serve it until it is.
+    // Skips a deletable event: it needs no copy, but a replica must still serve it until it is deleted.
     if (!isLive || event.isDeletable || !world.copies.isSafeWithout(machine, [event])) return
-    world.note(`a bit flips in ${event} in ${path} on ${machine.name}`)
+    world.note(`flipping a bit in ${event} in ${path} on ${machine.name}`)
     world.flipped.add(id)
     events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))
     world.counts.losses++

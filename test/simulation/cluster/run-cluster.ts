@@ -10,13 +10,13 @@ import { isAboutQuarantine } from './operator/advice.js'
 import { Operator } from './operator/operator.js'
 import { FinalAudit } from './oracle/final-audit.js'
 
-/** Runs whole nodes with clients, an operator and faults. `print` gets the trace. */
+/** Runs one seed at level `cluster`: complete servers with clients, an operator and faults. `print` receives the trace. */
 export async function runCluster(
   request: ClusterRequest,
   print?: (line: string) => void
 ): Promise<RunResult> {
   const world = new ClusterWorld(drawClusterConfig(request), print)
-  // A real process would end.
+  // An unhandled rejection would terminate a real process.
   const onRejection = (error: unknown) => world.fail(error)
   process.on('unhandledRejection', onRejection)
   try {
@@ -48,7 +48,7 @@ async function play(world: ClusterWorld): Promise<void> {
   await operator.formCluster()
   await operator.work()
   if (world.isForked) return
-  world.note('the faults end')
+  world.note('the faults stop')
   world.network.heal()
   await operator.restoreHealth()
   await Promise.all([stopWorkload(), backups.stop()])

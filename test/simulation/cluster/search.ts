@@ -5,29 +5,31 @@ import type { Rule } from '../world/violation.js'
 import type { Patch } from './mutants/patch-hook.js'
 import type { Trigger } from './triggers.js'
 
-/** The budget within which every known failure and every mutant must be found. */
+/** Number of seeds within which every known failure and every mutant must be found. */
 export const SEARCH_SEEDS = 100
 
 /** A bug that the simulator must find. */
 export interface Target {
-  /** Absent: any rule. */
+  /** The invariant that the bug must violate. By default any violation counts. */
   readonly rule?: Rule | undefined
-  /** Triggers that it needs, or that make it frequent. */
+  /** Triggers that the bug needs, or that make it more likely. */
   readonly with: readonly Trigger[]
-  /** All other triggers are off, because they would hide it. */
+  /** Whether to disable all other triggers, because they would mask the bug. */
   readonly isExclusive?: boolean
-  /** A seed that has shown it. It is only tried first, because any change of the product shifts the traces. */
+  /** A seed that has reproduced the bug. It is only a hint to try first, because any code change can shift the traces. */
   readonly seed: number
   readonly patches?: readonly Patch[] | undefined
 }
 
 export interface SearchResult {
-  /** Undefined: no seed has broken the rule. */
+  /** The seed that violated the invariant, or undefined if none did. */
   readonly seed?: number
   readonly message: string
 }
 
-/** Tries the seed of the target, and then the seeds from 1 to `seeds`. A seed that fails with patches must pass without them. */
+/**
+ * Tries the target's seed, and then the seeds from 1 to `seeds`. A seed that fails with the patches counts only if it passes without them.
+ */
 export async function search(target: Target, seeds: number): Promise<SearchResult> {
   const result = await searchInProcess(target, seeds)
   if (result.seed === undefined || target.patches === undefined) return result
@@ -40,10 +42,10 @@ export async function search(target: Target, seeds: number): Promise<SearchResul
     : { message: `seed ${control.seed} also fails without the patches: ${control.message}` }
 }
 
-/** A process of its own can load the patched product. */
+/** Runs the search in a child process, which can load the patched code. */
 async function searchInProcess(target: Target, seeds: number): Promise<SearchResult> {
   const main = fileURLToPath(new URL('search-main.js', import.meta.url))
-  // Without the loaders of the test runner, whose hooks make promises several times slower.
+  // Drops the test runner's loaders, whose hooks make promises several times slower.
   const env = { ...process.env, NODE_OPTIONS: '' }
   const { stdout } = await promisify(execFile)(
     process.execPath,

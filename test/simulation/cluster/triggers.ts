@@ -1,57 +1,56 @@
-/** Faults that strike at random moments, whatever the cluster is doing. */
+/** Faults that occur at random times, regardless of what the cluster is doing. */
 const BACKGROUND_FAULTS = {
-  drop: 'Raft messages are lost',
-  duplicate: 'Raft messages arrive twice',
-  delay: 'messages are slow, and Raft messages overtake each other',
+  drop: 'Raft messages are dropped',
+  duplicate: 'Raft messages are duplicated',
+  delay: 'messages are delayed, and Raft messages are reordered',
   clog: 'one direction between two nodes is blocked for a while',
   partition: 'the network is partitioned',
   pause: 'a process is paused for up to several seconds',
   slowDisk: 'disk operations are slow',
-  drift: 'clocks run up to 10 % too fast or too slow',
-  restart: 'a node is shut down and started again',
-  kill: 'a process is killed; its unsynced writes stay in the page cache',
+  drift: 'clocks run up to 10% too fast or too slow',
+  restart: 'a node is shut down gracefully and restarted',
+  kill: 'a process is killed; its unflushed writes stay in the page cache',
   crash: 'a machine loses power, often in the middle of a sequence of file operations',
   powerLoss: 'all machines lose power at once',
-  earlyCrash: 'a machine loses power just after it has applied a change of the metadata',
+  earlyCrash: 'a machine loses power just after it has applied a metadata change',
   clockSteps: 'the wall clock of one machine is a year ahead or behind for up to half a minute',
-  segmentSizes: 'nodes have different segment sizes, which change at restarts',
-  failingRenames: 'renames of event files fail on one node for some seconds',
-  failingVolume: 'writes or fsyncs in the directory of one context fail on one node for some seconds',
-  fullDisk: 'the disks of one node for events, journal or backups are full for some seconds',
+  segmentSizes: 'nodes have different segment sizes, which change on restart',
+  failingRenames: 'renaming event files fails on one node for a few seconds',
+  failingVolume: 'writes or fsyncs in the directory of one context fail on one node for a few seconds',
+  fullDisk: 'the event, journal or backup disks of one node are full for a few seconds',
   bitFlips: 'bits flip in the event files of several nodes, never in the last intact copy of an event'
 } as const
 
-/** Faults that strike a healthy cluster, one at a time. The operator repairs what the status reports. */
+/** Faults that hit a healthy cluster, one at a time. The operator repairs whatever the status reports. */
 const INCIDENTS = {
   wipe: 'a node restarts with empty disks',
   wipeFirst: 'the node named in autocluster.first restarts with empty disks, while it or its peers are slow',
   journalLoss: 'a node loses its journal',
-  stateLoss: 'a node loses its journal and its state store, and keeps its event files',
+  stateLoss: 'a node loses its journal and its state store, but keeps its event files',
   lateVolume: 'a node starts once without its volumes, and later with them',
   diskRollback: 'a node is restored from a cold copy of its disks',
   vmResume: 'a node is resumed from an earlier snapshot of its memory and disks',
-  staleFile: 'one event file is put back from a copy that was made before a transformation',
+  staleFile: 'one event file is restored from a copy that predates a transformation',
   repairFromBackup: 'an event is corrupt on all members, and is repaired from a backup',
   failingPreserve: 'a node cannot write the files that preserve a deleted context',
-  quorumLoss: 'a majority of the nodes is lost for good'
+  quorumLoss: 'a majority of the nodes is permanently lost'
 } as const
 
 const OPERATOR_ACTIONS = {
   contexts: 'contexts are created, deleted and purged',
   preserve: 'a context is deleted with its event store preserved, and created again',
   members: 'members are added and removed, and change their roles',
-  earlyMemberChange: 'the members of a context change before it has had its first leader',
+  earlyMemberChange: 'the members of a context change before it has elected its first leader',
   nodes: 'nodes are registered and unregistered',
   applications: 'applications are created and deleted, and their tokens replaced',
   leadership: 'leadership is transferred',
   tiering: 'a context gets a SECONDARY and a retention time, so that its primaries offload segments',
   deletion: 'a context gets a retention time that deletes the last copy',
-  unitlessRetention: 'the operator means a retention time of 90 days, and writes 90',
+  unitlessRetention: 'the operator means a retention time of 90 days, but writes just 90',
   transformations: 'events are replaced or blanked, and the context is compacted',
-  backups: 'nodes of any role make backups, and prune earlier ones',
-  literalAdvice:
-    'the operator expects that the recovery command which the status names is accepted as it stands',
-  awaitExpiry: 'the operator expects a quiet context to delete its expired events'
+  backups: 'nodes of any role take backups and prune earlier ones',
+  literalAdvice: 'the operator expects the recovery command in the status to work exactly as written',
+  awaitExpiry: 'the operator expects an idle context to delete its expired events'
 } as const
 
 const CLIENT_ACTIONS = {
@@ -60,15 +59,16 @@ const CLIENT_ACTIONS = {
   readDeleted: 'clients of DCB contexts read entities whose first events may be deleted'
 } as const
 
-/** These only widen another trigger, so switching one on leaves the rest of a run as it is. */
+/** Triggers that only extend another trigger, so forcing one leaves the rest of a run unchanged. */
 const VARIANTS = {
-  earlyDeletion: 'all contexts delete by age from the start, so that many events expire while faults strike',
+  earlyDeletion:
+    'all contexts delete by age from the start, so that many events expire during the fault phase',
   interruptedBackups: 'nodes crash or stop in the middle of a backup, or just after it',
   corruptBackups: 'bits flip in backups',
   restores: 'at the end, a backup is restored into a new context'
 } as const
 
-/** Everything that can be switched on and off for a run at level `cluster`. */
+/** Everything that can be enabled or disabled in a run at level `cluster`. */
 export const TRIGGER_DESCRIPTIONS = {
   ...BACKGROUND_FAULTS,
   ...INCIDENTS,

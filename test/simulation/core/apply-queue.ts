@@ -2,7 +2,7 @@ import type { Message } from '../../../src/consensus/core/message.js'
 import type { CoreNode } from './core-node.js'
 import type { CoreWorld } from './core-world.js'
 
-/** Applies entries in order, in parallel with the writes, and reports each batch. */
+/** Applies entries in order, concurrently with disk writes, and reports each applied batch to the core. */
 export class ApplyQueue {
   #queue: Message[] = []
   #isApplying = false

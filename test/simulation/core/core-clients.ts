@@ -15,14 +15,14 @@ interface OpenOperation {
   readonly record: OperationRecord
   readonly client: Client
   readonly node: number
-  /** The highest committed index in the cluster when a read began. The index of the read must not be lower. */
+  /** The highest commit index in the cluster when the operation started. A read index must not be lower. */
   readonly committed: number
 }
 
 const TIMEOUT_TICKS = 60
 const VALUES_MAX = 3
 
-/** Simulated clients. Each does one operation after the other on any node, and trusts the answers. */
+/** Simulated clients. Each sends one operation at a time to a random node, and trusts the responses. */
 export class CoreClients {
   readonly #random
   readonly #clients: Client[]
@@ -39,7 +39,7 @@ export class CoreClients {
     this.#clients = Array.from({ length: count }, () => ({ dueAt: 0, operation: undefined }))
   }
 
-  /** Begins no new operations. Those that are open still end at their time limit. */
+  /** Stops starting new operations. Pending ones still complete or time out. */
   stop(): void {
     this.#isStopped = true
   }
@@ -68,7 +68,7 @@ export class CoreClients {
     demand(
       index >= open.committed,
       'current read index',
-      () => `a read got index ${index}, ${open.committed} was committed before it began`
+      () => `a read got index ${index}, but index ${open.committed} was committed before it started`
     )
   }
 
@@ -99,7 +99,7 @@ export class CoreClients {
       committed: this.world.observer.known.committedIndex
     })
     this.world.clock.after(TIMEOUT_TICKS * TICK, () => this.#fail(operation, 'unknown'))
-    // A process that is down does not receive the request, and the client gets no answer.
+    // A node that is down never receives the request, so the client gets no response.
     node.run(() => {
       if (this.#open.has(operation)) this.#ask(node, operation, request)
     })
@@ -156,7 +156,7 @@ export class CoreClients {
     return isLarge ? this.paddingBytesMax : this.#random.below(20)
   }
 
-  /** Chooses the leader most of the time, and otherwise any node, because an old leader must not answer as if it still led. */
+  /** Usually picks a leader, but sometimes any node, to check that a deposed leader does not respond as if it were still leading. */
   #chooseNode(): CoreNode | undefined {
     const up = [...this.world.nodes.values()].filter(node => node.isUp)
     const leaders = up.filter(node => node.isLeader)

@@ -11,7 +11,7 @@ import { EMPTY_REGISTER, type RegisterState } from '../history/register.js'
 import type { DurableLog } from '../invariants/durable-log.js'
 import { demand } from '../world/violation.js'
 
-/** The state of the group's register at one position. It is also the content of a snapshot. */
+/** The state of the group's register at one log position. Also serves as the content of a snapshot. */
 export interface Checkpoint {
   readonly index: Index
   readonly term: Term
@@ -26,14 +26,14 @@ export const EMPTY_CHECKPOINT: Checkpoint = {
   state: EMPTY_REGISTER
 }
 
-/** One batch, which is written completely or not at all. */
+/** A batch that is written atomically. */
 export interface DiskWrite {
   readonly hard: HardState | undefined
   readonly entries: readonly Entry[]
   readonly snapshot: Checkpoint | undefined
 }
 
-/** The synced content of one node's disk. */
+/** The durable content of one node's disk. */
 export class CoreDisk implements DurableLog {
   hardState: HardState = EMPTY_HARD_STATE
   checkpoint: Checkpoint
@@ -85,19 +85,19 @@ export class CoreDisk implements DurableLog {
     if (first === undefined) return
     demand(
       first.index >= this.#firstIndex,
-      'log without gaps',
-      () => `entry ${first.index} is written below the compacted log`
+      'gapless log',
+      () => `entry ${first.index} was written into the compacted part of the log`
     )
     demand(
       first.index <= this.lastIndex + 1,
-      'log without gaps',
+      'gapless log',
       () => `entry ${first.index} leaves a gap after ${this.lastIndex}`
     )
     this.#entries.length = first.index - this.#firstIndex
     for (const entry of entries) this.#entries.push(entry)
   }
 
-  /** Stores the state. The log below it is removed, except for the last `retained` entries. */
+  /** Stores a checkpoint and compacts the log below it, except for the last `retained` entries. */
   store(checkpoint: Checkpoint, retained: number): void {
     if (checkpoint.index <= this.checkpoint.index) return
     this.checkpoint = checkpoint
@@ -106,8 +106,8 @@ export class CoreDisk implements DurableLog {
     const term = this.term(through)
     demand(
       term !== undefined,
-      'log without gaps',
-      () => `checkpoint at ${checkpoint.index} is beyond the stored log ${this.lastIndex}`
+      'gapless log',
+      () => `the checkpoint at index ${checkpoint.index} is beyond the last stored index ${this.lastIndex}`
     )
     this.#entries = this.#entries.slice(through + 1 - this.#firstIndex)
     this.#firstIndex = through + 1

@@ -4,13 +4,13 @@ import { demand } from '../world/violation.js'
 import type { CoreNode } from './core-node.js'
 import type { CoreWorld } from './core-world.js'
 
-/** A cluster without faults must become stable within this number of the longest election timeouts. */
+/** Time within which a fault-free cluster must converge, as a multiple of the maximum election timeout. */
 const BOUND_ELECTIONS = 45
 const MARKER = Buffer.alloc(0)
 
 /**
- * The second phase: all faults end and all nodes run. Within a bounded time there must be a leader, a marker must be committed, every
- * member must have applied everything, no change may be pending, and every client must have its answer.
+ * The liveness phase of a run: all faults stop and all nodes are started. Within a bounded time there must be a leader, a marker entry must
+ * be committed, every member must have applied everything, no change may be pending, and every client operation must have completed.
  */
 export class CoreLiveness {
   #markerAfter = 0
@@ -29,7 +29,7 @@ export class CoreLiveness {
     return Math.max(400, electionTicksMax * BOUND_ELECTIONS)
   }
 
-  /** Does now and then what an operator and a client would do. */
+  /** Acts as operator and client: leaves an explicit joint configuration, and proposes the marker entry. */
   nudge(): void {
     const leader = this.world.leader()
     if (leader === undefined || leader.isPaused) return
@@ -41,15 +41,15 @@ export class CoreLiveness {
     leader.drain()
   }
 
-  /** Describes what is still missing, or returns undefined if the cluster is stable. */
+  /** Describes why the cluster has not converged yet, or returns undefined if it has. */
   missing(): string | undefined {
     const leader = this.world.leader()
     if (leader === undefined) return 'there is no leader'
     const { raft } = leader.raw!
     if (this.world.observer.known.committedIndex <= this.#markerAfter) return 'no marker was committed'
-    if (raft.leadTransferee !== 0) return `the transfer to ${raft.leadTransferee} is stuck`
-    if (raft.tracker.config.isJoint) return 'the joint configuration is not left'
-    if (this.world.checker.open > 0) return `${this.world.checker.open} operations have no answer`
+    if (raft.leadTransferee !== 0) return `the leadership transfer to ${raft.leadTransferee} is stuck`
+    if (raft.tracker.config.isJoint) return 'the configuration is still joint'
+    if (this.world.checker.open > 0) return `${this.world.checker.open} operations have not completed`
     for (const id of raft.tracker.ids) {
       const words = this.#missingAt(leader, id)
       if (words !== undefined) return words
@@ -71,7 +71,7 @@ export class CoreLiveness {
       demand(
         register!.values.length === this.world.checker.logLength,
         'liveness',
-        () => `node ${id} has not all values`
+        () => `node ${id} is missing values`
       )
     }
   }
@@ -81,7 +81,7 @@ export class CoreLiveness {
     const { lastIndex } = raft.log
     const progress = raft.tracker.progress.get(id)!
     if (progress.match !== lastIndex) return `member ${id} is at ${progress} of ${lastIndex}`
-    if (progress.state === ProgressState.snapshot) return `member ${id} waits for a snapshot`
+    if (progress.state === ProgressState.snapshot) return `member ${id} is waiting for a snapshot`
     const applied = this.world.nodes.get(id)!.raw?.raft.log.applied
     return applied === lastIndex ? undefined : `member ${id} has applied ${applied} of ${lastIndex}`
   }

@@ -10,13 +10,13 @@ import type { Checkpoint, CoreDisk } from './core-disk.js'
 
 export interface CoreLogViewOptions {
   readonly disk: CoreDisk
-  /** Returns true if the entries from this index on must be loaded first. Loading has then begun. */
+  /** Returns true if the entries starting at this index are not in memory. In that case it starts loading them. */
   mustLoad(from: Index): boolean
-  /** The state to send to a peer, or undefined if there is none for it yet. */
+  /** Returns the snapshot to send to a peer, or undefined if none is available for that peer yet. */
   offer(peer: number): Checkpoint | undefined
 }
 
-/** The log as the core reads it, synchronously. Some entries of the disk are not in memory now and then. */
+/** The core's synchronous view of the log. It simulates cache misses for entries that are only on disk. */
 export class CoreLogView implements LogView {
   constructor(private readonly options: CoreLogViewOptions) {}
 

@@ -8,7 +8,7 @@ import { type CoreWorld, TICK } from './core-world.js'
 const VOTERS_MAX = 7
 const MEMBERS_MAX = 10
 
-/** Chooses at every tick which faults occur and what the operator does. */
+/** Injects random faults and operator actions on every tick. */
 export class CoreNemesis {
   readonly #random
 
@@ -41,7 +41,7 @@ export class CoreNemesis {
     const leader = this.world.leader()
     const victim = leader !== undefined && this.#random.chance(0.4) ? leader : this.#anybody()
     this.#crash(victim)
-    // Now and then all nodes crash together.
+    // Occasionally all nodes crash at once.
     if (this.#random.chance(0.05)) for (const node of this.world.nodes.values()) this.#crash(node)
   }
 
@@ -92,7 +92,7 @@ export class CoreNemesis {
     })
   }
 
-  /** The relaxed gate applies until the next configuration change or the next leader. */
+  /** Relaxes the commit gate until the next configuration change or leader change. */
   #relax(): void {
     const leader = this.world.leader()
     leader?.run(() => {
@@ -130,7 +130,7 @@ export class CoreNemesis {
     leader.drain()
   }
 
-  /** Draws changes that leave at least one voter and change each member at most once. */
+  /** Draws random changes that leave at least one voter and affect each member at most once. */
   #drawChanges(leader: CoreNode): ConfChangeStep[] {
     const { voters, learners } = leader.raw!.raft.tracker.config
     const touched = new Set<MemberId>()

@@ -14,11 +14,11 @@ import type { CoreWorld } from './core-world.js'
 import { LogCache } from './log-cache.js'
 import { WriteQueue } from './write-queue.js'
 
-/** One member: the core of the product, a disk, and a register as its state machine. A crash leaves only the disk. */
+/** One member: the real consensus core, a simulated disk, and a register as its state machine. Only the disk survives a crash. */
 export class CoreNode {
   raw: RaftCore | undefined
   #state: CoreState | undefined
-  /** Changes with every start and crash, so that tasks of an earlier life are not run. */
+  /** Incremented on every start and crash, so that tasks from an earlier incarnation do not run. */
   #life = 0
   #pausedUntil = 0
   #backlog: (() => void)[] = []
@@ -82,7 +82,7 @@ export class CoreNode {
     this.drain()
   }
 
-  /** Loses everything in memory. The oldest of the writes under way may have reached the disk. */
+  /** Discards all volatile state. A prefix of the pending writes may have reached the disk. */
   crash(): void {
     this.#life++
     this.raw = undefined
@@ -97,7 +97,7 @@ export class CoreNode {
     this.world.clients.nodeCrashed(this.id)
   }
 
-  /** Runs the task after the delay if the node still runs. A stalled event loop delays the task further. */
+  /** Runs a task after a delay, unless the node has crashed by then. A stalled event loop delays the task further. */
   when(delay: number, run: () => void): void {
     const life = this.#life
     this.world.clock.after(delay, () => {
@@ -111,7 +111,7 @@ export class CoreNode {
     else action()
   }
 
-  /** Stalls the event loop. Afterwards many ticks are due at once, before or after the messages that have arrived meanwhile. */
+  /** Stalls the event loop. Afterwards a burst of ticks fires, before or after the messages that arrived in the meantime. */
   stall(duration: number, dueTicks: number): void {
     if (this.raw === undefined || this.isPaused) return
     this.#pausedUntil = this.world.clock.now + duration
@@ -145,13 +145,13 @@ export class CoreNode {
     this.raw?.setGate(this.gateOf(this.raw.raft.tracker.config.learners, required))
   }
 
-  /** A gate rule for the active backups among the learners. */
+  /** Returns the commit gate for the active backups among the learners. */
   gateOf(learners: Iterable<MemberId>, required = this.world.config.minActiveBackups): GateRule {
     const members = [...learners].filter(id => this.world.isBackup(id)).sort((a, b) => a - b)
     return { members, required }
   }
 
-  /** Performs all work that the core requests. */
+  /** Processes the core's `Ready` batches until there are none left. */
   drain(): void {
     const { raw, world } = this
     if (raw === undefined) return
@@ -187,8 +187,8 @@ export class CoreNode {
     const mustWrite =
       entries.length > 0 || content !== undefined || ready.mustSync || !world.config.skipsCommitWrites
     const write = {
-      // Each batch with entries contains the whole hard state, even if this Ready does not repeat it. Otherwise a restarted node
-      // would not know which configuration changes are committed, and could campaign among former voters.
+      // Every batch with entries includes the full hard state, even if this Ready omits it. Otherwise a restarted node would not know which
+      // configuration changes are committed, and could campaign among former voters.
       hard: mustWrite && (hard !== undefined || entries.length > 0) ? raw.hardState : undefined,
       entries,
       snapshot: content
@@ -220,8 +220,8 @@ export class CoreNode {
       const content = this.#offered.get(message.to)
       demand(
         content?.index === message.snapshot?.index,
-        'existing snapshots',
-        () => `node ${this.id} sends a snapshot that it does not have`
+        'valid snapshots',
+        () => `node ${this.id} sent a snapshot that it does not have`
       )
       this.world.sendSnapshot(this, message, content!)
     } else {
@@ -233,8 +233,8 @@ export class CoreNode {
     const content = this.#incoming.get(index)
     demand(
       content?.term === term,
-      'existing snapshots',
-      () => `node ${this.id} installs a snapshot that it did not get`
+      'valid snapshots',
+      () => `node ${this.id} installed a snapshot that it never received`
     )
     return content
   }

@@ -17,11 +17,11 @@ export interface CoreStateOptions {
   readonly world: CoreWorld
 }
 
-/** The state machine of a node between two crashes: its register, the configuration at the same position, and waiting reads. */
+/** The state machine of one incarnation of a node: its register, the configuration at the same index, and the pending reads. */
 export class CoreState {
   register: Register
   #term: Term
-  /** The configuration at the index of the register. Unknown while the core uses the configuration of a snapshot that is not installed. */
+  /** The configuration at the register's index. Undefined while the core is using that of a snapshot that is not installed yet. */
   #conf: ConfState | undefined
   #reads: OpenRead[] = []
   #isCheckpointing = false
@@ -70,7 +70,7 @@ export class CoreState {
   #applyOne(entry: Entry): void {
     const { node, world } = this.options
     const { register } = this
-    // The entry is contained in a snapshot that was installed meanwhile.
+    // A snapshot that was installed in the meantime already covers this entry.
     if (entry.index <= register.index) return
     const { index, kind, data } = entry
     const before = register.values.length
@@ -86,9 +86,9 @@ export class CoreState {
 
   #configure({ index, data }: Entry): void {
     const { node, raw, world } = this.options
-    // A snapshot that is not installed yet has a newer configuration, which contains this change. It must not be applied again.
+    // A pending snapshot has a newer configuration that already includes this change, so the change must not be applied again.
     const isOverruled = index <= raw.raft.confIndex
-    // The core may request a checkpoint during this call, but there is none in the middle of an entry.
+    // The core may request a checkpoint during this call, but none can be taken in the middle of an entry.
     this.#conf = undefined
     const change = decodeConfChange(data)
     const conf = raw.applyConfChange(index, change, ({ learners }) => node.gateOf(learners))

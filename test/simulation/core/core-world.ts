@@ -15,11 +15,11 @@ import { CoreClients } from './core-clients.js'
 import { type Checkpoint, CoreDisk, EMPTY_CHECKPOINT } from './core-disk.js'
 import { CoreNode } from './core-node.js'
 
-/** Units of the clock per tick of a healthy node. */
+/** Length of one tick of a healthy node, in units of the virtual clock. */
 export const TICK = 16
 const PADDING_BYTES_MAX = 200
 
-/** A cluster with one group in memory: nodes, disks, network, clients and observer. */
+/** An in-memory cluster with a single group: its nodes, disks, network, clients and observer. */
 export class CoreWorld {
   readonly clock = new VirtualClock()
   readonly hash = new TraceHash()
@@ -69,7 +69,7 @@ export class CoreWorld {
     return this.config.faults.coldLog
   }
 
-  /** Ends the faults of disks and snapshots. */
+  /** Stops all disk, snapshot and network faults. */
   calm(): void {
     this.#isCalm = true
     this.#stalledDisks.clear()
@@ -80,7 +80,7 @@ export class CoreWorld {
     return this.#backups.has(id)
   }
 
-  /** Adds a node that waits for the leader of the group. */
+  /** Adds an empty node that waits to be contacted by the group's leader. */
   addNode(isBackup: boolean): CoreNode {
     const id = this.#nextId++
     if (isBackup) this.#backups.add(id)
@@ -103,14 +103,14 @@ export class CoreWorld {
     this.network.send(from.id, to, () => this.#deliver(to, message, undefined))
   }
 
-  /** Sends a snapshot over its own stream. The sender is always told the outcome. */
+  /** Sends a snapshot over a separate stream. The sender is always notified of the outcome. */
   sendSnapshot(from: CoreNode, message: Message, content: Checkpoint): void {
     const { to } = message
     const isBroken = this.#hasSnapshotFaults && this.#snapshotRandom.chance(0.3)
     from.when(this.diskDelay(to) + 2, () => {
       const isThere = this.nodes.get(to)?.isUp === true && !this.network.isBlocked(from.id, to)
       if (isThere && !isBroken) this.#deliver(to, message, content)
-      // The connection may break after the installation and before the answer.
+      // The connection may break after the snapshot is installed but before the response arrives.
       const isReportedLost = this.#hasSnapshotFaults && this.#snapshotRandom.chance(0.2)
       from.when(TICK, () => {
         from.raw!.reportSnapshot(to, isThere && !isBroken && !isReportedLost)
@@ -137,7 +137,7 @@ export class CoreWorld {
     return 1 + this.diskRandom.below(this.#isCalm ? 4 : TICK)
   }
 
-  /** Called when the first node applies an entry. */
+  /** Records an entry when the first node applies it. */
   applied(entry: Entry, values: readonly LoggedValue[]): void {
     this.counts.commits++
     if (entry.kind !== 0) this.counts.confChanges++
@@ -167,7 +167,7 @@ export class CoreWorld {
     return node
   }
 
-  /** The founding configuration is the first entry of all founders, and already part of their state. */
+  /** Bootstraps the group. The initial configuration is the first entry on every initial member, and is already applied. */
   #found(): void {
     const { voters, backups, learners } = this.config
     const ids = Array.from({ length: voters + backups + learners }, (_, i) => i + 1)
@@ -186,7 +186,7 @@ export class CoreWorld {
     for (const id of ids) this.#create(id, checkpoint)
   }
 
-  /** With clock faults, the clocks run at different speeds. */
+  /** Schedules a node's ticks. With clock faults, each node ticks at a different rate. */
   #tickForEver(node: CoreNode): void {
     const isFaulty = this.config.faults.clock
     const interval = isFaulty ? Math.round(TICK * (0.7 + this.clockRandom.next() * 0.7)) : TICK

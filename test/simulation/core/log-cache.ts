@@ -4,7 +4,7 @@ import type { CoreWorld } from './core-world.js'
 
 const KEPT_ENTRIES = 4
 
-/** Tells which stored entries are in memory: the newest ones and those that were loaded recently. */
+/** Models which stored entries are in memory: the newest ones, and those that were loaded recently. */
 export class LogCache {
   #loadedFrom = Number.POSITIVE_INFINITY
   #wantedFrom = Number.POSITIVE_INFINITY
@@ -33,7 +33,7 @@ export class LogCache {
       this.#wantedFrom = Number.POSITIVE_INFINITY
       this.node.raw!.entriesLoaded()
       this.node.drain()
-      // The loaded entries were evicted from memory.
+      // Sometimes the loaded entries are evicted again right away.
       if (this.world.diskRandom.chance(0.5)) this.#loadedFrom = Number.POSITIVE_INFINITY
     })
   }

@@ -7,7 +7,7 @@ import { CoreWorld, TICK } from './core-world.js'
 
 const NUDGE_TICKS = 15
 
-/** Runs the core alone: first with faults for a number of ticks, and then without faults until the cluster is stable. */
+/** Runs one seed at level `core`: with faults for the configured number of ticks, then without faults until the cluster converges. */
 export async function runCore(config: SimulationConfig, traceSink?: TraceSink): Promise<RunResult> {
   const world = new CoreWorld(config, traceSink)
   let failure: unknown

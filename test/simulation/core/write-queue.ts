@@ -9,7 +9,7 @@ interface QueuedWrite {
   readonly responses: readonly Message[]
 }
 
-/** The writes of one node. They are done in order, each completely or not at all, and several may share a sync. */
+/** The pending writes of one node. They complete atomically and in order, and several may share one fsync. */
 export class WriteQueue {
   #queue: QueuedWrite[] = []
   #isWriting = false
@@ -31,7 +31,7 @@ export class WriteQueue {
     if (write.snapshot !== undefined) this.node.installed(write.snapshot)
   }
 
-  /** Writes that were not confirmed may still be on disk, but a newer one only together with all older ones. */
+  /** Simulates a crash, in which a random prefix of the unacknowledged writes reaches the disk. */
   crash(): void {
     const survivors = this.world.diskRandom.below(this.#queue.length + 1)
     for (const { write } of this.#queue.slice(0, survivors)) {

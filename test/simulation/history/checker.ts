@@ -3,14 +3,14 @@ import type { LoggedValue, OperationRequest, Outcome } from './operation.js'
 
 export interface OperationRecord {
   readonly request: OperationRequest
-  /** Length of the log that clients knew when the operation began. The operation must not see a shorter log. */
+  /** The longest log that any client had observed when the operation started. The operation must not see a shorter one. */
   readonly floor: number
   isDone: boolean
 }
 
 /**
- * Checks a history of appends, reads and scans during the run, at a constant cost per operation. Values are unique, so the order of
- * the log is the order of the operations. `logged` adds the values as they are committed.
+ * Checks online that a history of appends, reads and scans is linearizable, at constant cost per operation. Values are unique, so the log
+ * order is the linearization order. Call `logged` with the values as they are committed.
  */
 export class HistoryChecker {
   #floor = 0
@@ -22,7 +22,7 @@ export class HistoryChecker {
   readonly #nextSequence = new Map<number, number>()
   readonly counts = { ok: 0, fail: 0, unknown: 0, reads: 0, scans: 0 }
 
-  /** Number of operations without an answer. */
+  /** Number of operations that have not completed. */
   get open(): number {
     return this.#open
   }
@@ -35,6 +35,7 @@ export class HistoryChecker {
     return this.#floor
   }
 
+  /** Returns the position of a value in the log, or undefined if it has not been committed. */
   placeOf(value: number): number | undefined {
     return this.#places.get(value)
   }
@@ -43,13 +44,13 @@ export class HistoryChecker {
   logged(values: readonly LoggedValue[]): void {
     for (const logged of values) {
       const { value, aggregate, sequence } = logged
-      demand(!this.#places.has(value), 'appended once', () => `value ${value} is in the log twice`)
-      demand(!this.#failed.has(value), 'appended once', () => `value ${value} was refused and is in the log`)
+      demand(!this.#places.has(value), 'appended once', () => `value ${value} appears in the log twice`)
+      demand(!this.#failed.has(value), 'appended once', () => `value ${value} was rejected but is in the log`)
       const next = this.#nextSequence.get(aggregate) ?? 0
       demand(
         sequence === next,
-        'sequence without holes',
-        () => `aggregate ${aggregate} goes on with ${sequence}, not ${next}`
+        'gapless sequence numbers',
+        () => `aggregate ${aggregate} continues with sequence number ${sequence}, expected ${next}`
       )
       this.#nextSequence.set(aggregate, next + 1)
       this.#places.set(value, this.#log.length)
@@ -71,14 +72,14 @@ export class HistoryChecker {
     else if (outcome.kind === 'ok') this.#completeOk(record, outcome)
   }
 
-  /** Checks at the end of the run that each acknowledged value is in the log once. */
+  /** Checks at the end of the run that every acknowledged value is in the log at its acknowledged position. */
   finish(): void {
     for (const [value, token] of this.#acknowledged) {
       const place = this.#places.get(value)
       demand(
         place === token,
         'appended once',
-        () => `value ${value} was acknowledged at ${token} and is at ${place}`
+        () => `value ${value} was acknowledged at position ${token} but is at position ${place}`
       )
     }
   }
@@ -87,7 +88,7 @@ export class HistoryChecker {
     if (request.kind !== 'append') return
     for (const value of request.values) {
       this.#failed.add(value)
-      demand(!this.#places.has(value), 'appended once', () => `value ${value} was refused and is in the log`)
+      demand(!this.#places.has(value), 'appended once', () => `value ${value} was rejected but is in the log`)
     }
   }
 
@@ -101,19 +102,19 @@ export class HistoryChecker {
     else this.#checkScan(request.from, values ?? [], floor)
   }
 
-  /** An operation that was acknowledged before another one began must come first in the log. */
+  /** An operation that was acknowledged before another one started must precede it in the log. */
   #checkAppend(values: readonly number[], token: number, floor: number): void {
     demand(
       token >= floor,
-      'appends in real time',
-      () => `an append got token ${token}, but ${floor} was given away before`
+      'linearizable appends',
+      () => `an append got token ${token}, but the log already had ${floor} values when it started`
     )
     values.forEach((value, i) => {
       const place = this.#places.get(value)
       demand(
         place === token + i,
-        'token is place',
-        () => `value ${value} was acknowledged at ${token + i} and is at ${place}`
+        'token matches position',
+        () => `value ${value} was acknowledged at position ${token + i} but is at position ${place}`
       )
       this.#acknowledged.set(value, token + i)
     })
@@ -124,13 +125,13 @@ export class HistoryChecker {
     this.counts.reads++
     demand(
       length >= floor,
-      'reads in real time',
-      () => `a read saw ${length} values, but ${floor} were there before it began`
+      'linearizable reads',
+      () => `a read saw ${length} values, but the log already had ${floor} when it started`
     )
     demand(
       length <= this.#log.length,
-      'reads in real time',
-      () => `a read saw ${length} values of ${this.#log.length}`
+      'linearizable reads',
+      () => `a read saw ${length} values, but the log has only ${this.#log.length}`
     )
     this.#floor = Math.max(this.#floor, length)
   }
@@ -141,15 +142,16 @@ export class HistoryChecker {
       const place = this.#places.get(value)
       demand(
         place === from + i,
-        'scan without holes',
-        () => `a scan from ${from} has value ${value} of ${place} at ${from + i}`
+        'gapless scans',
+        () =>
+          `a scan from ${from} returned value ${value} at position ${from + i}, but it belongs at position ${place}`
       )
     })
     const end = from + values.length
     demand(
       end >= floor,
-      'reads in real time',
-      () => `a scan ended at ${end}, but ${floor} were there before it began`
+      'linearizable reads',
+      () => `a scan ended at position ${end}, but the log already had ${floor} values when it started`
     )
     this.#floor = Math.max(this.#floor, end)
   }

@@ -1,7 +1,7 @@
-/** The request of a client and its answer, with the times of the virtual clock. */
+/** A client's request to append values to an aggregate. */
 export interface AppendOperation {
   readonly kind: 'append'
-  /** Unique within a run. */
+  /** The values to append, which are unique within a run. */
   readonly values: readonly number[]
   readonly aggregate: number
   /** The sequence number that the first value must get, if the client specified one. */
@@ -20,14 +20,17 @@ export interface ScanOperation {
 export type OperationRequest = AppendOperation | ReadOperation | ScanOperation
 
 /**
- * ok: it took effect before this answer. fail: it never takes effect. unknown: it may have taken effect, or may still do so.
+ * The result of an operation.
+ * - `ok`: it took effect before the response.
+ * - `fail`: it will never take effect.
+ * - `unknown`: it may have taken effect, or may still do so.
  */
 export type Outcome =
   | { readonly kind: 'ok'; readonly token: number; readonly values?: readonly number[] }
   | { readonly kind: 'fail' }
   | { readonly kind: 'unknown' }
 
-/** One value in the final log. */
+/** A value in the committed log. */
 export interface LoggedValue {
   readonly value: number
   readonly aggregate: number

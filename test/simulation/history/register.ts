@@ -4,7 +4,7 @@ const HEADER_BYTES = 11
 const NO_EXPECTATION = 0xffff_ffff
 export const AGGREGATES = 6
 
-/** `u32 operation, u8 aggregate, u8 count, u32 expected, u8 padding`, then padding bytes. */
+/** Encodes an append as `u32 operation, u8 aggregate, u8 count, u32 expected, u8 padding`, followed by the padding bytes. */
 export function encodeAppend(operation: number, request: AppendOperation, paddingBytes: number): Buffer {
   const data = Buffer.alloc(HEADER_BYTES + paddingBytes)
   data.writeUInt32BE(operation, 0)
@@ -18,7 +18,7 @@ export function operationOf(data: Buffer): number {
   return data.readUInt32BE(0)
 }
 
-/** Derives the values from the number of the operation, so that they are unique. */
+/** Returns the values of an append. They are derived from the operation number, which makes them unique. */
 export function valuesOf(operation: number, count: number): number[] {
   return Array.from({ length: count }, (_, i) => operation * 8 + i)
 }
@@ -39,12 +39,12 @@ export const EMPTY_REGISTER: RegisterState = {
   values: []
 }
 
-/** A small replicated state: a list of unique values, each with the sequence number in its aggregate. */
+/** A minimal replicated state: a list of unique values, each with its sequence number within its aggregate. */
 export class Register {
   readonly values: LoggedValue[]
   readonly sequences: number[]
   index: number
-  /** Nodes with the same index must have the same digest. */
+  /** A hash of everything applied so far. Nodes at the same index must have the same digest. */
   digest: number
 
   constructor(state: RegisterState) {
@@ -54,7 +54,10 @@ export class Register {
     this.digest = state.digest
   }
 
-  /** Returns the token of the first value, or undefined if the specified sequence number is wrong. The digest depends on the rules. */
+  /**
+   * Applies an append. Returns the token of its first value, or undefined if the expected sequence number does not match. The digest
+   * depends on the feature version.
+   */
   apply(index: number, data: Buffer, rules = 1): number | undefined {
     this.passed(index, data.length * rules)
     const operation = operationOf(data)
@@ -70,14 +73,14 @@ export class Register {
     return token
   }
 
-  /** Advances the position by an entry that changes nothing else. */
+  /** Advances the applied index and the digest past an entry, without changing the values. */
   passed(index: number, mark = 0): void {
     this.index = index
     this.#mix(index)
     this.#mix(mark)
   }
 
-  /** Shares the list of values, which only grows. */
+  /** Returns a snapshot of the state. The list of values is shared instead of copied, because it is append-only. */
   state(): RegisterState {
     const { values, index, digest } = this
     return { length: values.length, index, digest, sequences: [...this.sequences], values }

@@ -34,21 +34,21 @@ export class AppliedLog {
     return this.#applied.get(node) ?? 0
   }
 
-  /** Sets the state of a node after a start or an installed snapshot. */
+  /** Records the state of a node after it has started or installed a snapshot. */
   loaded(node: MemberId, position: { index: Index; conf: ConfState; digest: number | undefined }): void {
     const { index, conf, digest } = position
     this.#applied.set(node, index)
     if (index === 0) return
     this.#checkDigest(node, index, digest)
-    // A node that joins later gets the founders one by one, and may restart in between.
+    // A node that joins later receives the initial members one entry at a time, and may restart in between.
     if (index < this.known.beginning) return
     const known = this.#confAt(index)
     demand(known.key === confKey(conf), 'configuration', () => {
-      return `node ${node} starts at ${index} with ${confKey(conf)} instead of ${known.key}`
+      return `node ${node} started at index ${index} with configuration ${confKey(conf)}, expected ${known.key}`
     })
   }
 
-  /** Returns true if no other node has applied this entry before. */
+  /** Records that a node has applied an entry. Returns true if it is the first node to do so. */
   applied(
     node: MemberId,
     { index, term }: Pick<Entry, 'index' | 'term'>,
@@ -58,13 +58,14 @@ export class AppliedLog {
     demand(
       index === before + 1,
       'state machine safety',
-      () => `node ${node} applies ${index} after ${before}`
+      () => `node ${node} applied entry ${index} right after entry ${before}`
     )
     const committed = this.known.committedTerm(index)
     demand(
       committed === term,
       'state machine safety',
-      () => `node ${node} applies ${index} of term ${term}, committed is ${committed}`
+      () =>
+        `node ${node} applied entry ${index} with term ${term}, but the committed entry has term ${committed}`
     )
     this.#applied.set(node, index)
     this.#checkDigest(node, index, digest)
@@ -73,7 +74,7 @@ export class AppliedLog {
     return true
   }
 
-  /** The same for a state machine that gets only its own entries. The entries in between must be internal ones. */
+  /** Like `applied`, for a state machine that does not see Raft's internal entries. Checks that it skipped only those. */
   appliedByMachine(
     node: MemberId,
     entry: Pick<Entry, 'index' | 'term'>,
@@ -84,7 +85,7 @@ export class AppliedLog {
       demand(
         this.known.isSilent(index),
         'state machine safety',
-        () => `node ${node} applies ${entry.index} after ${before}, without ${index}`
+        () => `node ${node} applied entry ${entry.index} after entry ${before}, skipping entry ${index}`
       )
     }
     if (entry.index > before) this.#applied.set(node, entry.index - 1)
@@ -102,7 +103,7 @@ export class AppliedLog {
     }
     const known = this.#confAt(index)
     demand(known.key === confKey(conf), 'configuration', () => {
-      return `node ${node} has ${confKey(conf)} after entry ${index} instead of ${known.key}`
+      return `node ${node} has configuration ${confKey(conf)} after entry ${index}, expected ${known.key}`
     })
   }
 
@@ -121,7 +122,7 @@ export class AppliedLog {
       demand(
         known === digest,
         'equal states',
-        () => `node ${node} has another state than others at entry ${index}`
+        () => `the state of node ${node} differs from that of other nodes at entry ${index}`
       )
   }
 }

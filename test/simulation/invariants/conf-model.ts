@@ -2,7 +2,7 @@ import { type ConfChange, ConfChangeType, Transition } from '../../../src/consen
 import type { ConfState, MemberId } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 
-/** A second, simple implementation of Raft's membership rules: the configuration after a configuration entry. */
+/** Returns the configuration that results from a change. This is a simple reference model of Raft's membership changes. */
 export function nextConf(conf: ConfState, { transition, changes }: ConfChange): ConfState {
   if (changes.length === 0 && transition === Transition.auto) return leave(conf)
   const isJoint = transition !== Transition.auto || changes.length > 1
@@ -39,12 +39,12 @@ export function confKey({ voters, outgoing, learners, learnersNext, autoLeave }:
 }
 
 function leave(conf: ConfState): ConfState {
-  demand(conf.outgoing.length > 0, 'configuration', () => 'a configuration that is not joint was left')
+  demand(conf.outgoing.length > 0, 'configuration', () => 'tried to leave a configuration that is not joint')
   const learners = [...conf.learners, ...conf.learnersNext]
   return sorted({ voters: conf.voters, outgoing: [], learners, learnersNext: [], autoLeave: false })
 }
 
-/** Either both halves decide, or at most one voter changes, so that the old and new majorities overlap (Raft §6, dissertation §4.1). */
+/** Without joint consensus at most one voter may change, so that the old and new majorities overlap (Raft §6, dissertation §4.1). */
 function checkOverlap(before: ConfState, after: ConfState, isJoint: boolean): void {
   if (isJoint) return
   const gone = before.voters.filter(id => !after.voters.includes(id)).length

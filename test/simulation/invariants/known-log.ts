@@ -14,13 +14,13 @@ interface Committed {
   readonly byTerm: Term
 }
 
-/** All entries that any node ever had in its log, and which of them are committed. */
+/** Tracks every entry that any node has ever had in its log, and which of them are committed. */
 export class KnownLog {
   readonly #versions: Version[][] = []
   readonly #committed: Committed[] = []
   #base: Index = 0
 
-  /** The log begins after this entry, which all founders have. */
+  /** Starts the log after this index. All initial members have the entries up to it. */
   beginAt(index: Index): void {
     this.#base = index
   }
@@ -33,7 +33,7 @@ export class KnownLog {
     return this.#base
   }
 
-  /** Returns true for an entry that no state machine gets: the empty entry of a new leader, or a configuration. */
+  /** Whether an entry is internal to Raft and never reaches a state machine: a new leader's empty entry, or a configuration change. */
   isSilent(index: Index): boolean {
     if (index <= this.#base) return true
     const term = this.committedTerm(index)
@@ -41,7 +41,7 @@ export class KnownLog {
     return entry !== undefined && (entry.kind !== EntryKind.normal || entry.data.length === 0)
   }
 
-  /** Adds entries that are about to be written. `previousTerm` is the term of the entry before them. */
+  /** Records entries that are about to be written. `previousTerm` is the term of the preceding entry. */
   saw(entries: readonly Entry[], previousTerm: Term | undefined): void {
     let before = previousTerm
     for (const entry of entries) {
@@ -54,7 +54,7 @@ export class KnownLog {
     return this.#committed[index - this.#base - 1]?.term
   }
 
-  /** Records the commit index of a leader. Only a leader may commit more than is known. */
+  /** Records that a node has committed an entry. Only a leader may extend the committed prefix. */
   commit(index: Index, term: Term, byTerm: Term): void {
     if (index <= this.#base) return
     const known = this.#committed[index - this.#base - 1]
@@ -62,7 +62,7 @@ export class KnownLog {
       demand(
         index === this.committedIndex + 1,
         'state machine safety',
-        () => `entry ${index} is committed before ${this.committedIndex + 1}`
+        () => `entry ${index} was committed before entry ${this.committedIndex + 1}`
       )
       this.#committed.push({ term, byTerm })
       return
@@ -70,7 +70,7 @@ export class KnownLog {
     demand(
       known.term === term,
       'state machine safety',
-      () => `entry ${index} is committed with term ${term}, and before with ${known.term}`
+      () => `entry ${index} was committed with term ${term}, but earlier with term ${known.term}`
     )
   }
 
@@ -81,7 +81,7 @@ export class KnownLog {
       if (byTerm >= leaderTerm) continue
       const own = termAt(index)
       demand(own === term, 'leader completeness', () => {
-        return `the leader of term ${leaderTerm} has term ${own} at ${index}, where term ${term} is committed`
+        return `the leader of term ${leaderTerm} has term ${own} at index ${index}, but the committed entry has term ${term}`
       })
     }
   }
@@ -99,7 +99,7 @@ export class KnownLog {
     if (previousTerm === undefined) return
     known.previousTerm ??= previousTerm
     demand(known.previousTerm === previousTerm, 'log matching', () => {
-      return `entry ${index} of term ${term} follows term ${previousTerm}, and elsewhere ${known.previousTerm}`
+      return `entry ${index} of term ${term} follows term ${previousTerm} in one log and term ${known.previousTerm} in another`
     })
   }
 }

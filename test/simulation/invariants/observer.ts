@@ -25,16 +25,15 @@ interface Seen {
 }
 
 export interface ObserverOptions {
-  /** The disk of a node, even while the node is down. */
+  /** Returns the durable log of a node, even while the node is down. */
   disk(node: MemberId): DurableLog | undefined
   isBackup(node: MemberId): boolean
   readonly entryBytesMax: number
 }
 
 /**
- * Sees the memory and the disk of all nodes, and checks the rules of Raft after every step. (The names in Raft's TLA+
- * specification: LogInv, MoreThanOneLeaderInv, ElectionSafetyInv, LogMatchingInv, QuorumLogInv, LeaderCompletenessInv,
- * CommittedIsDurableInv.)
+ * Inspects the memory and the disks of all nodes, and checks Raft's invariants after every step. In Raft's TLA+ specification these are
+ * LogInv, MoreThanOneLeaderInv, ElectionSafetyInv, LogMatchingInv, QuorumLogInv, LeaderCompletenessInv and CommittedIsDurableInv.
  */
 export class Observer {
   readonly known = new KnownLog()
@@ -51,11 +50,11 @@ export class Observer {
     const { id, term } = raft
     demand(
       term >= disk.hardState.term,
-      'no way back',
-      () => `node ${id} starts with term ${term}, on disk is ${disk.hardState.term}`
+      'monotonicity',
+      () => `node ${id} started with term ${term}, but its disk has term ${disk.hardState.term}`
     )
-    demand(raft.log.committed >= disk.hardState.commit, 'no way back', () => {
-      return `node ${id} starts with commit ${raft.log.committed}, on disk is ${disk.hardState.commit}`
+    demand(raft.log.committed >= disk.hardState.commit, 'monotonicity', () => {
+      return `node ${id} started with commit index ${raft.log.committed}, but its disk has ${disk.hardState.commit}`
     })
     this.#seen.set(id, {
       term,
@@ -67,13 +66,15 @@ export class Observer {
     })
   }
 
-  /** The node returns with an empty disk. It may vote again in a term; if a candidate counted that vote, other rules would break. */
+  /**
+   * Records that a node's disk was wiped. The node may now vote twice in a term; if that vote were counted, other invariants would fail.
+   */
   wiped(node: MemberId): void {
     this.#votes.delete(node)
     this.#diskTerms.delete(node)
   }
 
-  /** Called after every step of a node. */
+  /** Checks a node. Must be called after each of its steps. */
   observe(raft: Raft): void {
     const seen = this.#seen.get(raft.id)!
     const { term, role, log } = raft
@@ -89,32 +90,32 @@ export class Observer {
     if (role === Role.leader) seen.gate = { members: raft.gate.members, required: raft.gate.required }
   }
 
-  /** Adds entries that are about to be written. `previousTerm` is the term of the entry before them. */
+  /** Records entries that are about to be written. `previousTerm` is the term of the preceding entry. */
   stored(entries: readonly Entry[], previousTerm: Term | undefined): void {
     if (entries.length > 0) this.known.saw(entries, previousTerm)
   }
 
   /**
-   * Called when a batch is on disk. Each batch with entries contains the commit index, so no disk has two configuration entries above
-   * it. A node that restarts with two of them could campaign among voters that were replaced long ago.
+   * Checks a disk after a batch has become durable. Every batch with entries includes the commit index, so no disk has two configuration
+   * entries above it. A node that restarted with two could campaign among voters that were replaced long ago.
    */
   persisted(node: MemberId, disk: DurableLog, confEntriesAboveCommit: number): void {
     const { term, vote, commit } = disk.hardState
     const before = this.#diskTerms.get(node) ?? { term: 0, commit: 0 }
     demand(
       term >= before.term,
-      'no way back',
-      () => `the disk of node ${node} goes from term ${before.term} to ${term}`
+      'monotonicity',
+      () => `the term on the disk of node ${node} decreased from ${before.term} to ${term}`
     )
     demand(
       commit >= before.commit,
-      'no way back',
-      () => `the disk of node ${node} goes from commit ${before.commit} to ${commit}`
+      'monotonicity',
+      () => `the commit index on the disk of node ${node} decreased from ${before.commit} to ${commit}`
     )
     this.#diskTerms.set(node, { term, commit })
     if (vote !== 0) this.#voted(node, term, vote)
-    demand(confEntriesAboveCommit <= 1, 'one open change on disk', () => {
-      return `the disk of node ${node} has ${confEntriesAboveCommit} configuration entries above commit ${commit}`
+    demand(confEntriesAboveCommit <= 1, 'one uncommitted change on disk', () => {
+      return `the disk of node ${node} has ${confEntriesAboveCommit} configuration entries above commit index ${commit}`
     })
   }
 
@@ -123,35 +124,39 @@ export class Observer {
     for (const { index, term } of entries) {
       demand(
         holds(disk, index, term),
-        'applied from disk',
-        () => `node ${node} is to apply ${index}, which is not on its disk`
+        'durable before apply',
+        () => `node ${node} is about to apply entry ${index}, which is not on its disk`
       )
     }
   }
 
   #checkMonotonic(raft: Raft, seen: Seen): void {
     const { id, term, log } = raft
-    demand(term >= seen.term, 'no way back', () => `node ${id} goes from term ${seen.term} to ${term}`)
+    demand(
+      term >= seen.term,
+      'monotonicity',
+      () => `the term of node ${id} decreased from ${seen.term} to ${term}`
+    )
     demand(
       log.committed >= seen.commit,
-      'no way back',
-      () => `node ${id} goes from commit ${seen.commit} to ${log.committed}`
+      'monotonicity',
+      () => `the commit index of node ${id} decreased from ${seen.commit} to ${log.committed}`
     )
     demand(
       log.applied >= seen.applied,
-      'no way back',
-      () => `node ${id} goes from applied ${seen.applied} to ${log.applied}`
+      'monotonicity',
+      () => `the applied index of node ${id} decreased from ${seen.applied} to ${log.applied}`
     )
     demand(
       log.firstIndex >= seen.first,
-      'no way back',
-      () => `node ${id} goes from first ${seen.first} to ${log.firstIndex}`
+      'monotonicity',
+      () => `the first index of node ${id} decreased from ${seen.first} to ${log.firstIndex}`
     )
     const { applied, applying, committed, lastIndex, firstIndex } = log
-    // The state machine and its checkpoint may be ahead of the position that the core knows.
+    // The state machine and its checkpoint may be ahead of the applied index that the core knows about.
     const isOrdered =
       firstIndex <= applying + 1 && applied <= applying && applying <= committed && committed <= lastIndex
-    demand(isOrdered || log.hasPendingSnapshot, 'ordered positions', () => {
+    demand(isOrdered || log.hasPendingSnapshot, 'ordered indexes', () => {
       return `node ${id}: first ${firstIndex}, applied ${applied}, applying ${applying}, commit ${committed}, last ${lastIndex}`
     })
   }
@@ -163,16 +168,16 @@ export class Observer {
     demand(
       before === undefined || before === id,
       'one leader per term',
-      () => `nodes ${before} and ${id} both lead in term ${term}`
+      () => `nodes ${before} and ${id} are both leaders in term ${term}`
     )
     this.#leaders.set(term, id)
-    demand(isVoter(tracker.config, id), 'configuration', () => `node ${id} leads and is no voter`)
+    demand(isVoter(tracker.config, id), 'configuration', () => `node ${id} is the leader but not a voter`)
     const hasVoted = (node: MemberId) => {
       const hard = this.options.disk(node)?.hardState
       return hard !== undefined && (hard.term > term || (hard.term === term && hard.vote === id))
     }
-    demand(isMajorityOfBoth(tracker.config, hasVoted), 'elected on disk', () => {
-      return `node ${id} leads in term ${term} without a majority of votes on disk`
+    demand(isMajorityOfBoth(tracker.config, hasVoted), 'durable election', () => {
+      return `node ${id} became leader in term ${term} without a majority of durable votes`
     })
     this.known.checkCompleteness(term, raft.log.firstIndex, index => raft.log.term(index))
   }
@@ -182,7 +187,7 @@ export class Observer {
     if (role === Role.leader) this.#checkCommit(raft, seen.gate)
     else {
       demand(log.committed <= this.known.committedIndex, 'state machine safety', () => {
-        return `node ${id} commits ${log.committed}, no leader has committed more than ${this.known.committedIndex}`
+        return `node ${id} committed index ${log.committed}, but no leader has committed beyond ${this.known.committedIndex}`
       })
     }
     for (let index = Math.max(seen.commit + 1, log.firstIndex); index <= log.committed; index++) {
@@ -203,40 +208,41 @@ export class Observer {
     demand(
       log.term(quorum) === term,
       'commit by quorum',
-      () => `leader ${id} of term ${term} commits ${commit} by counting an old term`
+      () =>
+        `leader ${id} of term ${term} committed index ${commit} by counting replicas of an entry from an earlier term`
     )
     demand(
       commit <= quorum,
       'commit by quorum',
-      () => `leader ${id} commits ${commit}, a quorum has acknowledged ${quorum}`
+      () => `leader ${id} committed index ${commit}, but a quorum has acknowledged only ${quorum}`
     )
     const entryTerm = log.term(commit)!
     const isStored = (node: MemberId) => {
       const disk = this.options.disk(node)
       return disk !== undefined && holds(disk, commit, entryTerm)
     }
-    demand(isMajorityOfBoth(tracker.config, isStored), 'committed on disk', () => {
-      return `leader ${id} of term ${term} commits ${commit}, which is not on the disks of a majority`
+    demand(isMajorityOfBoth(tracker.config, isStored), 'durable commit', () => {
+      return `leader ${id} of term ${term} committed index ${commit}, which is not durable on a majority`
     })
-    // A step that changes the configuration is checked with the gate from before it, but the node already has the new gate.
+    // A step that changes the configuration commits under the previous gate, but by now the node has the new one.
     const isPassed = [gateBefore, raft.gate].some(gate => isGatePassed(gate, isStored))
     demand(
       isPassed,
-      'committed on disk',
-      () => `leader ${id} commits ${commit}, which is not on the disks of enough backups`
+      'durable commit',
+      () => `leader ${id} committed index ${commit}, which is not durable on enough backups`
     )
   }
 
   #checkLeader(raft: Raft): void {
     const { tracker, log, id } = raft
-    demand(isVoter(tracker.config, id), 'configuration', () => `node ${id} leads and is no voter`)
+    demand(isVoter(tracker.config, id), 'configuration', () => `node ${id} is the leader but not a voter`)
     demand(
       !this.options.isBackup(id) || !tracker.config.learners.has(id),
       'configuration',
-      () => `backup ${id} leads`
+      () => `backup ${id} is the leader`
     )
     const pending = log.confIndexes.filter(index => index > log.committed).length
-    demand(pending <= 1, 'configuration', () => `leader ${id} has ${pending} configuration changes under way`)
+    demand(pending <= 1, 'configuration', () => `leader ${id} has ${pending} pending configuration changes`)
     checkProgress(raft, this.options.entryBytesMax)
   }
 
@@ -251,7 +257,7 @@ export class Observer {
   }
 }
 
-/** Includes voters that will leave with the joint configuration. */
+/** Whether a member is a voter in either half of the configuration. */
 function isVoter({ voters, outgoing }: GroupConfig, id: MemberId): boolean {
   return voters.has(id) || outgoing.has(id)
 }

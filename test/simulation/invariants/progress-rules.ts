@@ -3,7 +3,7 @@ import type { Raft } from '../../../src/consensus/core/raft.js'
 import { UNLIMITED } from '../../../src/consensus/core/types.js'
 import { demand } from '../world/violation.js'
 
-/** Checks what a leader knows about its peers, and its limits. `entryBytesMax` is the size of the largest payload. */
+/** Checks a leader's progress tracking and flow control limits. `entryBytesMax` is the size of the largest payload. */
 export function checkProgress(raft: Raft, entryBytesMax: number): void {
   const last = raft.log.lastIndex
   const { tracker, options } = raft
@@ -12,38 +12,38 @@ export function checkProgress(raft: Raft, entryBytesMax: number): void {
     const { match, next, inflights } = progress
     demand(
       match < next && match <= last,
-      'progress of peers',
-      () => `${describe(raft, id, progress)} with last ${last}`
+      'progress tracking',
+      () => `${describe(raft, id, progress)} with last index ${last}`
     )
     demand(
       next <= last + 1 || progress.state === ProgressState.snapshot,
-      'progress of peers',
-      () => `${describe(raft, id, progress)} with last ${last}`
+      'progress tracking',
+      () => `${describe(raft, id, progress)} with last index ${last}`
     )
     demand(
       inflights.count <= options.inflightMessagesMax,
-      'progress of peers',
-      () => `${describe(raft, id, progress)}: window`
+      'progress tracking',
+      () => `${describe(raft, id, progress)}: too many messages in flight`
     )
     const bytesMax = options.inflightBytesMax + Math.min(options.messageBytesMax, UNLIMITED / 2)
     demand(
       inflights.bytes <= Math.max(bytesMax, options.inflightBytesMax + entryBytesMax),
-      'progress of peers',
+      'progress tracking',
       () => {
         return `${describe(raft, id, progress)}: ${inflights.bytes} bytes in flight`
       }
     )
     if (progress.state === ProgressState.snapshot) {
-      demand(progress.isPaused && progress.pendingSnapshot > 0, 'progress of peers', () =>
+      demand(progress.isPaused && progress.pendingSnapshot > 0, 'progress tracking', () =>
         describe(raft, id, progress)
       )
     }
   }
-  demand(raft.uncommittedBytes <= options.uncommittedBytesMax + entryBytesMax, 'progress of peers', () => {
+  demand(raft.uncommittedBytes <= options.uncommittedBytesMax + entryBytesMax, 'progress tracking', () => {
     return `node ${raft.id} has ${raft.uncommittedBytes} uncommitted bytes`
   })
 }
 
 function describe(raft: Raft, id: number, progress: Progress): string {
-  return `leader ${raft.id} of term ${raft.term} believes of ${id}: ${progress}`
+  return `leader ${raft.id} of term ${raft.term} tracks member ${id} as ${progress}`
 }

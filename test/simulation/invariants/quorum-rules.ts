@@ -2,7 +2,9 @@ import type { GroupConfig } from '../../../src/consensus/core/group-config.js'
 import type { ProgressTracker } from '../../../src/consensus/core/tracker.js'
 import type { Index, MemberId } from '../../../src/consensus/core/types.js'
 
-/** A second implementation of majorities by counting, to detect errors in the core. */
+/**
+ * Whether `has` holds for a majority of both halves of a configuration. It is implemented independently of the core, to catch bugs there.
+ */
 export function isMajorityOfBoth({ voters, outgoing }: GroupConfig, has: (id: MemberId) => boolean): boolean {
   return isMajority(voters, has) && (outgoing.size === 0 || isMajority(outgoing, has))
 }
@@ -13,7 +15,7 @@ function isMajority(ids: ReadonlySet<MemberId>, has: (id: MemberId) => boolean):
   return count * 2 > ids.size
 }
 
-/** The highest index that a majority of each half has acknowledged. */
+/** Returns the highest index that a majority of both halves has acknowledged. */
 export function quorumIndex({ config, progress }: ProgressTracker): Index {
   let highest = 0
   for (const id of [...config.voters, ...config.outgoing]) {

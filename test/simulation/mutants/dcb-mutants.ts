@@ -6,7 +6,7 @@ import { DcbEntry, decodeAppendIf, encodeAppendIf } from '../../../src/eventstor
 export const skippingFirstEvent = trusting(checked => ({ ...checked, head: checked.head + 1 }))
 export const forgettingTagChanges = trusting(checked => ({ ...checked, tagChanges: 2 ** 40 }))
 
-/** A state machine that believes that the leader has checked more than it has. */
+/** Makes a state machine assume that the leader has checked more of a condition than it has. */
 function trusting(exaggerate: (checked: Checked) => Checked) {
   return (machine: StateMachine): StateMachine => {
     const prepare = machine.prepare.bind(machine)

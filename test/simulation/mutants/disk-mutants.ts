@@ -4,7 +4,7 @@ import { withOpenedFiles } from '../node/opened-files.js'
 
 const JOURNAL_FILE = /(\d+)\.journal$/
 
-/** Treats the first damage in a journal file as its end. Later records are lost, as after a torn write. */
+/** Treats the first corruption in a journal file as the end of the file. Later records are lost, as after a torn write. */
 export function endingAtDamage(fs: FileSystem): FileSystem {
   return withFiles(fs, file => {
     const serial = Number(JOURNAL_FILE.exec(file.path)?.[1])
@@ -12,7 +12,7 @@ export function endingAtDamage(fs: FileSystem): FileSystem {
     return {
       read: async (target, position) => {
         const length = await file.read(target, position)
-        // Only the read of a whole file at the start is changed.
+        // Only the whole-file read during recovery is affected.
         if (position === 0 && length === (await file.size())) cutAtDamage(serial, target.subarray(0, length))
         return length
       }
@@ -27,17 +27,17 @@ function cutAtDamage(serial: number, bytes: Buffer): void {
   if (found.kind !== 'endOfFile') bytes.fill(0, found.position)
 }
 
-/** A disk that confirms syncs without doing them. */
+/** Makes every fsync a no-op. */
 export function neverSyncing(fs: FileSystem): FileSystem {
   return withFiles(fs, () => ({ sync: async () => {}, syncNow: () => {} }))
 }
 
-/** A disk that ignores only the syncs in the event loop. */
+/** Makes only the blocking fsyncs on the event loop no-ops. */
 export function neverSyncingNow(fs: FileSystem): FileSystem {
   return withFiles(fs, () => ({ syncNow: () => {} }))
 }
 
-/** Repeats a failed sync and trusts the second result. */
+/** Retries a failed fsync and trusts the second result. */
 export function syncingAgain(fs: FileSystem): FileSystem {
   return withFiles(fs, file => ({ sync: () => file.sync().catch(() => file.sync()) }))
 }

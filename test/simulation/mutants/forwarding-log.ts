@@ -8,7 +8,7 @@ import type {
   RecoveredGroup
 } from '../../../src/storage/index.js'
 
-/** Forwards all calls. Each mutant overrides the calls that it does wrong. */
+/** Delegates every call to another log. Each mutant overrides the methods that it breaks. */
 export class ForwardingLog implements LogStorage {
   constructor(protected readonly inner: LogStorage) {}
 

@@ -4,7 +4,7 @@ import type { Fault } from '../world/faults.js'
 import type { Mutant } from './mutant.js'
 
 export interface HuntResult {
-  /** Undefined if no seed found the mutant. */
+  /** The first seed that caught the mutant, or undefined if none did. */
   readonly foundBySeed: number | undefined
   readonly seeds: number
   readonly words: string
@@ -13,11 +13,11 @@ export interface HuntResult {
 export interface HuntOptions {
   readonly seeds: number
   readonly steps: number
-  /** Classes of faults that are switched off. */
+  /** Fault classes to disable. */
   readonly without?: readonly Fault[]
 }
 
-/** Runs one seed after the other until the deliberate bug is found. */
+/** Runs seeds in order, starting at 1, until one catches the mutant. */
 export async function hunt(mutant: Mutant, { seeds, steps, without = [] }: HuntOptions): Promise<HuntResult> {
   const { profile, storage } = mutant
   for (let seed = 1; seed <= seeds; seed++) {
@@ -27,7 +27,7 @@ export async function hunt(mutant: Mutant, { seeds, steps, without = [] }: HuntO
     })
     if (failure !== undefined) return { foundBySeed: seed, seeds: seed, words: firstLine(failure) }
   }
-  return { foundBySeed: undefined, seeds, words: 'nothing was found' }
+  return { foundBySeed: undefined, seeds, words: 'every run passed' }
 }
 
 function firstLine(failure: unknown): string {

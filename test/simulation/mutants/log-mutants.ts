@@ -7,14 +7,14 @@ import type {
 } from '../../../src/storage/index.js'
 import { ForwardingLog } from './forwarding-log.js'
 
-/** Gives every disk the same identity, so that an empty disk cannot be distinguished from the former one. */
+/** Gives every disk the same identity, so that a wiped disk is indistinguishable from the one it replaces. */
 export class NamelessLog extends ForwardingLog {
   override get identity(): number {
     return 1
   }
 }
 
-/** Confirms a batch as soon as it was submitted, before it is on disk. */
+/** Acknowledges a batch as soon as it is submitted, before it is durable. */
 export class EagerLog extends ForwardingLog {
   override append(batch: readonly GroupAppend[]): Promise<void> {
     this.inner.append(batch).catch(() => {})
@@ -22,7 +22,7 @@ export class EagerLog extends ForwardingLog {
   }
 }
 
-/** Does not write batches without entries, such as a vote or a term. */
+/** Skips batches that have no entries, such as those that record a vote or a term. */
 export class ForgetfulLog extends ForwardingLog {
   override append(batch: readonly GroupAppend[]): Promise<void> {
     const kept = batch.filter(({ entries }) => entries.length > 0)
@@ -30,7 +30,7 @@ export class ForgetfulLog extends ForwardingLog {
   }
 }
 
-/** Forgets its votes at a restart. */
+/** Forgets its vote on restart. */
 export class VotelessLog extends ForwardingLog {
   override hardState(group: number): HardState | undefined {
     const stored = this.inner.hardState(group)
@@ -38,7 +38,7 @@ export class VotelessLog extends ForwardingLog {
   }
 }
 
-/** Loses the last entry above the commit index at a restart, and reuses its index. */
+/** Loses its last uncommitted entry on restart, and reuses the index. */
 export class ShortLog extends ForwardingLog {
   readonly #ends = new Map<number, number>()
 

@@ -11,18 +11,18 @@ import {
   unsyncedStore
 } from './state-mutants.js'
 
-/** Deliberate bugs in driver, journal and checkpoint that the simulator must find. */
+/** Injected bugs in the driver, the journal and checkpointing that the simulator must catch. */
 export const MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledge-before-sync',
-    words: 'the log confirms a batch as soon as it was submitted, before it is on disk',
+    words: 'the log acknowledges a batch before it is durable',
     storage: 'memory',
     profile: 'crash-storm',
     hooks: () => ({ log: log => new EagerLog(log) })
   },
   {
     name: 'never-sync',
-    words: 'the journal does not sync its files',
+    words: 'the journal does not fsync its files',
     storage: 'journal',
     profile: 'crash-storm',
     hooks: () => ({ fileSystem: neverSyncing })
@@ -71,28 +71,28 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'drop-log-early',
-    words: 'the log is removed before the checkpoint that contains it is on disk',
+    words: 'the log is compacted before the checkpoint that covers it is durable',
     storage: 'memory',
     profile: 'crash-storm',
     hooks: () => ({ states: confirmingEarly })
   },
   {
     name: 'apply-over-newer-state',
-    words: 'a checkpoint has an older position than its state',
+    words: 'a checkpoint records a position that is older than its state',
     storage: 'memory',
     profile: 'crash-storm',
     hooks: () => ({ states: positionBehind })
   },
   {
     name: 'unsynced-checkpoint',
-    words: 'the checkpoint of the event store is not synced when the journal below it is removed',
+    words: 'the event store checkpoint is not fsynced before the journal is compacted',
     storage: 'store',
     profile: 'crash-storm',
     hooks: () => ({ keyValueStore: unsyncedStore })
   },
   {
     name: 'unsynced-segments',
-    words: 'the journal and the event segments of the event store are not synced',
+    words: 'neither the journal nor the event segments are fsynced',
     storage: 'store',
     profile: 'crash-storm',
     hooks: () => ({ fileSystem: neverSyncing })
@@ -106,21 +106,21 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'after-the-marker',
-    words: 'a condition is checked from the event after the first one that counts',
+    words: 'a condition check skips the first event that it should cover',
     storage: 'dcb',
     profile: 'mixed',
     hooks: () => ({ machine: skippingFirstEvent })
   },
   {
     name: 'forgotten-tag-change',
-    words: 'a change of tags between the check of a condition and its entry is ignored',
+    words: 'a tag change between checking a condition and applying its entry is ignored',
     storage: 'dcb',
     profile: 'mixed',
     hooks: () => ({ machine: forgettingTagChanges })
   },
   {
     name: 'sync-again',
-    words: 'a failed sync is repeated, and its second result is trusted',
+    words: 'a failed fsync is retried, and the second result is trusted',
     storage: 'journal',
     profile: 'crash-storm',
     onlyBy: 'diskErrors',
@@ -128,7 +128,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'ignore-damage',
-    words: 'the first damage in a journal file is treated as its end, as after a torn write',
+    words: 'the first corruption in a journal file is treated as a torn write at its end',
     storage: 'journal',
     profile: 'mixed',
     onlyBy: 'damage',
@@ -136,7 +136,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'nameless-disk',
-    words: 'an empty disk cannot be distinguished from the former one',
+    words: 'a wiped disk is indistinguishable from the one it replaces',
     storage: 'memory',
     profile: 'mixed',
     onlyBy: 'wipe',
@@ -144,7 +144,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'new-rules-at-once',
-    words: 'a node uses new rules of apply as soon as it knows them',
+    words: 'a node uses a new feature version before its group has agreed on it',
     storage: 'memory',
     profile: 'mixed',
     onlyBy: 'versions',
@@ -152,7 +152,7 @@ export const MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'quick-sync-only-said',
-    words: 'syncs in the event loop are ignored',
+    words: 'blocking fsyncs on the event loop are skipped',
     storage: 'journal',
     profile: 'crash-storm',
     onlyBy: 'quickSync',

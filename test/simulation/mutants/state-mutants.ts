@@ -11,7 +11,7 @@ export function applyingTwice(machine: StateMachine): StateMachine {
   return forwarding(machine, { apply })
 }
 
-/** Uses the newest rules that this node knows, instead of those that the group has agreed on. */
+/** Uses the newest feature version that this node supports, instead of the one that the group has agreed on. */
 export function newRulesAtOnce(machine: StateMachine): StateMachine {
   const useFeatureVersion = () => machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
   return { ...forwarding(machine, { apply: entry => machine.apply(entry) }), useFeatureVersion }
@@ -23,7 +23,7 @@ export function leavingOut(machine: StateMachine): StateMachine {
   return forwarding(machine, { apply })
 }
 
-/** Confirms a checkpoint before it is on disk, so the log below it is removed too early. */
+/** Acknowledges a checkpoint before it is durable, so the log is compacted too early. */
 export function confirmingEarly(states: StateStore): StateStore {
   return {
     get: group => states.get(group),
@@ -34,7 +34,7 @@ export function confirmingEarly(states: StateStore): StateStore {
   }
 }
 
-/** Stores a state with the position of the previous one. After a restart, entries are applied again that the state already contains. */
+/** Stores a state with an outdated position. After a restart, entries that the state already includes are applied again. */
 export function positionBehind(states: StateStore): StateStore {
   const newest = new Map<number, StoredState>()
   return {
@@ -50,12 +50,12 @@ export function positionBehind(states: StateStore): StateStore {
   }
 }
 
-/** A position that is newer than the stored one, so that the write is accepted, but older than the state. */
+/** Returns a position that is newer than the stored one, so that the write is accepted, but older than the state. */
 function between({ position }: StoredState, stored: StoredState): StoredState['position'] {
   return { ...stored.position, index: Math.min(stored.position.index, position.index + 1) }
 }
 
-/** Writes checkpoints of the product without syncing them, although the log below them is then removed. */
+/** Writes checkpoints without an fsync, even though the log is compacted afterwards. */
 export function unsyncedStore(store: KeyValueStore): KeyValueStore {
   return {
     info: store.info,

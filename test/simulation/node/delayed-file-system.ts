@@ -1,16 +1,19 @@
 import type { FileSystem, OpenFile } from '../../../src/storage/index.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
-/** Share of the syncs in the event loop that are slow. */
+/** Fraction of the blocking fsyncs that are slow. */
 const SLOW_SHARE = 0.05
 
-/** Syncs take virtual time, in which the process may crash. Opening a disk takes none, because nothing else runs meanwhile. */
+/**
+ * Wraps a file system so that fsyncs take virtual time, during which the process may crash. They take none during boot, because nothing
+ * else runs then.
+ */
 export function delayed(fs: FileSystem, process: SimulatedProcess): FileSystem {
   const pause = (): Promise<void> => {
     if (process.booting !== undefined) return Promise.resolve()
     return new Promise(resolve => void process.later(process.world.diskDelay(process.id), resolve))
   }
-  /** The event loop waits for the disk, which is usually fast. */
+  /** Blocks the event loop on the disk, which is usually fast. */
   const block = () => {
     const { world, id, booting } = process
     if (booting === undefined && world.diskRandom.chance(SLOW_SHARE)) process.block(world.diskDelay(id))

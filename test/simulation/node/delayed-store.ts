@@ -1,7 +1,7 @@
 import type { KeyValueStore } from '../../../src/storage/index.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
-/** Writes of batches take virtual time. If the process crashes before the end, nothing of the batch is stored. */
+/** Wraps a store so that batch writes take virtual time. If the process crashes during a write, none of the batch is stored. */
 export function delayedStore(store: KeyValueStore, process: SimulatedProcess): KeyValueStore {
   const pause = (): Promise<void> => {
     if (process.booting !== undefined) return Promise.resolve()

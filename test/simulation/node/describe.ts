@@ -3,7 +3,7 @@ import { confKey } from '../invariants/conf-model.js'
 import type { NodeWorld } from './node-world.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
-/** Describes the state of every member, to find out why a group makes no progress. */
+/** Describes the state of every member, to help diagnose a group that makes no progress. */
 export function describeGroup(world: NodeWorld, group: number): string {
   return [...world.processes.values()].map(process => `\n  ${describeMember(process, group)}`).join('')
 }

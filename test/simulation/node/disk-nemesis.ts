@@ -7,7 +7,7 @@ import type { SimulatedProcess } from './simulated-process.js'
 const ERROR_SHARE = 0.01
 const LOSS_SHARE = 0.05
 
-/** Causes errors, full disks, damaged data and empty disks. */
+/** Injects disk faults: I/O errors, full disks, corruption and wiped disks. */
 export class DiskNemesis {
   readonly #random
 
@@ -27,8 +27,8 @@ export class DiskNemesis {
   #refuse(): void {
     const random = this.#random
     const { disk } = this.#anybody()
-    const what = pick(random, ['read', 'write', 'sync', 'room'] as const)
-    if (what === 'room') disk.fillUp(between(random, 5, 100) * STEP_MS)
+    const what = pick(random, ['read', 'write', 'sync', 'full'] as const)
+    if (what === 'full') disk.fillUp(between(random, 5, 100) * STEP_MS)
     else disk.failNext(what)
   }
 
@@ -42,7 +42,7 @@ export class DiskNemesis {
 
   #wipe(): void {
     const victim = this.#anybody()
-    // A sole founder with an empty disk founds the groups again, because there is no other voter that knows better.
+    // A sole initial voter would bootstrap the groups again on an empty disk, because there is no other voter to stop it.
     const isSoleFounder = victim.id === 1 && this.world.config.voters === 1
     if (isSoleFounder || !this.world.losses.canLose(victim) || !this.#isDiskKnown(victim)) return
     this.world.crash(victim)
@@ -50,7 +50,7 @@ export class DiskNemesis {
     this.world.wipe(victim)
   }
 
-  /** A wiped member is recognized only if all members that may request its vote have the identity of its former disk in their logs. */
+  /** A wiped member is detected only if every member that may request its vote has the identity of the old disk in its log. */
   #isDiskKnown({ id: victim }: SimulatedProcess): boolean {
     return this.world.groups.every(({ id: group }) => {
       const leader = this.world.leaderOf(group)!

@@ -31,7 +31,7 @@ export interface EventStoreHostOptions {
   readonly disk: JournalDisk
 }
 
-/** The event store of the product on the driver of the product, with one context per group, connected as in the server. */
+/** Boots the real event store on the real consensus driver, wired as in the server, with one context per group. */
 export async function bootEventStore(options: EventStoreHostOptions): Promise<Host> {
   const { process } = options
   const { world } = process
@@ -53,9 +53,9 @@ export async function bootEventStore(options: EventStoreHostOptions): Promise<Ho
 
 class EventStoreHost implements Host {
   readonly eventStore: EventStore
-  /** Descriptions of the damage, by group. */
+  /** Description of the log corruption found in each group. */
   readonly damages = new Map<number, string>()
-  /** Errors of the driver for proposals whose outcome is unknown. */
+  /** Driver errors for proposals whose outcome is unknown. */
   readonly #uncertain = new WeakSet<object>()
 
   constructor(
@@ -93,7 +93,7 @@ class EventStoreHost implements Host {
         onFatal: process.onFatal()
       }
     )
-    // The cluster reopens a context whose files have failed. This level has no cluster, so a restart does.
+    // In a server, the cluster layer reopens a context after a file error. This level has no cluster layer, so it restarts the process.
     this.eventStore.unavailable.onFailure = process.onFatal()
   }
 
@@ -136,7 +136,7 @@ class EventStoreHost implements Host {
     return this.#readUpTo(group, 0, this.#contextOf(group).lastToken() + 1)
   }
 
-  /** A snapshot from a peer may replace the segments during the read. Then a new cursor continues. */
+  /** Reads the values from `from` up to `length`. If a state transfer replaces the segments meanwhile, continues with a new cursor. */
   async #readUpTo(group: number, from: number, length: number): Promise<LoggedValue[]> {
     const reader = new ValueReader()
     const values: LoggedValue[] = []
@@ -163,8 +163,8 @@ class EventStoreHost implements Host {
     const verdict = await world
       .groupOf(group)
       .tagged.append(this.#contextOf(group), request, world.config.seed)
-    if (verdict === 'wrongly refused')
-      world.fail(new Error('an append was refused, although no event broke its condition'))
+    if (verdict === 'wrongly rejected')
+      world.fail(new Error('an append was rejected although no event violated its condition'))
     if (verdict !== 'stored') throw new Error('the condition is not met')
   }
 
@@ -183,7 +183,7 @@ class EventStoreHost implements Host {
     return process.world.hooks.keyValueStore?.(slow) ?? slow
   }
 
-  /** The driver, with the founding members for an empty disk, and with an observer of the applied entries. */
+  /** Wraps the driver to supply the initial members on an empty disk, and to observe the applied entries. */
   #sequencer(): Sequencer {
     const { consensus } = this
     const { process } = this.options

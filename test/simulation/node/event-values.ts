@@ -6,10 +6,10 @@ import type { AppendOperation, LoggedValue } from '../history/operation.js'
 
 const PAYLOAD_BYTES = 4
 const AGGREGATE_TYPE = 'Register'
-/** Values without a specified sequence number become events without an aggregate. */
+/** The aggregate of values that have no expected sequence number. They are stored as events without an aggregate. */
 const NO_AGGREGATE = -1
 
-/** Encodes each value as an event. Only values with a specified sequence number belong to an aggregate. */
+/** Encodes each value as an event. Only values with an expected sequence number belong to an aggregate. */
 export function encodeEvents(
   { values, aggregate, expected }: AppendOperation,
   timestampMs: number
@@ -31,7 +31,7 @@ export function encodeEvents(
   })
 }
 
-/** Decodes values, which must be read in the order of the log. */
+/** Decodes events into values. The events must be read in log order. */
 export class ValueReader {
   #ofNone: number
 

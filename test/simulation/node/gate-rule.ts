@@ -4,7 +4,7 @@ import type { SimulatedProcess } from './simulated-process.js'
 /** Checks that a leader waits for exactly the active backups among the current members. */
 export function checkGate(process: SimulatedProcess, group: number): void {
   const { raft } = process.raftOf(group)!
-  // During a joint configuration the former gate applies, without removed members.
+  // In a joint configuration the previous gate still applies, minus the removed members.
   if (raft.tracker.config.isJoint) return
   const { membership } = process.host!.consensus.applied(group)
   if (membership === undefined) return
@@ -14,6 +14,6 @@ export function checkGate(process: SimulatedProcess, group: number): void {
   const wanted = backups.map(({ id }) => id).sort((a, b) => a - b)
   const gate = [...raft.gate.members].sort((a, b) => a - b)
   demand(String(gate) === String(wanted), 'commit gate', () => {
-    return `leader ${process.id} of group ${group} waits for ${gate}, the active backups are ${wanted}`
+    return `leader ${process.id} of group ${group} waits for ${gate}, but the active backups are ${wanted}`
   })
 }

@@ -2,8 +2,8 @@ import { demand } from '../world/violation.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
 /**
- * Checks that the product raises no false alarm. No disk is rolled back here, so no history forks and all states are equal. Only a process
- * whose disk was damaged or wiped may find that it has lost acknowledged entries.
+ * Checks that fork and divergence detection raise no false alarms. No disk is rolled back at this level, so no history forks and all states
+ * are equal. Only a process whose disk was corrupted or wiped may report that it has lost acknowledged entries.
  */
 export function checkHistory(process: SimulatedProcess, group: number): void {
   const { fork, stateDiffersAt } = process.host!.consensus.status(group)!

@@ -7,20 +7,20 @@ import {
 import { StorageBusyError, StorageFullError } from '../../../src/storage/index.js'
 import type { AppendOperation, LoggedValue } from '../history/operation.js'
 
-/** The product in one simulated process. */
+/** The production code that runs in one simulated process. */
 export interface Host {
   readonly consensus: Consensus
-  /** Called when everything is open. The groups start, and from now on the disk needs time. */
+  /** Starts the groups once everything is open. From then on, disk operations take virtual time. */
   begin(): void
-  /** Resolves with the token of the first value, or with undefined if the specified sequence number is wrong. */
+  /** Appends values. Resolves with the token of the first one, or with undefined if the expected sequence number does not match. */
   append(group: number, operation: number, request: AppendOperation): Promise<number | undefined>
-  /** Returns the number of values, which includes all from before the call, and the values from `from` on. */
+  /** Performs a linearizable read. Resolves with the total number of values, and the values starting at position `from`. */
   read(group: number, from: number): Promise<{ readonly length: number; readonly values: readonly number[] }>
-  /** The values that this process has now. */
+  /** Returns the values that this process currently has, without a read barrier. */
   valuesOf(group: number): Promise<readonly LoggedValue[]>
 }
 
-/** The operation certainly had no effect, and never will have one. */
+/** Thrown when an operation has definitely not taken effect and never will. */
 export class NotDoneError extends Error {
   override readonly name = 'NotDoneError'
 }

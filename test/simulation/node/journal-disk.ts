@@ -24,14 +24,14 @@ import { WrittenPlaces } from './written-places.js'
 const JOURNAL_FILE_BYTES = 64 * 1024
 const SECTOR_BYTES = 512
 const QUICK_SYNC_LIMIT_MS = 2
-/** Runs are too short for the journal to carry entries forward by itself, so an erasure makes it do so after this many records. */
+/** Number of records between forced erasures. They make the journal carry entries forward, which runs are too short to cause otherwise. */
 const ERASURE_EVERY = 100
 const DAMAGE_ATTEMPTS = 20
 const DAMAGED_FILES = /\.(journal|events)$/
 
 type QuickSync = NonNullable<JournalOptions['quickSync']>
 
-/** The journal of the product on a disk that tears or loses unsynced data, and the other files of the process. */
+/** A disk that tears or loses data that was not fsynced. It holds the real journal and the other files of the process. */
 export class JournalDisk implements ProcessDisk {
   readonly states = new StateDevice()
   readonly store = new CrashingKeyValueStore()
@@ -55,7 +55,7 @@ export class JournalDisk implements ProcessDisk {
     this.states.process = process
   }
 
-  /** The files for the current life of the process. */
+  /** Returns the file system for the current incarnation of the process. */
   attachFiles(): FileSystem {
     const { world } = this.#process
     const files = delayed(this.#disk.attach(), this.#process)
@@ -85,7 +85,7 @@ export class JournalDisk implements ProcessDisk {
       stored: ({ group, entries, hardState }) => {
         const above = entries.length === 0 ? 0 : this.#shadow.confEntriesAbove(group, hardState.commit)
         world.groupOf(group).observer.persisted(id, this.logOf(group), above)
-        // It fails when the process crashes or the disk is full.
+        // The erasure fails if the process crashes or the disk is full.
         if (++this.#records % ERASURE_EVERY === 0)
           journal
             .beginErasure()

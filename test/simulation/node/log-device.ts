@@ -18,8 +18,8 @@ interface PendingAppend {
 }
 
 /**
- * A disk for logs, with everything that is synced. Batches become durable in order, sometimes several together. Of the batches under way
- * at a crash, only the oldest may survive.
+ * A simulated log device. Batches become durable in order, sometimes several at once. Only a prefix of the pending batches survives a
+ * crash.
  */
 export class LogDevice {
   readonly durable = new MemoryLogStorage()
@@ -30,7 +30,7 @@ export class LogDevice {
 
   constructor(private readonly identity: number) {}
 
-  /** The log for the current life of the process. */
+  /** Returns the log for the current incarnation of the process. */
   attach(): LogStorage {
     const { durable, identity } = this
     return {
@@ -130,7 +130,7 @@ export class LogDevice {
 
 export type LogReader = Pick<LogStorage, 'hardState' | 'firstIndex' | 'lastIndex' | 'term'>
 
-/** The durable log of one group. Entries up to `covered` are contained in a durable state. */
+/** Returns the durable log of one group. Entries up to and including `covered` are covered by a durable checkpoint. */
 export function logOf(log: LogReader, group: number, covered: Index): DurableLog {
   return {
     get hardState(): HardState {

@@ -5,22 +5,22 @@ import type { NodeWorld } from './node-world.js'
 import type { SimulatedGroup } from './simulated-group.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
-/** Steps until the operator removes a node that has refused one group. Until then it serves the others. */
+/** Number of steps before the operator retires a node on which a group has failed. Until then the node serves its other groups. */
 const RETIRED_AFTER_STEPS = 60
 const RELAXED_STEPS = 100
 
 /**
- * At most once per run, a process loses data that it has confirmed. The operator then removes the node, and its groups continue without
- * it. No other node may refuse to work.
+ * Tracks data loss. At most once per run, a process loses data that it has acknowledged. The operator then removes that node, and its
+ * groups continue without it. No other node may fail.
  */
 export class Losses {
   #victim: SimulatedProcess | undefined
-  /** Unfinished changes of members. The value tells whether the process that began the change still runs. */
+  /** Pending membership changes, each with a function that returns whether the process that proposed it is still running. */
   readonly #changes = new Map<Promise<unknown>, () => boolean>()
 
   constructor(private readonly world: NodeWorld) {}
 
-  /** True until all groups have removed the lost node. Members do not change meanwhile, because no second node may be missing. */
+  /** Whether some group still has the lost node as a member. Membership is frozen meanwhile, because a second loss is not tolerable. */
   get isOpen(): boolean {
     const { world } = this
     const victim = this.#victim
@@ -34,7 +34,7 @@ export class Losses {
     change.then(forget, forget)
   }
 
-  /** Returns whether every group certainly has a majority without this process, even if a change has begun. */
+  /** Whether every group is certain to have a quorum without this process, even if a membership change has started. */
   canLose(victim: SimulatedProcess): boolean {
     if (this.#victim !== undefined || [...this.#changes.values()].some(isAlive => isAlive())) return false
     return this.world.groups.every(group => this.#isSpare(victim, group))
@@ -58,7 +58,7 @@ export class Losses {
     else this.world.fail(error)
   }
 
-  /** The operator removes the lost node from its groups. */
+  /** Removes the lost node from its groups, as an operator would. */
   replace(): void {
     const victim = this.#victim
     if (victim === undefined || !victim.isRetired) return
@@ -75,7 +75,7 @@ export class Losses {
     }
   }
 
-  /** Reads all events, because damage in old events is noticed only then. */
+  /** Reads all events on the affected node, because corruption in old events is detected only when they are read. */
   inspect(): void {
     const victim = this.#victim
     if (victim?.host === undefined) return
@@ -85,14 +85,14 @@ export class Losses {
     }
   }
 
-  /** Describes what is missing at the end. A node with an empty disk must have been refused. */
+  /** Describes what is still unresolved, or returns undefined. A node with a wiped disk must have been rejected. */
   missing(): string | undefined {
     const victim = this.#victim
     if (victim === undefined || !this.isOpen) return undefined
-    if (victim.isRetired) return `${victim.name} is lost and still a member`
+    if (victim.isRetired) return `${victim.name} is lost but is still a member`
     return victim.formerDisk === undefined
       ? undefined
-      : `${victim.name} came back with an empty disk and was not refused`
+      : `${victim.name} restarted with an empty disk and was not rejected`
   }
 
   #endSoon(process: SimulatedProcess): void {

@@ -5,7 +5,9 @@ import type { ProcessDisk } from './process-disk.js'
 import type { SimulatedProcess } from './simulated-process.js'
 import { StateDevice } from './state-device.js'
 
-/** Logs and states in memory with simulated syncs. There are no errors or damage, because no code of the product could detect them here. */
+/**
+ * In-memory logs and states with simulated fsyncs. It injects no errors or corruption, because no production code could detect them here.
+ */
 export class MemoryDisk implements ProcessDisk {
   readonly hasFailed = false
   readonly log: LogDevice

@@ -22,7 +22,7 @@ interface OpenOperation {
 const TIMEOUT_STEPS = 250
 const VALUES_MAX = 3
 
-/** Simulated clients of all groups, which use the same calls as the server. */
+/** Simulated clients for all groups. They make the same calls as the server. */
 export class NodeClients {
   readonly #random
   readonly #clients: Client[] = []

@@ -8,22 +8,25 @@ import { between, pick, randomFor } from '../world/randoms.js'
 export const STEP_MS = 20
 
 /**
- * memory: a simulated disk. journal: the journal of the product on a simulated disk. store: also its event store and checkpoints.
- * dcb: the same with conditional appends and changes of tags; no seed chooses it by itself.
+ * The storage stacks of level `node`.
+ * - `memory`: a simulated log.
+ * - `journal`: the real journal on a simulated disk.
+ * - `store`: the real journal, event store and checkpoints.
+ * - `dcb`: like `store`, with conditional appends and tag changes. It is used only on request, never chosen by the seed.
  */
 export const STORAGES = ['memory', 'journal', 'store', 'dcb'] as const
 export type Storage = (typeof STORAGES)[number]
 
-/** Additional random settings for runs with whole nodes. */
+/** Additional randomized settings for level `node`. */
 export interface NodeConfig {
   readonly storage: Storage
   readonly groups: number
-  /** Messages are encoded in the wire format of the product. */
+  /** Whether messages are encoded in the real wire format. */
   readonly usesCodec: boolean
-  /** Reading the clock takes time, so that long tasks yield to the event loop. */
+  /** Whether reading the clock advances it, which makes long tasks yield to the event loop. */
   readonly readsTakeTime: boolean
   readonly hasPriorities: boolean
-  /** Share of log writes that fail with a full disk. */
+  /** Fraction of log writes that fail because the disk is full. */
   readonly fullShare: number
   readonly timing: Partial<Timing>
   readonly limits: Partial<Limits>
@@ -55,7 +58,7 @@ export function drawNodeConfig(config: SimulationConfig, storage?: Storage): Nod
   }
 }
 
-/** Settings in steps, which correspond to the ticks of the core. */
+/** Draws the timeouts as multiples of a step, which corresponds to one tick of the core. */
 function drawTiming({ raft, seed }: SimulationConfig): Partial<Timing> {
   const random = randomFor(seed, 'timing')
   const { electionTicks = 10, electionTicksMax = 25, heartbeatTicks = 3 } = raft

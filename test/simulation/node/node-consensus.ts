@@ -10,7 +10,7 @@ export interface NodeConsensusOptions {
   readonly log: LogStorage
 }
 
-/** The driver of the product on simulated ports. */
+/** Creates the real consensus driver on simulated ports. */
 export function createConsensus({ process, clock, log }: NodeConsensusOptions): Consensus {
   const { world, life } = process
   const { config, nodeConfig } = world

@@ -9,7 +9,7 @@ import { NEWEST_VERSION, type SimulatedProcess } from './simulated-process.js'
 
 const BOUND_ELECTIONS = 60
 
-/** The second phase for whole nodes; see CoreLiveness. */
+/** The liveness phase of a run at level `node`. See `CoreLiveness`. */
 export class NodeLiveness {
   #markers = 0
   readonly #markerAfter = new Map<number, number>()
@@ -34,7 +34,7 @@ export class NodeLiveness {
   nudge(): void {
     this.world.losses.replace()
     this.world.losses.inspect()
-    // A process whose disk failed shortly before has crashed by now.
+    // Restarts any process that has crashed because of a disk error just before the faults stopped.
     for (const process of this.world.processes.values()) if (!process.isUp) process.start()
     for (const group of this.world.groups) {
       if (!this.#lacksMarker(group)) continue
@@ -70,7 +70,7 @@ export class NodeLiveness {
       for (const member of leader.raftOf(id)!.raft.tracker.ids) {
         const process = this.world.processes.get(member)!
         const values = await process.host!.valuesOf(id).catch((error: unknown) => {
-          // A node may refuse damaged events instead of returning them.
+          // A node may fail the read rather than return corrupt events.
           if (!process.isSuspect) throw error
         })
         if (values === undefined) continue
@@ -80,7 +80,8 @@ export class NodeLiveness {
         demand(
           isWhole,
           'liveness',
-          () => `member ${member} has other values than the log, or ${values.length} of ${checker.logLength}`
+          () =>
+            `the values on member ${member} differ from the log (it has ${values.length} of ${checker.logLength})`
         )
       }
     }
@@ -94,7 +95,7 @@ export class NodeLiveness {
       aggregate: 0,
       expected: undefined
     } as const
-    // A node that no longer leads refuses the request, and the next call asks its successor.
+    // A node that has lost leadership rejects the request, and the next call tries the new leader.
     leader.host!.append(group, operation, request).catch(() => {})
   }
 
@@ -103,12 +104,12 @@ export class NodeLiveness {
     if (leader === undefined) return 'there is no leader'
     const { raft } = leader.raftOf(group.id)!
     if (this.#lacksMarker(group)) return 'no marker was committed'
-    if (raft.leadTransferee !== 0) return `the transfer to ${raft.leadTransferee} is stuck`
+    if (raft.leadTransferee !== 0) return `the leadership transfer to ${raft.leadTransferee} is stuck`
     const { rules = 1 } = leader.host!.consensus.status(group.id)!.membership
     if (this.world.config.faults.versions && rules < NEWEST_VERSION)
-      return `the rules of version ${rules} are still in force`
-    if (raft.tracker.config.isJoint) return 'the joint configuration is not left'
-    if (group.checker.open > 0) return `${group.checker.open} operations have no answer`
+      return `feature version ${rules} is still in effect`
+    if (raft.tracker.config.isJoint) return 'the configuration is still joint'
+    if (group.checker.open > 0) return `${group.checker.open} operations have not completed`
     for (const id of raft.tracker.ids) {
       const words = this.#missingAt(leader, group.id, id)
       if (words !== undefined) return words
@@ -121,7 +122,7 @@ export class NodeLiveness {
     const { lastIndex } = raft.log
     const progress = raft.tracker.progress.get(id)!
     if (progress.match !== lastIndex) return `member ${id} is at ${progress} of ${lastIndex}`
-    if (progress.state === ProgressState.snapshot) return `member ${id} waits for a snapshot`
+    if (progress.state === ProgressState.snapshot) return `member ${id} is waiting for a snapshot`
     const applied = this.world.processes.get(id)?.host?.consensus.applied(group).index
     return applied === lastIndex ? undefined : `member ${id} has applied ${applied} of ${lastIndex}`
   }

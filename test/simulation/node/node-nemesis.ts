@@ -11,7 +11,7 @@ const PROCESSES_MAX = 12
 const VOTERS_MAX = 5
 const UPDATE_SHARE = 0.03
 
-/** Causes faults of processes, disks, clocks and network, and acts as an operator through the calls of the product. */
+/** Injects process, disk, clock and network faults, and acts as an operator through the driver's API. */
 export class NodeNemesis {
   readonly #random
   readonly #disks: DiskNemesis
@@ -39,7 +39,7 @@ export class NodeNemesis {
     this.#disks.step()
   }
 
-  /** Updates one node after the other. */
+  /** Upgrades the next node that still runs the old version. */
   #update(): void {
     const old = [...this.world.processes.values()].find(({ version }) => version < NEWEST_VERSION)
     if (old?.isUp === true) old.update()
@@ -158,7 +158,7 @@ export class NodeNemesis {
   }
 }
 
-/** A request of the operator may be refused or fail with the leader. That breaks no rule. */
+/** Ignores expected errors. An operator's request may be rejected, or fail with its leader, without violating an invariant. */
 function expectRefusal(wish: Promise<unknown>): void {
   wish.catch((error: unknown) => {
     if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) throw error

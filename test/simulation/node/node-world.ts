@@ -24,9 +24,9 @@ import { bootRegisters } from './register-host.js'
 import { SimulatedGroup } from './simulated-group.js'
 import { SimulatedProcess } from './simulated-process.js'
 
-/** A configuration entry contains the list of members. */
+/** Maximum size of an entry. A configuration entry is large because it lists all members. */
 const ENTRY_BYTES_MAX = 4096
-/** The first disk of a process has the id of the process as its number. */
+/** Offset of a replacement disk's identity. The first disk of a process uses the process id as its identity. */
 const DISKS = 32
 
 export interface NodeWorldOptions {
@@ -34,7 +34,7 @@ export interface NodeWorldOptions {
   readonly hooks?: NodeHooks
 }
 
-/** Processes that run the driver of the product, with disks, network, clients and observers. */
+/** A cluster of processes that run the real consensus driver, with their disks, network, clients and observers. */
 export class NodeWorld {
   readonly clock = new VirtualClock()
   readonly hash = new TraceHash()
@@ -56,9 +56,9 @@ export class NodeWorld {
   readonly clockRandom
   readonly snapshotRandom
   readonly electionRandom: () => number
-  /** Processes that have not created all their cores yet. */
+  /** Processes that have not yet created the Raft cores of all their groups. */
   readonly starting = new Set<SimulatedProcess>()
-  /** The process whose task is running. */
+  /** The process that ran the current action. */
   touched: SimulatedProcess | undefined
   #failure: unknown
   readonly logger: Logger | undefined
@@ -99,7 +99,7 @@ export class NodeWorld {
     for (const { id } of this.#members) this.#startProcess(id)
   }
 
-  /** True when all faults have ended. */
+  /** Whether all faults have stopped. */
   get isCalm(): boolean {
     return this.#isCalm
   }
@@ -112,7 +112,7 @@ export class NodeWorld {
     this.#failure ??= error
   }
 
-  /** Runs a check inside a call of the product. A broken rule ends the run, but is not thrown into the product. */
+  /** Runs a check from within production code. A violation fails the run, but is not thrown into the calling code. */
   guard(check: () => void): void {
     if (this.#failure !== undefined) return
     try {
@@ -143,7 +143,7 @@ export class NodeWorld {
     return leader
   }
 
-  /** The position with which the product starts on an empty disk. */
+  /** Returns the position at which a member starts on an empty disk. */
   firstPosition(id: MemberId): GroupPosition {
     const isFounder = this.#members.some(member => member.id === id)
     const membership = isFounder
@@ -154,7 +154,7 @@ export class NodeWorld {
 
   newMember(role: GroupRole, priority: number): Member {
     const id = this.#nextId++
-    // A new node has at least the version whose rules may already be in use.
+    // A new node must support the newest feature version that may already be in use.
     const version = Math.max(...[...this.processes.values()].map(process => process.version))
     const { name } = this.#startProcess(id, version)
     return { id, node: name, role, priority }
@@ -217,7 +217,7 @@ export class NodeWorld {
     this.network.heal()
   }
 
-  /** Called after every action, when no task is running any more. */
+  /** Checks the process that ran the last action. Must be called after every action, once its microtasks have finished. */
   settle(): void {
     for (const process of this.starting) if (process.adopt()) this.starting.delete(process)
     const process = this.touched
@@ -252,7 +252,7 @@ export class NodeWorld {
     })
   }
 
-  /** The driver writes the founding members as the first entries, one entry per member. */
+  /** Sets up a group. The driver writes the initial members as the first entries, one entry per member. */
   #foundGroup(id: number): void {
     const observer = new Observer({
       disk: node => {
@@ -267,7 +267,7 @@ export class NodeWorld {
     this.groups.push(new SimulatedGroup(id, observer))
   }
 
-  /** Replaces the disk of a process that is down by an empty one. */
+  /** Replaces the disk of a stopped process with an empty one. */
   wipe(process: SimulatedProcess): void {
     process.formerDisk = process.disk
     const disk = this.#newDisk(process.id + DISKS)

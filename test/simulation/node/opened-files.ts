@@ -1,6 +1,6 @@
 import type { FileSystem, OpenFile } from '../../../src/storage/index.js'
 
-/** The same file system, but `change` replaces each file that is opened. */
+/** Wraps a file system so that every opened file is passed through `change`. */
 export function withOpenedFiles(fs: FileSystem, change: (file: OpenFile) => OpenFile): FileSystem {
   return {
     open: async (path, mode) => change(await fs.open(path, mode)),

@@ -63,7 +63,7 @@ class PipeEnd implements PeerStream {
     return this.#error === undefined && !this.#isEnded
   }
 
-  /** The process that opened this end has crashed. */
+  /** Whether the process that opened this end has crashed. */
   get isGone(): boolean {
     return !this.process.isUp || this.process.life !== this.#life
   }
@@ -113,7 +113,7 @@ class PipeEnd implements PeerStream {
   }
 }
 
-/** Returns the caller's end of a new stream. The receiver gets the other end if it is reachable. */
+/** Opens a stream and returns the caller's end. The receiver gets the other end if it is reachable. */
 export function connectPipe(from: SimulatedProcess, node: string, header: Buffer): PeerStream {
   const { world } = from
   const to = world.processNamed(node) ?? from
@@ -126,12 +126,12 @@ export function connectPipe(from: SimulatedProcess, node: string, header: Buffer
   world.clock.after(delay, () => {
     if (to !== from && !far.isGone && !world.network.isBlocked(from.id, to.id)) {
       to.run(() => to.transport?.receiver?.streamOpened(from.name, Buffer.from(header), far))
-    } else near.breakOff(new Error(`${node} cannot be reached`))
+    } else near.breakOff(new Error(`${node} is unreachable`))
   })
   return near
 }
 
-/** Breaks an idle stream if one process has crashed or the network is cut. */
+/** Breaks an idle stream if either process has crashed or the network is partitioned. */
 function keepAlive(near: PipeEnd): void {
   const { peer: far } = near
   const [from, to] = [near.process, far.process]
@@ -140,7 +140,7 @@ function keepAlive(near: PipeEnd): void {
     if (!near.isOpen && !far.isOpen) return
     const isCut = network.isBlocked(from.id, to.id) || network.isBlocked(to.id, from.id)
     if (isCut || near.isGone || far.isGone) {
-      const error = new Error(`the stream between ${from.name} and ${to.name} is silent`)
+      const error = new Error(`the stream between ${from.name} and ${to.name} timed out`)
       near.breakOff(error)
       far.breakOff(error)
     } else keepAlive(near)

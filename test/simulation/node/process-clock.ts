@@ -9,12 +9,12 @@ export interface ProcessClockOptions {
     readonly world: { readonly clock: VirtualClock }
     later(delay: number, task: () => void): Timer
   }
-  /** The speed of the clock; 1 is correct. */
+  /** The speed of the clock relative to true time. */
   readonly rate: number
   readonly readsTakeTime: boolean
 }
 
-/** The clock of a process until its next crash. Its timers end with the crash, and wait while the process is paused. */
+/** The clock of one incarnation of a process. Its timers are canceled by a crash, and delayed while the process is paused. */
 export class ProcessClock implements Clock {
   #lastMs = 0
 

@@ -3,21 +3,21 @@ import type { LogStorage } from '../../../src/storage/index.js'
 import type { SeededRandom } from '../../../src/storage/testing.js'
 import type { DurableLog } from '../invariants/durable-log.js'
 
-/** Everything that a process has stored. */
+/** The persistent storage of a simulated process. */
 export interface ProcessDisk {
-  /** An operation has failed since the last start, so the process must end. */
+  /** Whether an operation has failed since the last start, in which case the process must exit. */
   readonly hasFailed: boolean
-  /** The log for the current life of the process. */
+  /** Returns the log for the current incarnation of the process. */
   attachLog(): LogStorage
-  /** The log as it would be after a power cut now. */
+  /** Returns the log as it would be recovered if the power failed now. */
   logOf(group: number): DurableLog
-  /** The last index that a synced state of the group contains. */
+  /** Returns the last index covered by a durable checkpoint of the group. */
   coveredIndex(group: number): Index
   crash(): void
-  /** Lets the next operation of this kind fail once. */
+  /** Makes the next operation of this kind fail. */
   failNext(operation: 'read' | 'write' | 'sync'): void
-  /** Keeps the disk full for this duration. */
+  /** Makes the disk full for this duration. */
   fillUp(duration: number): void
-  /** Damages the disk of a process that is down. Returns false if any damage would look like a torn write. */
+  /** Corrupts the disk of a stopped process. Returns false if it found no spot where corruption is distinguishable from a torn write. */
   damage(random: SeededRandom): boolean
 }

@@ -12,7 +12,7 @@ interface ProbeOptions {
 
 type Method = (...args: unknown[]) => unknown
 
-/** Calls the observer after every call of the driver to its core. The product does not notice it. */
+/** Instruments a Raft core so that the observer runs after every call from the driver. The driver is unaware of it. */
 export function probe(raw: RaftCore, { process, group }: ProbeOptions): void {
   const { world } = process
   const disk = process.disk.logOf(group.id)

@@ -16,7 +16,7 @@ export interface RegisterHostOptions {
   readonly device: StateStore
 }
 
-/** The driver of the product with registers as state machines. */
+/** Boots the real consensus driver with registers as its state machines. */
 export async function bootRegisters(options: RegisterHostOptions): Promise<Host> {
   const { process, device } = options
   const { world } = process
@@ -51,7 +51,7 @@ export async function bootRegisters(options: RegisterHostOptions): Promise<Host>
     const hooked = world.hooks.machine?.(machine) ?? machine
     const damage = opened.find(each => each.group === group.id)?.corruption
     starts.push(() => {
-      // A damaged group is not started, as in the server.
+      // As in the server, a group with a corrupt log is not started.
       if (damage !== undefined) return world.losses.startFailed(process, new Error(damage))
       consensus
         .start(group.id, hooked, position)

@@ -14,12 +14,12 @@ export interface RegisterMachineOptions {
   readonly process: SimulatedProcess
   readonly group: SimulatedGroup
   readonly device: StateStore
-  /** The applied position that the driver reports. */
+  /** Returns the applied position that the driver reports. */
   readonly position: () => GroupPosition
   readonly checkpointed: (position: GroupPosition) => void
 }
 
-/** A simple state machine for fast runs. Its checkpoint contains the position in the log. */
+/** A simple state machine for fast runs. Its checkpoints include the log position. */
 export class RegisterMachine implements StateMachine {
   register: Register
   readonly transfer: StateTransfer
@@ -40,7 +40,7 @@ export class RegisterMachine implements StateMachine {
     this.#rules = version
   }
 
-  /** Sometimes data must be read before an entry can be applied. */
+  /** Sometimes delays an entry, as if data had to be read before applying it. */
   prepare(): Promise<void> | undefined {
     const { world } = this.options.process
     return world.config.faults.coldLog && world.diskRandom.chance(0.2) ? this.pause() : undefined
@@ -68,7 +68,7 @@ export class RegisterMachine implements StateMachine {
     return this.register.digest >>> 0
   }
 
-  /** Returns the checkpoint that is already under way, if there is one. */
+  /** Takes a checkpoint, or joins the one that is already in progress. */
   checkpoint(): Promise<void> {
     this.#checkpointing ??= this.#checkpoint().finally(() => {
       this.#checkpointing = undefined
@@ -99,11 +99,11 @@ export class RegisterMachine implements StateMachine {
 
   async #checkpoint(): Promise<void> {
     const { process, device, group, position, checkpointed } = this.options
-    // Waits until no entry is being applied, so that the position of the driver matches the state.
+    // Waits until no entry is being applied, so that the driver's position matches the state.
     await new Promise<void>(resolve => void process.later(1, resolve))
     const at = position()
     if (at.index <= (device.get(group.id)?.position.index ?? 0)) return
-    // Converts the position to JSON and back, as checkpoints of the product do, to detect fields that JSON loses.
+    // Round-trips the position through JSON, as real checkpoints do, to catch fields that do not survive serialization.
     const stored = { position: JSON.parse(JSON.stringify(at)) as GroupPosition, state: this.register.state() }
     await device.write(group.id, stored)
     checkpointed(stored.position)

@@ -13,7 +13,7 @@ interface Manifest {
   readonly sequences: readonly number[]
 }
 
-/** Sends the newest checkpoint of a register in pieces, without the values that the receiver already has. */
+/** Transfers the newest checkpoint of a register in chunks, omitting the values that the receiver already has. */
 export class RegisterTransfer implements StateTransfer {
   constructor(private readonly machine: RegisterMachine) {}
 
@@ -72,8 +72,7 @@ class RegisterSink implements StateSink {
 
   async commit(position: GroupPosition): Promise<void> {
     const { length, index, digest, sequences } = this.#manifest
-    if (this.#values.length !== length)
-      throw new Error(`${this.#values.length} of ${length} values have arrived`)
+    if (this.#values.length !== length) throw new Error(`received ${this.#values.length} of ${length} values`)
     const state = { length, index, digest, sequences, values: this.#values }
     const { device, group } = this.machine.options
     await device.write(group.id, { position, state })

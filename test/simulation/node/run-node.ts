@@ -16,13 +16,13 @@ export interface NodeRunOptions {
   readonly hooks?: NodeHooks
 }
 
-/** Runs whole nodes: the driver of the product with its storage and its state machines. */
+/** Runs one seed at level `node`: the real consensus driver with its storage and state machines. */
 export async function runNode(
   config: SimulationConfig,
   { storage, ...options }: NodeRunOptions = {}
 ): Promise<RunResult> {
   const world = new NodeWorld(config, drawNodeConfig(config, storage), options)
-  // Promises that a crashed process left are rejected with a CrashedError, which is ignored.
+  // The pending promises of a crashed process reject with a CrashedError, which is expected.
   const onRejection = (error: unknown) => {
     if (!(error instanceof CrashedError)) world.fail(error)
   }
@@ -71,8 +71,8 @@ async function runUntil(world: NodeWorld, time: number): Promise<void> {
 }
 
 /**
- * Waits until no task is left between two actions. An immediate runs only when the queue of microtasks is empty, however long it has
- * become. Opening a disk needs real turns of the event loop, so it is awaited separately.
+ * Waits until everything that an action has triggered has run. `setImmediate` fires only once the microtask queue is empty, however long it
+ * grows. Booting takes real ticks of the event loop, so it is awaited separately.
  */
 async function drain(world: NodeWorld): Promise<void> {
   for (;;) {

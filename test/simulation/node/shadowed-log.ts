@@ -13,15 +13,17 @@ import { demand } from '../world/violation.js'
 const ALL_BYTES = Number.MAX_SAFE_INTEGER
 
 export interface ShadowedLogOptions {
-  /** The log under test. It is opened once, and must then have everything that it has confirmed before. */
+  /** The log under test. When it is opened, it must have everything that it acknowledged before. */
   readonly inner: LogStorage
   readonly stored: (part: GroupAppend) => void
-  /** The stored data was damaged on purpose, so the log may report damaged groups. */
+  /** Whether the stored data was corrupted on purpose, so that the log may report corrupt groups. */
   readonly isDamaged: boolean
   readonly guard: (check: () => void) => void
 }
 
-/** A copy of everything that a log has confirmed. The observer reads it as the disk, and each recovery is compared with it. */
+/**
+ * A shadow copy of everything that a log has acknowledged. The observer treats it as the disk, and every recovery is checked against it.
+ */
 export class LogShadow {
   #durable = new MemoryLogStorage()
   readonly #confIndexes = new Map<number, number[]>()
@@ -43,30 +45,30 @@ export class LogShadow {
     await this.#durable.append(batch)
   }
 
-  /** Checks that no confirmed data is missing, unless a batch of a later term has replaced it. */
+  /** Checks that no acknowledged data is missing, unless a batch from a later term has replaced it. */
   async compare(log: LogStorage, { group, hardState, firstIndex }: RecoveredGroup): Promise<void> {
     const before = this.#durable.hardState(group) ?? EMPTY_HARD_STATE
     const words = () =>
-      `group ${group} comes back with ${describe(hardState)}, confirmed was ${describe(before)}`
+      `group ${group} recovered ${describe(hardState)}, but had acknowledged ${describe(before)}`
     const confirmed = this.#durable.lastIndex(group)
     demand(hardState.term >= before.term, 'recovery', words)
     if (hardState.term > before.term) return
     demand(before.vote === 0 || hardState.vote === before.vote, 'recovery', words)
     demand(hardState.commit >= before.commit, 'recovery', words)
-    // Begins at the checkpoint, because a snapshot from a peer replaces a log that differs there.
+    // Starts at the checkpoint, because a snapshot from a peer replaces a log that differs at that index.
     for (let index = Math.max(firstIndex - 1, this.#durable.firstIndex(group)); index <= confirmed; index++) {
       const [term, wanted] = [log.term(group, index), this.#durable.term(group, index)!]
-      // An unconfirmed batch of a later term has replaced this entry and all following ones.
+      // An unacknowledged batch from a later term has replaced this entry and all that follow.
       if (term !== undefined && term > wanted) return
       demand(
         term === wanted,
         'recovery',
-        () => `group ${group} comes back with term ${term} at ${index}, not ${wanted}`
+        () => `group ${group} recovered term ${term} at index ${index}, expected ${wanted}`
       )
     }
   }
 
-  /** Replaces the copy by the recovered log. */
+  /** Replaces the shadow copy with the recovered log. */
   async adopt(log: LogStorage, groups: readonly RecoveredGroup[]): Promise<void> {
     const before = this.#durable
     this.#durable = new MemoryLogStorage()
@@ -83,7 +85,7 @@ export class LogShadow {
     }
   }
 
-  /** Keeps what a damaged group had confirmed. That the node has lost it is handled elsewhere. */
+  /** Retains what a corrupt group had acknowledged. `Losses` accounts for the fact that the node has lost it. */
   async #keep(before: MemoryLogStorage, group: number): Promise<void> {
     const [first, last] = [before.firstIndex(group), before.lastIndex(group)]
     this.#durable.dropPrefix(group, { index: first - 1, term: before.term(group, first - 1) ?? 0 })

@@ -3,12 +3,12 @@ import type { Observer } from '../invariants/observer.js'
 import { ValueReader } from './event-values.js'
 import { TaggedLoad } from './tagged-load.js'
 
-/** One replication group on all processes, with its observer and checker. */
+/** One replication group across all processes, with its observer and history checker. */
 export class SimulatedGroup {
   readonly checker = new HistoryChecker()
-  /** Decodes the values in the order of the log, for runs with an event store. */
+  /** Decodes the values in log order, in runs with an event store. */
   readonly reader = new ValueReader()
-  /** For runs with DCB contexts. */
+  /** Generates and checks conditional appends, in runs with DCB contexts. */
   readonly tagged = new TaggedLoad()
 
   constructor(

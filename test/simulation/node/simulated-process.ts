@@ -8,21 +8,21 @@ import type { ProcessDisk } from './process-disk.js'
 import { probe } from './raft-probe.js'
 import { SimulatedTransport } from './simulated-transport.js'
 
-/** The newest version of the apply rules and of the message format. */
+/** The newest simulated release, which determines both the feature version and the message format. */
 export const NEWEST_VERSION = 2
 
-/** One node of the product as a process. It can be paused, crash at any time, and restart on the same disk. */
+/** The simulated process of one node. It can be paused, crash at any time, and restart on the same disk. */
 export class SimulatedProcess {
   host: Host | undefined
   transport: SimulatedTransport | undefined
-  /** Set while the product opens its files. */
+  /** Set while the process is opening its files. */
   booting: Promise<void> | undefined
   readonly name: string
-  /** The former disk, whose confirmed data is lost. */
+  /** The disk that the process had before it was wiped, with the acknowledged data that is now lost. */
   formerDisk: ProcessDisk | undefined
-  /** The disk was damaged or replaced by an empty one, so the process may refuse to work. */
+  /** Whether the disk was corrupted or wiped, so that the process is allowed to fail. */
   isSuspect = false
-  /** The process has refused to work, and the operator has removed it for good. */
+  /** Whether the process has failed and the operator has permanently shut it down. */
   isRetired = false
   version = 1
   clock: ProcessClock | undefined
@@ -56,7 +56,7 @@ export class SimulatedProcess {
     return this.host?.consensus.raftOf(group)
   }
 
-  /** Returns whether the group runs on this node without a failure. */
+  /** Whether the group is running on this node and has not failed. */
   serves(group: number): boolean {
     const status = this.host?.consensus.status(group)
     return status !== undefined && status.failure === undefined
@@ -90,7 +90,7 @@ export class SimulatedProcess {
     this.world.crashed(this)
   }
 
-  /** A callback with which the product ends the current life of the process. After a crash it does nothing. */
+  /** Returns a callback that terminates the current incarnation of the process. It does nothing once that incarnation has crashed. */
   onFatal(): () => void {
     const life = this.#life
     return () => {
@@ -98,7 +98,7 @@ export class SimulatedProcess {
     }
   }
 
-  /** Starts a timer that ends with the next crash. */
+  /** Starts a timer that is canceled if the process crashes. */
   later(delay: number, task: () => void): Cancellable {
     const life = this.#life
     return this.world.clock.after(delay, () => {
@@ -106,7 +106,7 @@ export class SimulatedProcess {
     })
   }
 
-  /** Runs a task in the process: at once, after a pause, or never if the process is down. */
+  /** Runs a task in the process: immediately, after the current pause, or never if the process is down. */
   run(task: () => void): void {
     if (!this.#isUp) return
     if (this.isPaused) this.#backlog.push(task)
@@ -120,7 +120,7 @@ export class SimulatedProcess {
     if (life === this.#life) this.run(task)
   }
 
-  /** Restarts the process on the same disk with the newest version. */
+  /** Stops the process, so that it restarts on the same disk with the newest version. */
   update(): void {
     this.world.crash(this)
     this.version = NEWEST_VERSION
@@ -133,7 +133,7 @@ export class SimulatedProcess {
     this.stall(duration)
   }
 
-  /** Pauses the process. Afterwards the waiting timers and messages run in any order. */
+  /** Pauses the process. Afterwards, the queued timers and messages are rescheduled, and may interleave with new ones. */
   stall(duration: number): void {
     if (!this.#isUp || this.isPaused) return
     this.#pausedUntil = this.world.clock.now + duration
@@ -148,7 +148,7 @@ export class SimulatedProcess {
 
   #boot(clock: ProcessClock): void {
     const life = this.#life
-    // Set before anything is opened, because the boot may ask for it.
+    // Must be set before anything is opened, because the disks read it during boot.
     this.booting = Promise.resolve()
     this.booting = this.world.boot(this, clock).then(
       host => {
@@ -165,7 +165,7 @@ export class SimulatedProcess {
     )
   }
 
-  /** Observes new cores as soon as they exist. Returns true if all exist or the process is down. */
+  /** Instruments any Raft cores created since the last call. Returns true if all groups have one or the process is down. */
   adopt(): boolean {
     if (!this.#isUp) return true
     for (const group of this.world.groups) {

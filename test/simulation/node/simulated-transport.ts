@@ -5,7 +5,7 @@ import { checkMessage } from '../invariants/message-rules.js'
 import { connectPipe } from './peer-pipe.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
-/** Sends messages through the simulated network, in some runs in the wire format of the product. */
+/** Sends messages over the simulated network. Some runs encode them in the real wire format. */
 export class SimulatedTransport implements Transport {
   receiver: TransportReceiver | undefined
 
@@ -44,7 +44,7 @@ export class SimulatedTransport implements Transport {
 
   async close(): Promise<void> {}
 
-  /** A refused connection may tell the sender that the process has ended. */
+  /** Sometimes notifies the sender that the target is down, as a refused connection would. */
   #noticeEnd(target: SimulatedProcess): void {
     const { world } = this.process
     if (!world.config.faults.reports || world.clockRandom.chance(0.5)) return
@@ -55,7 +55,7 @@ export class SimulatedTransport implements Transport {
   }
 }
 
-/** Changes of a later message format: a higher minor version, and a section that this version does not know. */
+/** Simulates a future message format: a higher minor version, and a section that this version does not recognize. */
 const LATER_FRAME = 0x1f
 const LATER_SECTION = Buffer.from([9, 0, 0, 0, 3, 1, 2, 3])
 

@@ -9,11 +9,11 @@ export interface StoredState {
 
 export interface StateStore {
   get(group: number): StoredState | undefined
-  /** Resolves when the state is synced. An older state never replaces a newer one. */
+  /** Stores a state, and resolves once it is durable. An older state never replaces a newer one. */
   write(group: number, stored: StoredState): Promise<void>
 }
 
-/** A disk for the states of registers. It writes one whole checkpoint at a time, and a crash leaves the last complete one. */
+/** A simulated disk for register checkpoints. Each is written atomically, so a crash leaves the last complete one. */
 export class StateDevice implements StateStore {
   readonly #durable = new Map<number, StoredState>()
   process!: SimulatedProcess

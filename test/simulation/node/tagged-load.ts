@@ -9,18 +9,18 @@ import { pick, randomFor } from '../world/randoms.js'
 const NAMES = ['A', 'B', 'C']
 const TAGS = 8
 
-/** Turns the appends of a group into conditional ones, changes tags in between, and checks every verdict with a plain scan. */
+/** Makes a group's appends conditional, changes tags in between, and checks every result against a full scan. */
 export class TaggedLoad {
   readonly #plain = new PlainStore()
-  /** Conditions of running appends that no event has broken at any moment of their call. */
+  /** The conditions of pending appends that no event has violated at any time since the call started. */
   readonly #unbroken = new Set<PlainSelection>()
 
-  /** Each value becomes the identifier of an event. */
+  /** Appends one event per value, with the value as its identifier, under a random condition. */
   async append(
     store: ContextStore,
     { values }: AppendOperation,
     seed: number
-  ): Promise<'stored' | 'refused' | 'wrongly refused'> {
+  ): Promise<'stored' | 'rejected' | 'wrongly rejected'> {
     const random = randomFor(seed, `tags of ${values[0]}`)
     const tag = () => `tag=${random.below(TAGS)}`
     const head = store.lastToken() + 1
@@ -28,7 +28,7 @@ export class TaggedLoad {
     const wanted = tag()
     if (random.chance(0.5)) {
       const request = tagsRequest(head - 1 - random.below(3), [wanted])
-      // Whether it succeeds does not matter: the plain store follows the log.
+      // The result does not matter, because the reference store follows the log.
       store
         .feature(dcbFeature)
         .tags[random.chance(0.6) ? 'add' : 'remove'](request)
@@ -44,19 +44,15 @@ export class TaggedLoad {
     this.#noteBroken()
     try {
       if ((await append(store, events, unless)) !== 'conflict') return 'stored'
-      return this.#unbroken.has(unless) ? 'wrongly refused' : 'refused'
+      return this.#unbroken.has(unless) ? 'wrongly rejected' : 'rejected'
     } finally {
       this.#unbroken.delete(unless)
     }
   }
 
-  /** Called when the first member applies an entry. */
+  /** Checks the result of an entry when the first member applies it. */
   applied(entry: Buffer, hasStored: boolean): void {
-    assert.equal(
-      hasStored,
-      this.#plain.apply(entry),
-      'the verdict of apply differs from that of a plain scan'
-    )
+    assert.equal(hasStored, this.#plain.apply(entry), 'the result of apply differs from that of a full scan')
     this.#noteBroken()
   }
 

@@ -10,7 +10,7 @@ interface Appended {
   readonly count: number
 }
 
-/** The state machine of the event store, with an observer of the applied entries. */
+/** Wraps the event store's state machine so that the observer sees the applied entries. */
 export function watched(
   machine: StateMachine,
   process: SimulatedProcess,
@@ -41,7 +41,7 @@ function sawApply(
   { entry, result, rules }: { entry: CommittedEntry; result: unknown; rules: number }
 ): void {
   const appended = isAppended(result) ? result : undefined
-  // The digest contains only the position, the length and the rules. The events are compared by their tokens.
+  // The digest covers only the number of events and the feature version. The events themselves are checked by their tokens.
   const digest =
     appended === undefined ? undefined : (appended.firstToken + appended.count) * NEWEST_VERSION + rules
   const isNews = group.observer.applied.appliedByMachine(process.id, entry, digest)

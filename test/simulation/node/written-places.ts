@@ -1,7 +1,7 @@
 import type { FileSystem, OpenFile } from '../../../src/storage/index.js'
 import { withOpenedFiles } from './opened-files.js'
 
-/** Number of last writes to remember: records, the end mark of a file, and zeroes that were written ahead. */
+/** Number of recent writes to remember: records, the end-of-file marker, and preallocated zeros. */
 const KEPT = 3
 
 interface Place {
@@ -10,8 +10,8 @@ interface Place {
 }
 
 /**
- * Remembers the last writes of a journal. Damage there looks exactly like a write that was torn by a crash, so the journal removes
- * these records, which is correct.
+ * Remembers where a journal wrote most recently. Corruption there is indistinguishable from a torn write, so the journal is right to
+ * discard those records.
  */
 export class WrittenPlaces {
   #last: Place[] = []
@@ -20,7 +20,7 @@ export class WrittenPlaces {
     return withOpenedFiles(fs, file => this.#watched(file))
   }
 
-  /** The position in the file from which on damage would look like a torn write. */
+  /** Returns the file offset from which corruption would look like a torn write. */
   tornFrom(path: string): number {
     const places = this.#last.filter(place => place.path === path)
     return Math.min(Number.POSITIVE_INFINITY, ...places.map(({ position }) => position))
@@ -29,7 +29,7 @@ export class WrittenPlaces {
   #watched(file: OpenFile): OpenFile {
     const note = (buffers: readonly Buffer[], position: number) => {
       const isContent = buffers.some(buffer => buffer.subarray(0, 8).some(byte => byte !== 0))
-      // On a full disk, repeated attempts and the reserve must not push the last write that succeeded out of the list.
+      // On a full disk, retries and writes to the reserve file must not evict the last successful write from the list.
       if (!isContent || file.path.endsWith('reserve')) return
       const others = this.#last.filter(place => place.path !== file.path || place.position !== position)
       this.#last = [...others, { path: file.path, position }].slice(-KEPT)

@@ -4,7 +4,7 @@ import { FAULTS, type Fault, type FaultSet } from './faults.js'
 import { PROFILE_RULES, PROFILES, type Profile, type Rates } from './profiles.js'
 import { between, pick, randomFor } from './randoms.js'
 
-/** All random settings of a run, drawn before it begins. */
+/** The randomized settings of a run, all drawn before it starts. */
 export interface SimulationConfig {
   readonly seed: number
   readonly profile: Profile
@@ -18,13 +18,13 @@ export interface SimulationConfig {
   readonly clients: number
   /** Number of entries between two checkpoints. */
   readonly checkpointEvery: number
-  /** Number of entries below the checkpoint that stay in the log for slow peers. */
+  /** Number of entries below the checkpoint that are retained in the log for slow peers. */
   readonly retainedEntries: number
-  /** A hard state in which only the commit index is newer need not be written. */
+  /** Whether to skip writing a hard state in which only the commit index has changed. */
   readonly skipsCommitWrites: boolean
   readonly dropShare: number
   readonly duplicateShare: number
-  /** Settings in ticks. */
+  /** Maximum network delay in ticks. `diskDelayMax` is in ticks too. */
   readonly delayMax: number
   readonly diskDelayMax: number
   readonly raft: Partial<RaftDefaults>
@@ -35,11 +35,11 @@ export interface ConfigRequest {
   readonly steps: number
   /** By default the seed chooses the profile. */
   readonly profile?: Profile
-  /** Names of fault classes. */
+  /** Names of the fault classes to disable. */
   readonly without?: readonly string[]
 }
 
-/** Swarm testing: each run has its own cluster, limits and faults, because one fault could always hide another error. */
+/** Draws the settings of a run. Each run has its own cluster, limits and faults (swarm testing), because a fault can mask a bug. */
 export function drawConfig({
   seed,
   steps,
@@ -105,7 +105,7 @@ function drawRaft(seed: number, faults: FaultSet): Partial<RaftDefaults> {
     applyBytesMax: pick(random, [1, 150, UNLIMITED]),
     waitingReadsMax: pick(random, [1, 3, 1000]),
     asyncStorageWrites: random.chance(0.75),
-    // Chosen by the number of the seed and not drawn, so that the runs of kept seeds do not change.
+    // Derived from the seed rather than drawn, so that the runs of the regression seeds do not change.
     deferCommitNotices: seed % 3 === 0
   }
 }

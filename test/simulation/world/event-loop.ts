@@ -1,11 +1,11 @@
 import type { VirtualClock } from './virtual-clock.js'
 
-/** Node.js reports unhandled rejections only when its own event loop gets a turn. */
+/** Number of actions between yields to the real event loop. Node.js reports unhandled rejections only when that loop runs. */
 const ACTIONS_PER_TURN = 500
 
 /**
- * Runs the actions of the clock until `isDone` or until none is left. Each action begins when all microtasks of the one before have run:
- * a `nextTick` callback that is queued from a microtask waits for exactly that, and costs far less than an immediate.
+ * Runs the clock's actions until `isDone` returns true or none are left. Each action starts only after all microtasks of the previous one
+ * have run: a `nextTick` callback queued from a microtask waits for exactly that, and is far cheaper than `setImmediate`.
  */
 export function runActions(clock: VirtualClock, isDone: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {

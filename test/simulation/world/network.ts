@@ -5,7 +5,7 @@ import type { VirtualClock } from './virtual-clock.js'
 export interface NetworkOptions {
   readonly clock: VirtualClock
   readonly random: SeededRandom
-  /** Delays in units of the clock. */
+  /** Minimum delay in units of the virtual clock, which `delayMax` uses too. */
   readonly delayMin: number
   readonly delayMax: number
   readonly dropShare: number
@@ -24,7 +24,7 @@ export const PARTITIONS: readonly PartitionKind[] = [
   'oneWay'
 ]
 
-/** Loses, delays, duplicates and reorders messages between nodes, and can block single directions. */
+/** A network that drops, delays, duplicates and reorders messages, and can block each direction of a link separately. */
 export class SimulatedNetwork {
   readonly #cut = new Set<number>()
   readonly #cloggedUntil = new Map<number, number>()
@@ -82,7 +82,7 @@ export class SimulatedNetwork {
     this.#cut.clear()
   }
 
-  /** Ends all faults of the network. */
+  /** Stops all network faults for the rest of the run. */
   heal(): void {
     this.#cut.clear()
     this.#cloggedUntil.clear()
@@ -92,7 +92,7 @@ export class SimulatedNetwork {
   #deliverLater(from: number, to: number, deliver: () => void): void {
     const { clock, random, delayMin, delayMax } = this.options
     const longest = this.#isHealed ? delayMin * 2 : delayMax
-    // Most messages are fast. Long delays for all of them would only slow down everything.
+    // Most messages are fast. Delaying all of them would only slow everything down uniformly.
     const spread = random.chance(0.8) ? Math.min(longest, delayMin * 3) : longest
     const delay = delayMin + Math.floor(random.next() * Math.max(0, spread - delayMin + 1))
     clock.after(delay, () => {
@@ -109,7 +109,7 @@ export class SimulatedNetwork {
     for (const from of some) for (const to of others) this.#cut.add(from * PAIR + to)
   }
 
-  /** Each node can reach a different majority. */
+  /** Leaves only the links between neighbors in a ring, so that each node reaches a different set of peers. */
   #cutAllButNeighbours(ring: readonly number[]): void {
     ring.forEach((from, i) => {
       ring.forEach((to, j) => {

@@ -3,7 +3,7 @@ import type { Fault } from './faults.js'
 export const PROFILES = ['mixed', 'config-storm', 'crash-storm', 'reads-and-clocks', 'leader-flips'] as const
 export type Profile = (typeof PROFILES)[number]
 
-/** Probabilities per tick of the whole cluster, unless a field says otherwise. */
+/** Fault probabilities per tick for the whole cluster, unless a field says otherwise. */
 export interface Rates {
   readonly crash: number
   /** Probability per tick for each node that is down. */
@@ -18,9 +18,9 @@ export interface Rates {
   readonly transfer: number
   readonly relax: number
   readonly report: number
-  /** Share of reads among the operations of clients. */
+  /** Fraction of client operations that are reads. */
   readonly readShare: number
-  /** The longest pause of a client between two operations, in ticks. */
+  /** Maximum pause between two operations of a client, in ticks. */
   readonly thinkTicksMax: number
 }
 
@@ -43,12 +43,12 @@ const MIXED: Rates = {
 
 interface ProfileRules {
   readonly rates: Rates
-  /** Faults that this profile always needs. */
+  /** Fault classes that this profile always enables. */
   readonly always: readonly Fault[]
   readonly never: readonly Fault[]
 }
 
-/** Each profile finds errors that the others do not find. */
+/** The settings of each profile. Every profile finds bugs that the others miss. */
 export const PROFILE_RULES: Readonly<Record<Profile, ProfileRules>> = {
   mixed: { rates: MIXED, always: [], never: [] },
   'config-storm': {

@@ -1,6 +1,8 @@
 import { SeededRandom } from '../../../src/storage/testing.js'
 
-/** One random generator per purpose, all from one seed. A new draw for one purpose does not change the draws for the others. */
+/**
+ * Derives an independent random generator for one purpose from the seed, so that adding a draw for one purpose does not affect the others.
+ */
 export function randomFor(seed: number, concern: string): SeededRandom {
   let mixed = (seed ^ 0x9e3779b9) >>> 0
   for (let i = 0; i < concern.length; i++) {
@@ -14,7 +16,7 @@ export function pick<T>(random: SeededRandom, choices: readonly T[]): T {
   return choices[random.below(choices.length)]!
 }
 
-/** An integer in [from, to]. */
+/** Returns a random integer between `from` and `to`, inclusive. */
 export function between(random: SeededRandom, from: number, to: number): number {
   return from + random.below(to - from + 1)
 }

@@ -7,19 +7,19 @@ export interface RunCounts {
   readonly messages: number
   readonly reads: number
   readonly appends: number
-  /** Only for runs with whole nodes. */
+  /** Number of injected disk errors. Counted only at level `node`. */
   readonly diskErrors?: number
-  /** Number of nodes that refused to work with a damaged or empty disk. */
+  /** Number of nodes that refused to run on a corrupt or wiped disk. */
   readonly losses?: number
   /** Number of nodes that restarted with a newer version. */
   readonly updates?: number
 }
 
 export interface RunResult {
-  /** Undefined if no rule was broken. */
+  /** The error that failed the run, or undefined if the run passed. */
   readonly failure: unknown
   readonly atTick: number
-  /** A hash of all events, which is the same for the same seed. */
+  /** A hash of everything that happened. The same seed always produces the same hash. */
   readonly hash: string
   readonly counts: RunCounts
 }

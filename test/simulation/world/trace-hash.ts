@@ -1,4 +1,4 @@
-/** A hash of 64 bits over all events of a run. Two runs with the same seed must have the same hash. */
+/** A 64-bit hash of everything that happens in a run. Two runs with the same seed must produce the same hash. */
 export class TraceHash {
   #low = 0x811c9dc5
   #high = 0xc2b2ae35

@@ -1,97 +1,97 @@
-/** The rules that every run must keep. */
+/** The invariants that must hold in every run. */
 export type Rule =
   /** No term has two leaders. */
   | 'one leader per term'
-  /** Entries with the same index and term are the same, and follow the same entry: logs that agree at one index agree below it. */
+  /** Entries with the same index and term are identical and have the same predecessor, so logs that agree at one index agree below it. */
   | 'log matching'
-  /** The log of a new leader has everything that was committed in earlier terms. */
+  /** A new leader's log has every entry that was committed in earlier terms. */
   | 'leader completeness'
-  /** All nodes commit the same entry at an index, and apply committed entries in order, without a gap or a repetition. */
+  /** All nodes commit the same entry at each index, and apply committed entries in order, without gaps or repeats. */
   | 'state machine safety'
-  /** Term, commit index, applied index and first index of a node never decrease, and neither do term and commit index on its disk. */
-  | 'no way back'
+  /** A node's term, commit index, applied index and first index never decrease, nor do the term and commit index on its disk. */
+  | 'monotonicity'
   /** The disk of a node never has two different votes for the same term. */
   | 'one vote per term'
-  /** A leader waits for exactly the active backups among the members in force. */
+  /** A leader waits for exactly the active backups in the current configuration. */
   | 'commit gate'
-  /** The index that a read gets is not below what was committed when the read began. */
+  /** A read index is never below the commit index at the time the read started. */
   | 'current read index'
-  /** Members change as Raft allows, one change at a time; all nodes have the same members at the same index, and only voters lead. */
+  /** Membership changes follow Raft's rules, one at a time. All nodes have the same configuration at each index, and only voters lead. */
   | 'configuration'
   /** Nodes that have applied the same entries have the same state. */
   | 'equal states'
   /** A leader commits only what a quorum has acknowledged, and counts only entries of its own term (Raft §5.4.2). */
   | 'commit by quorum'
-  /** What a leader commits is on the disks of a majority of each half of the voters, and of as many backups as required. */
-  | 'committed on disk'
-  /** A leader has the votes of a majority of each half of the voters on their disks. */
-  | 'elected on disk'
+  /** A committed entry is durable on a majority of both halves of the configuration, and on the required number of backups. */
+  | 'durable commit'
+  /** The votes that elected a leader are durable on a majority of both halves of the configuration. */
+  | 'durable election'
   /** A node applies only entries that are on its own disk. */
-  | 'applied from disk'
-  /** What a leader knows about its peers is consistent, and the data under way to them keeps the limits. */
-  | 'progress of peers'
-  /** A message has a term where it needs one, goes to another node, and promises only what is on disk. */
-  | 'honest messages'
-  /** The positions in a node's log are in order: first, applied, handed out to be applied, committed, last. */
-  | 'ordered positions'
-  /** A log on disk has no gap, and nothing is written below its beginning or covered beyond its end. */
-  | 'log without gaps'
+  | 'durable before apply'
+  /** A leader's progress tracking is consistent, and the data in flight to each peer stays within the limits. */
+  | 'progress tracking'
+  /** A message has a term if it needs one, is addressed to a peer, and promises only what is durable. */
+  | 'valid messages'
+  /** The indexes of a node's log are in order: first, applied, applying, committed, last. */
+  | 'ordered indexes'
+  /** A log on disk has no gaps. Nothing is written below its first index, and no checkpoint is beyond its last index. */
+  | 'gapless log'
   /** A disk has at most one configuration entry above its commit index: otherwise a restarted node could miss two changes of voters. */
-  | 'one open change on disk'
+  | 'one uncommitted change on disk'
   /** Nodes send and install only snapshots that they have. */
-  | 'existing snapshots'
-  /** After a restart a log has everything that it had confirmed. */
+  | 'valid snapshots'
+  /** After a restart, a log has everything that it had acknowledged. */
   | 'recovery'
-  /** Without faults, everything that was begun is finished within a bounded time. */
+  /** Once the faults stop, everything in progress completes within a bounded time. */
   | 'liveness'
-  /** No group fails on a node with an undamaged disk. */
+  /** No group fails on a node whose disk is intact. */
   | 'no failed group'
   /** No member reports a forked history, because no disk is rolled back. */
   | 'no fork without a rollback'
   /** No member reports that its state differs from the leader's. */
   | 'equal state digests'
-  /** An acknowledged append is in the log once, and a refused one never. */
+  /** An acknowledged append is in the log exactly once, and a rejected one is not in it. */
   | 'appended once'
-  /** The token of an acknowledged append is its place in the log. */
-  | 'token is place'
-  /** An append that began after another one was acknowledged comes after it in the log. */
-  | 'appends in real time'
-  /** A read sees everything that was acknowledged before it began, and nothing that is not in the log. */
-  | 'reads in real time'
-  /** A scan returns a piece of the log without a hole. */
-  | 'scan without holes'
+  /** The token of an acknowledged append is its position in the log. */
+  | 'token matches position'
+  /** An append that started after another one was acknowledged follows it in the log. */
+  | 'linearizable appends'
+  /** A read sees everything that was acknowledged before it started, and nothing that is not in the log. */
+  | 'linearizable reads'
+  /** A scan returns a contiguous range of the log. */
+  | 'gapless scans'
   /** The sequence numbers of an aggregate are 0, 1, 2 and so on. */
-  | 'sequence without holes'
-  /** An acknowledged event keeps an intact durable copy on some disk, unless an operator's order or policy covers it. */
+  | 'gapless sequence numbers'
+  /** Every acknowledged event has an intact, durable copy on some disk, unless an operator's command or a policy allows its deletion. */
   | 'last copy'
   /** After a restart, a node has all metadata that it had applied before. */
   | 'durable metadata'
   /** Only one cluster acknowledges writes. */
-  | 'one cluster'
-  /** A read fails, or returns everything that it asks for, with the content that was stored. */
-  | 'complete answers'
+  | 'no split brain'
+  /** A read either fails or returns everything that was requested, with the content that was stored. */
+  | 'complete reads'
   /** Content that was erased is not served, and is on no member's disk. */
   | 'erasure'
-  /** Events are deleted soon after their retention time. */
+  /** Events are deleted soon after their retention time has passed. */
   | 'timely deletion'
   /** While the status is healthy, every replica has its events intact. */
-  | 'truthful status'
+  | 'accurate status'
   /** A member whose events the leader lacks keeps them, and reports the fork. */
-  | 'detected fork'
-  /** A backup holds the metadata and every event that was acknowledged before it began, or says that it does not. */
+  | 'fork detection'
+  /** A backup contains the metadata and every event acknowledged before it started, or reports what is missing. */
   | 'current backup'
-  /** Nothing harms a complete backup, and pruning removes only what other backups hold intact. */
-  | 'kept backups'
-  /** An intact backup gives its events back, in a restore and in a repair. A corrupt one is refused. */
+  /** A complete backup is never modified, and pruning removes only data that is intact in other backups. */
+  | 'backup retention'
+  /** An intact backup can be used to restore or repair its events. A corrupt one is rejected. */
   | 'restorable backup'
-  /** The status advises quorum-loss recovery only when a quorum is lost. */
-  | 'sound advice'
-  /** One context that keeps failing does not block the checkpoints of the metadata. */
+  /** The status recommends quorum-loss recovery only when a quorum has been lost. */
+  | 'correct remedies'
+  /** A context that keeps failing does not block metadata checkpoints. */
   | 'failure isolation'
   /** No process exits, fails to start or throws an internal error, unless a fault explains it. */
   | 'no unexpected error'
 
-/** A rule was broken that every run must keep. */
+/** Thrown when an invariant is violated. */
 export class Violation extends Error {
   override readonly name = 'Violation'
 
@@ -103,6 +103,7 @@ export class Violation extends Error {
   }
 }
 
+/** Throws a `Violation` unless `holds` is true. The message is built only on failure. */
 export function demand(holds: boolean, rule: Rule, words: () => string): asserts holds {
   if (!holds) throw new Violation(rule, words())
 }

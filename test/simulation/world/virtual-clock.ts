@@ -9,7 +9,7 @@ export interface Cancellable {
   cancel(): void
 }
 
-/** A clock that advances only from action to action. Actions for the same time run in the order in which they were added. */
+/** A discrete-event clock that jumps from one action to the next. Actions due at the same time run in the order they were added. */
 export class VirtualClock {
   now = 0
   #sequence = 0
@@ -30,7 +30,10 @@ export class VirtualClock {
     }
   }
 
-  /** Returns the next action up to `time`, or undefined. The clock then shows the time of this action. */
+  /**
+   * Advances the clock to the next action that is due by `time`, and returns it. If there is none, advances to `time` and returns
+   * undefined.
+   */
   next(time: number): (() => void) | undefined {
     for (;;) {
       const first = this.#heap[0]

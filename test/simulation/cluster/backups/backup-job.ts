@@ -8,7 +8,7 @@ import { Console } from '../operator/console.js'
 import { DAILY } from './backup-volume.js'
 import { expectCurrency } from './currency.js'
 
-/** For each kind of operation, about as many as a backup with pruning has. */
+/** The operations at which a backup can be interrupted, each with roughly how often a backup with pruning performs it. */
 const CRASH_POINTS: readonly [Operation, countMax: number][] = [
   ['write', 12],
   ['link', 12],
@@ -17,7 +17,7 @@ const CRASH_POINTS: readonly [Operation, countMax: number][] = [
   ['syncDirectory', 14]
 ]
 
-/** `myelin backup create`, with all checks. Undefined: it has failed. */
+/** Runs `myelin backup create` and checks the result. Resolves with the report, or with undefined if the backup failed. */
 export async function createBackup(
   console: Console,
   server: Server,
@@ -38,10 +38,10 @@ export async function createBackup(
   return report
 }
 
-/** Makes backups on nodes of any role, whatever the operator and the faults are doing. */
+/** Takes backups on nodes of any role, concurrently with the operator and the faults. */
 export class BackupJob {
   readonly #console: Console
-  /** The folder of a failed backup, which the same command continues. */
+  /** The directory of each machine's failed backup, which running the same command again resumes. */
   readonly #unfinished = new Map<Machine, string>()
   #isStopped = false
   #running: Promise<void> = Promise.resolve()
@@ -68,7 +68,7 @@ export class BackupJob {
     while (!this.#isStopped) {
       await world.sleep(between(random, 0, world.isCalm ? 12_000 : isFrequent ? 2000 : 6000))
       if (world.servers.length === 0) continue
-      // Links and pruning need several backups of one node.
+      // Hard links and pruning are exercised only by several backups of the same node.
       if (machine?.serving === undefined || random.chance(0.3)) machine = pick(random, world.servers).machine
       await this.#backUp(machine)
       if (world.has('corruptBackups') && random.chance(0.3)) this.#flipBit(machine)
@@ -90,7 +90,7 @@ export class BackupJob {
       machine.losePower()
   }
 
-  /** Ends the process at an operation of the backup. */
+  /** Arranges for the process to stop at a random file operation of the next backup. */
   #interrupt(machine: Machine): void {
     const { world, random } = this.#console
     const { server } = machine
@@ -106,7 +106,7 @@ export class BackupJob {
     })
   }
 
-  /** Only between backups: no program can notice corruption that follows its last read. */
+  /** Corrupts a backup file, but only between backups: no program can detect corruption that happens after its last read. */
   #flipBit({ backupVolume, name, server }: Machine): void {
     const { world, random } = this.#console
     const files = [...backupVolume.fs.files].filter(
@@ -118,7 +118,7 @@ export class BackupJob {
     )
     if (files.length === 0 || world.isCalm || server?.backups.status.running !== undefined) return
     const [path, { size }] = pick(random, files)
-    world.note(`a bit flips in ${path} on ${name}`)
+    world.note(`flipping a bit in ${path} on ${name}`)
     backupVolume.flipBit(path, random.below(size), random.below(8))
   }
 }

@@ -5,7 +5,7 @@ import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
 import type { FaultyFileSystem } from '../../../../src/storage/testing.js'
 import { intactFrames } from '../oracle/event-parser.js'
 
-/** A complete backup, as the synced bytes on its volume show it. The product's readers play no part. */
+/** A complete backup, parsed from the durable bytes on its volume without using the production readers. */
 export interface ParsedBackup {
   readonly folder: string
   readonly manifest: Manifest
@@ -15,13 +15,13 @@ export interface ParsedBackup {
 export interface ParsedContext {
   readonly name: string
   readonly group: number
-  /** All its files match the manifest, so it can be restored. */
+  /** Whether all of its files match the manifest, so that it can be restored. */
   readonly isIntact: boolean
-  /** The tokens of its events by their ids, in order, without those that retention had deleted. Empty unless it is intact. */
+  /** The token of each event by id, in order, excluding events that retention had deleted. Empty unless the context is intact. */
   readonly tokens: ReadonlyMap<number, number>
 }
 
-/** The complete backups directly below a directory, by folder. */
+/** Returns the complete backups directly under a directory, keyed by path. */
 export function parseBackups(volume: FaultyFileSystem, directory: string): Map<string, ParsedBackup> {
   const backups = new Map<string, ParsedBackup>()
   for (const [path, file] of volume.files) {
@@ -50,7 +50,7 @@ function parseContexts(volume: FaultyFileSystem, folder: string, { contexts }: M
 
 const factsOf = cached(bytes => ({ sha256: sha256Of(bytes), ids: intactFrames(bytes).map(({ id }) => id) }))
 
-/** A line with the SHA-256 of the rest, then JSON. */
+/** Parses a manifest, which is a line with the SHA-256 of the rest of the file, followed by JSON. */
 const manifestIn = cached(bytes => {
   const json = bytes.subarray(bytes.indexOf('\n') + 1)
   return String(bytes).startsWith(`${sha256Of(json)}\n`) ? (JSON.parse(String(json)) as Manifest) : undefined

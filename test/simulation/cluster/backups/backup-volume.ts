@@ -8,7 +8,7 @@ import { EVENTS_DIRECTORY, JOURNAL_DIRECTORY, STATE_DIRECTORY } from '../machine
 import { type ParsedBackup, parseBackups } from './backup-parser.js'
 
 export const BACKUP_LOCATION = '/backups'
-/** The node writes its own backups here. */
+/** The directory to which a node writes its own backups. */
 export const DAILY = `${BACKUP_LOCATION}/daily`
 
 export const NODE_DIRECTORIES: NodeDirectories = {
@@ -19,23 +19,23 @@ export const NODE_DIRECTORIES: NodeDirectories = {
   restoringFile: '/_restoring'
 }
 
-/** The last backup that was begun on a volume. */
+/** The most recently started backup on a volume. */
 interface Run {
   readonly request: BackupRequest
-  /** The complete backups that it has begun to remove. */
+  /** The complete backups that it has started to remove. */
   readonly pruned: string[]
-  /** The contexts of which it has removed the last backup of expired events. */
+  /** The contexts for which it has removed the last backup of expired events. */
   readonly expired: Set<string>
 }
 
 /**
- * The backup disk of one machine, which outlasts its other disks. Checks at every destructive operation and power loss that complete
- * backups stay as they are, and that pruning takes nothing with it.
+ * The backup disk of one machine, which survives the loss of its other disks. On every destructive operation and power loss, it checks that
+ * complete backups are unchanged and that pruning loses no data.
  */
 export class BackupVolume {
   readonly fs: FaultyFileSystem
   #backups = new Map<string, ParsedBackup>()
-  /** The folders that the operator was told are complete. Others may not be durable yet. */
+  /** The backups that were reported to the operator as complete. Others may not be durable yet. */
   readonly #reported = new Set<string>()
   #run: Run | undefined
 
@@ -52,12 +52,12 @@ export class BackupVolume {
   }
 
   begin(request: BackupRequest): void {
-    // An interrupted run may have marked a backup as incomplete, which destroys nothing and so was not checked.
+    // An interrupted run may have marked a backup as incomplete. That is not a destructive operation, so it has not been checked yet.
     this.#check('the previous backup')
     this.#run = { request, pruned: [], expired: new Set() }
   }
 
-  /** Checks what the report says about the folders, and returns the new backup. */
+  /** Checks a report against the backups on the volume, and returns the new backup. */
   reported({ folder, removed, kept, warnings }: BackupReport): ParsedBackup {
     const { request, pruned, expired } = this.#run!
     const what = `the backup ${folder} on ${this.node}`
@@ -66,22 +66,23 @@ export class BackupVolume {
     demand(
       created?.contexts.every(({ isIntact }) => isIntact) === true,
       'current backup',
-      () => `${what} is reported as written, and is incomplete, corrupt or not synced`
+      () => `${what} was reported as written, but is incomplete, corrupt or not durable`
     )
     this.#reported.add(folder)
     const mentions = (words: string) => warnings.some(warning => warning.includes(words))
     const unnamed =
       pruned.find(other => !removed.includes(other) && !mentions(other)) ??
       [...expired].find(context => !mentions(`of ${context} are no longer in any backup`))
-    demand(unnamed === undefined, 'kept backups', () => `${what} has pruned ${unnamed} without saying so`)
+    demand(unnamed === undefined, 'backup retention', () => `${what} pruned ${unnamed} without reporting it`)
     const own = this.backups.filter(({ manifest }) => manifest.owner === created.manifest.owner)
     const unexplained = own.filter(other => kept.every(each => each.folder !== other.folder))
     const { keep = Number.POSITIVE_INFINITY } = request
     demand(
       (pruned.length === 0 || own.length >= keep) &&
         (unexplained.length <= keep || mentions('Failed to remove')),
-      'kept backups',
-      () => `${what} was to keep ${keep}, and has left ${own.length}, of which it names ${kept.length}`
+      'backup retention',
+      () =>
+        `${what} should keep ${keep} backups, but left ${own.length} and reported ${kept.length} of them as kept`
     )
     return created
   }
@@ -94,16 +95,16 @@ export class BackupVolume {
     this.#check(`the power loss on ${this.node}`)
   }
 
-  /** Damages all backups that share the file. The product is not to blame. */
+  /** Corrupts every backup that shares the file, without counting that as a violation. */
   flipBit(path: string, offset: number, bit: number): void {
-    this.#check('the time before a fault')
+    this.#check('an operation before the bit flip')
     this.fs.flipBit(path, offset, bit)
     this.#backups = parseBackups(this.fs, DAILY)
   }
 
   #destroyed({ operation, path }: Destruction): void {
     const isOfBackup = [...this.#backups.keys()].some(folder => path.startsWith(`${folder}/`))
-    // A write may reach a complete backup through a hard link, and the removal of the marker completes one.
+    // A write can reach a complete backup through a hard link, and removing the `incomplete` marker completes a backup.
     if (isOfBackup || operation !== 'remove' || path.endsWith('/incomplete'))
       this.#check(`${operation} of ${path} on ${this.node}`)
   }
@@ -118,18 +119,18 @@ export class BackupVolume {
         demand(
           now.manifest === backup.manifest ||
             JSON.stringify(now.manifest) === JSON.stringify(backup.manifest),
-          'kept backups',
-          () => `${cause} has changed the manifest of ${backup.folder}`
+          'backup retention',
+          () => `${cause} changed the manifest of ${backup.folder}`
         )
       const harmed = now?.contexts.find(({ isIntact }, i) => !isIntact && backup.contexts[i]!.isIntact)
-      demand(!harmed, 'kept backups', () => `${cause} has damaged ${harmed!.name} in ${backup.folder}`)
+      demand(!harmed, 'backup retention', () => `${cause} corrupted ${harmed!.name} in ${backup.folder}`)
     }
   }
 
   #checkPruned(backup: ParsedBackup, cause: string): void {
     const { folder } = backup
     const require = (holds: boolean, what: string) =>
-      demand(holds, 'kept backups', () => `${cause} has ended ${folder}, ${what}`)
+      demand(holds, 'backup retention', () => `${cause} removed ${folder}, ${what}`)
     const { request, pruned, expired } = this.#run!
     require(request.keep !== undefined, 'without --keep')
     pruned.push(folder)
@@ -146,7 +147,8 @@ export class BackupVolume {
         expired.add(name)
       }
     }
-    require(!isUsable(backup) || this.backups.some(isUsable), 'the last intact backup that was current')
+    require(!isUsable(backup) ||
+      this.backups.some(isUsable), 'the last backup that was both intact and current')
   }
 }
 

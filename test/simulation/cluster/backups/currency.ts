@@ -5,8 +5,8 @@ import type { Server } from '../machines/server.js'
 import type { ParsedBackup } from './backup-parser.js'
 
 /**
- * Call this when a backup begins. The returned function checks that it holds the metadata and every event that was acknowledged by now,
- * except where its report names a gap.
+ * Records what a backup that starts now must contain: the metadata and every acknowledged event. Returns a function that checks the
+ * finished backup, allowing for the gaps that it reports.
  */
 export function expectCurrency(
   server: Server,
@@ -24,14 +24,14 @@ export function expectCurrency(
   return ({ folder, current, gaps, warnings }, { manifest, contexts }) => {
     const require = (holds: boolean, what: string) =>
       demand(holds, 'current backup', () => `the backup ${folder} on ${server.name} ${what}`)
-    require(current === (gaps.length === 0), 'has gaps, and says that it is current')
-    require(manifest.gaps?.length === gaps.length, 'has other gaps in its manifest than in its report')
-    // A node cannot know that another has continued without it.
+    require(current === (gaps.length === 0), 'has a current flag that contradicts its gaps')
+    require(manifest.gaps?.length === gaps.length, 'lists different gaps in its manifest and its report')
+    // A node cannot know that another node has gone through quorum-loss recovery without it.
     if (!ledger.isOwnCluster(server.metadata) || server.metadata.cluster !== metadata.cluster) return
     const hasGap = (name: string) => gaps.some(({ context }) => context === name)
     require(hasGap(ADMIN_CONTEXT) ||
       manifest.admin.position.index >=
-        appliedIndex, `lacks entry ${appliedIndex} of the metadata, and does not say so`)
+        appliedIndex, `omits metadata entry ${appliedIndex} without reporting a gap`)
     for (const { context, history, epoch, events } of expected) {
       const { name, group } = context
       if (hasGap(name) || history.epoch !== epoch) continue
@@ -39,12 +39,12 @@ export function expectCurrency(
       if (saved === undefined) {
         const isGone = (world.bestInformed ?? server).metadata.find(name)?.group !== group
         const isLeftOut = storedOnly === true && warnings.some(words => words.includes(name))
-        require(isGone || isLeftOut || hasGap(ADMIN_CONTEXT), `lacks ${name}, and does not say so`)
+        require(isGone || isLeftOut || hasGap(ADMIN_CONTEXT), `omits ${name} without reporting a gap`)
         continue
       }
       for (const event of events.filter(({ mustBeReadable }) => mustBeReadable)) {
         const token = saved.tokens.get(event.id)
-        require(token !== undefined, `lacks ${event}, and does not say so`)
+        require(token !== undefined, `omits ${event} without reporting a gap`)
         require(token === (event.token ?? token), `has ${event} at token ${token}`)
       }
     }

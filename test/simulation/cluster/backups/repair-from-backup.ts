@@ -11,11 +11,11 @@ import { statusProblem } from '../oracle/status.js'
 import { createBackup } from './backup-job.js'
 import { BACKUP_LOCATION, DAILY } from './backup-volume.js'
 
-/** The clients append at most so many events at once, and give them consecutive ids. */
+/** Maximum number of events that a client appends at once. They have consecutive ids. */
 const TRANSACTION_EVENTS_MAX = 3
 const ADVICE_MS_MAX = 60_000
 
-/** An event becomes corrupt on all members. The operator repairs it from a backup, with the command that the status names. */
+/** Corrupts an event on all members, and has the operator repair it from a backup with the command that the status recommends. */
 export async function repairFromBackup(operator: Operator, metadata: ClusterMetadata): Promise<void> {
   const { world, random, console } = operator
   if (metadata.contexts.length === 0) return
@@ -41,7 +41,7 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
     for (const [path, file] of events.files) {
       const frame = intactFrames(file.content).find(({ id }) => id === event.id)
       if (frame === undefined || !path.startsWith(`${directory}/`)) continue
-      world.note(`a bit flips in ${event} in ${path} on ${name}`)
+      world.note(`flipping a bit in ${event} in ${path} on ${name}`)
       events.flipBit(path, between(random, frame.from, frame.to - 1), random.below(8))
     }
   }
@@ -59,8 +59,9 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
   while (!isRepaired() && advisedNode() === undefined) {
     demand(
       world.clock.now < endMs,
-      'truthful status',
-      () => `${event} is corrupt on all members, and ${statusProblem(world) ?? 'the status is healthy'}`
+      'accurate status',
+      () =>
+        `${event} is corrupt on all members, but no repair is recommended: ${statusProblem(world) ?? 'the status is healthy'}`
     )
     await world.sleep(STEP_MS)
   }
@@ -75,7 +76,7 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
         server
       )
     let outcome = await repair()
-    // Renames may still fail from before the incident. The status says so, and the operator repeats the command.
+    // An earlier fault may still be making renames fail. The status reports that, and the operator retries the command.
     while (!isRepaired() && statusProblem(world)?.includes(INJECTED_ERROR) && world.clock.now < endMs) {
       await world.sleep(1000)
       outcome = await repair()
@@ -84,13 +85,13 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
       outcome === 'done' && isRepaired(),
       'restorable backup',
       () =>
-        `${folder} on ${source.name} does not repair ${event}: ${outcome === 'done' ? statusProblem(world) : console.lastError}`
+        `${folder} on ${source.name} failed to repair ${event}: ${outcome === 'done' ? statusProblem(world) : console.lastError}`
     )
   }
   event.isDestroyed = false
 }
 
-/** docs/operations.md: "A backup from before a transformation helps only with the transactions that it left unchanged". */
+/** Whether the event may share a transaction with a transformed one. A backup from before the transformation cannot repair those. */
 function isNearTransformation({ id, history }: EventRecord): boolean {
   return history.events.some(
     other => other.transformation !== 'none' && Math.abs(other.id - id) < TRANSACTION_EVENTS_MAX

@@ -24,8 +24,8 @@ interface Source {
 }
 
 /**
- * Restores a context of any backup of the run into the healthy cluster, under a new name, and reads it on every node. This comes after the
- * final audit, because the other checks would take the restored events for copies of the original ones.
+ * Restores a context from a random backup into the healthy cluster under a new name, and reads it on every node. Must run after the final
+ * audit, because the other checks would mistake the restored events for copies of the originals.
  */
 export async function rehearseRestore(operator: Operator): Promise<void> {
   const { world, random, console } = operator
@@ -49,7 +49,7 @@ export async function rehearseRestore(operator: Operator): Promise<void> {
     target
   )
   demand(outcome === 'done', 'restorable backup', () => console.lastError)
-  // A bit could flip in the only restored copy of an event.
+  // Keeps faults off if a bit could flip in the only restored copy of an event.
   world.isCalm = world.has('bitFlips')
   await world.sleep(between(random, 0, 3000))
   await operator.restoreHealth()
@@ -58,7 +58,7 @@ export async function rehearseRestore(operator: Operator): Promise<void> {
   await console.insist(`append to ${RESTORED}`, () => client.handleCommand(RESTORED, world.randomId()))
 }
 
-/** A backup that always says that it is not current would pass all other checks. */
+/** Requires a current backup, because one that always reported itself as not current would pass every other check. */
 async function requireCurrentBackup({ world, console }: Operator, server: Server): Promise<void> {
   const report = await createBackup(console, server, {
     folder: `${DAILY}/${world.randomId()}`,
@@ -67,11 +67,15 @@ async function requireCurrentBackup({ world, console }: Operator, server: Server
   demand(
     report?.current === true,
     'current backup',
-    () => `${server.name} makes none in a healthy cluster: ${report?.warnings ?? console.lastError}`
+    () =>
+      `${server.name} failed to take a current backup in a healthy cluster: ${report?.warnings ?? console.lastError}`
   )
 }
 
-/** `myelin backup restore --into-cluster --as`. Resolves with whether it is a DCB context; undefined if the backup is rightly refused. */
+/**
+ * Runs `myelin backup restore --into-cluster --as`. Resolves with whether the context is a DCB context, or with undefined if a corrupt
+ * backup was correctly rejected.
+ */
 async function restore({ machine, folder, context }: Source, { machine: target }: Server) {
   const volumes = mounted(target.disks.events, BACKUP_LOCATION, machine.backupVolume.fs)
   // The simulated file system has no empty directories.
@@ -87,7 +91,7 @@ async function restore({ machine, folder, context }: Source, { machine: target }
     const isRefused = !context.isIntact && reasonOf(error).includes('is corrupt')
     demand(isRefused, 'restorable backup', () => `${what} cannot be restored: ${reasonOf(error)}`)
   })
-  demand(context.isIntact || !stores, 'restorable backup', () => `${what} is corrupt, and was restored`)
+  demand(context.isIntact || !stores, 'restorable backup', () => `${what} is corrupt but was restored`)
   return stores?.[0]?.dcb
 }
 
@@ -114,12 +118,13 @@ async function checkRestored(server: Server, { context, folder, machine }: Sourc
     for (const [id, token] of context.tokens) {
       const event = world.ledger.events[id]!
       const bytes = served[token - store.firstToken()]
-      require(bytes !== undefined && eventOf(bytes) === event, `lacks ${event} at token ${token}`)
-      require(secretsIn(bytes!).includes(id) || event.transformation !== 'none', `has emptied ${event}`)
+      require(bytes !== undefined && eventOf(bytes) === event, `is missing ${event} at token ${token}`)
+      require(secretsIn(bytes!).includes(id) ||
+        event.transformation !== 'none', `has lost the content of ${event}`)
     }
     // The restored context delivers the events that were still scheduled.
     const extra = served.slice(context.tokens.size).find(bytes => eventOf(bytes).entity !== '')
-    require(extra === undefined, `has ${extra && eventOf(extra)}, which the backup lacks`)
+    require(extra === undefined, `has ${extra && eventOf(extra)}, which is not in the backup`)
     const events = served.map(eventOf)
     for (const { entity } of events.filter(({ entity, sequence }) => entity !== '' && sequence === 0)) {
       const { found } = await readEntity(replica, entity)
@@ -127,7 +132,7 @@ async function checkRestored(server: Server, { context, folder, machine }: Sourc
       require(found.map(({ event }) => idIn(event)).join() ===
         expected
           .map(({ id }) => id)
-          .join(), `reads ${entity} with ${found.length} of its ${expected.length} events`)
+          .join(), `returned ${found.length} of the ${expected.length} events of ${entity}`)
     }
   })
   if (!answer.isOk) require(false, `cannot be read: ${reasonOf(answer.error)}`)

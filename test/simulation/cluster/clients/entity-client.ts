@@ -17,7 +17,7 @@ import { classicEvent, conditionalAppend, dcbSnapshot } from './messages.js'
 import { type Replica, route } from './routing.js'
 
 const PATIENT = { cancelled: false }
-/** All clients work on the same few entities for this long, so that they conflict. */
+/** How long all clients work on the same few entities, so that their appends conflict. */
 const ENTITY_LIFETIME_MS = 4000
 const INVALID_SEQUENCE = 'AXONIQ-2000'
 
@@ -29,7 +29,7 @@ interface Loaded {
   readonly marker: number
 }
 
-/** Works like a command handler: reads an aggregate or a DCB entity from any replica, and appends its next events through the leader. */
+/** Acts as a command handler: reads an aggregate or a DCB entity from any replica, and appends its next events through the leader. */
 export class EntityClient {
   constructor(
     private readonly world: ClusterWorld,
@@ -45,7 +45,7 @@ export class EntityClient {
     if (world.has('schedules') && random.chance(0.1)) await this.#schedule(context)
   }
 
-  /** Resolves with whether events were acknowledged. */
+  /** Loads an entity and appends events to it. Resolves with whether they were acknowledged. */
   async handleCommand(context: string, entity: string): Promise<boolean> {
     const { world, random } = this
     const source = route(world, random, context, 'store')
@@ -53,7 +53,7 @@ export class EntityClient {
     const leader = route(world, random, context, 'leader')
     if (loaded === undefined || leader?.history !== loaded.history) return false
     const { server, store, history } = leader
-    // Otherwise the entity would seem to be new, and the model would need to know how much of it is deleted.
+    // Skips an entity that may have lost events. It could look new, and the model would have to know how much of it was deleted.
     if (history.eventsOf(entity).some(event => event.isDeletable || event.isAbandoned)) return false
     const events = Array.from({ length: between(random, 1, 3) }, (_, i) =>
       world.ledger.newEvent(history, entity, loaded.events.length + i)
@@ -68,7 +68,7 @@ export class EntityClient {
     if (answer.isOk) world.counts.appends++
     else if (isRejection(answer.error)) {
       for (const event of events) {
-        demand(event.outcome === 'unknown', 'appended once', () => `${event} was rejected, and is stored`)
+        demand(event.outcome === 'unknown', 'appended once', () => `${event} was rejected but is stored`)
         event.outcome = 'rejected'
       }
     }
@@ -81,12 +81,12 @@ export class EntityClient {
     return answer.isOk
   }
 
-  /** Reads an entity and checks the answer. Undefined: the read has failed. */
+  /** Reads an entity and checks the response. Resolves with undefined if the read failed. */
   async load(replica: Replica, entity: string): Promise<Loaded | undefined> {
     const { world } = this
     const { server, store, history } = replica
     const { epoch } = history
-    // By design, a backup without a leader answers from what it has.
+    // By design, a backup node without a leader serves possibly stale reads.
     const mayBeStale = () => server.consensus.isLeaderlessBackup(store.options.group)
     const known = history.eventsOf(entity).filter(({ outcome }) => outcome === 'acknowledged')
     const replaced = known.filter(
@@ -110,7 +110,7 @@ export class EntityClient {
     return answer.isOk && history.epoch === epoch ? answer.value : undefined
   }
 
-  /** The entity of the oldest remaining event is the one most likely to have lost its beginning. */
+  /** Reads the entity of the oldest remaining event, which is the most likely to have had its first events deleted. */
   async #readOldest(context: string): Promise<void> {
     const replica = route(this.world, this.random, context, 'store')
     const firstToken = replica?.store.firstToken() ?? 0
@@ -146,7 +146,7 @@ export async function readEntity({ store, history }: Replica, entity: string) {
   return { found, marker }
 }
 
-/** Resolves with the first token, which only a DCB context tells. */
+/** Appends events. Resolves with the first token, which only a DCB context returns. */
 async function append(
   { store, history }: Replica,
   events: readonly EventRecord[],

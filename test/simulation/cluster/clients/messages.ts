@@ -23,7 +23,7 @@ export function classicEvent(event: EventRecord, data = payloadOf(event)): Buffe
   })
 }
 
-/** Appends the events of one entity, unless it has events from `marker` on. */
+/** Encodes a request that appends events to one entity, unless the entity has events at or after `marker`. */
 export function conditionalAppend(events: readonly EventRecord[], marker: number): Buffer {
   const tag = [{ key: Buffer.from('entity'), value: Buffer.from(events[0]!.entity) }]
   return encodeMessage(AppendEventsRequest, {
@@ -42,7 +42,7 @@ export function conditionalAppend(events: readonly EventRecord[], marker: number
   })
 }
 
-/** A snapshot that has the content of this event. */
+/** Encodes a snapshot that has the same content as the event. */
 export function dcbSnapshot(event: EventRecord): Buffer {
   return encodeMessage(Snapshot, {
     name: 'Entity',

@@ -20,7 +20,7 @@ export function replicaOn(server: Server, context: string): Replica | undefined 
   return store && { server, store, history: server.machine.world.ledger.historyOf(record) }
 }
 
-/** Connects to any node that takes clients of the context, and follows its router to the replica that would serve the call. */
+/** Picks a random node that accepts clients of the context, and returns the replica to which it would route the call. */
 export function route(
   world: ClusterWorld,
   random: SeededRandom,

@@ -15,7 +15,7 @@ import { type Replica, route } from './routing.js'
 
 const PERMITS = 100_000
 
-/** Event processors: each call of `track` or `consume` is one connection that lasts a few seconds. */
+/** Simulated event processors. Each call to `track` or `consume` is one connection that lasts a few seconds. */
 export class StreamClients {
   /** The token after the last one that the tracking processor has seen. */
   readonly #tracked = new Map<History, number>()
@@ -27,7 +27,7 @@ export class StreamClients {
     private readonly random: SeededRandom
   ) {}
 
-  /** ListEvents on any replica, mostly from where it has stopped, sometimes as a replay. */
+  /** Runs ListEvents on any replica. It usually resumes where it stopped, and sometimes replays from an earlier token. */
   async track(context: string): Promise<void> {
     const { world, random } = this
     const replica = route(world, random, context, 'store')
@@ -38,8 +38,8 @@ export class StreamClients {
     const receive = this.#checked(replica, (token, message) => {
       demand(
         token >= next,
-        'scan without holes',
-        () => `a stream of ${context} on ${server.name} has repeated token ${token}`
+        'gapless scans',
+        () => `a stream of ${context} on ${server.name} repeated token ${token}`
       )
       checkNoSkip(server.name, history, next, token)
       checkEvent(world, history, message, { token })
@@ -56,7 +56,7 @@ export class StreamClients {
     if (answer.isOk) server.process.run(() => answer.value.stop())
   }
 
-  /** A persistent stream with one segment. It may deliver an event again, and must not skip one. */
+  /** Consumes a persistent stream with one segment. The stream may redeliver an event, but must not skip one. */
   async consume(context: string): Promise<void> {
     const { world, random } = this
     const replica = route(world, random, context, 'leader')
@@ -83,7 +83,7 @@ export class StreamClients {
     server.process.run(() => (random.chance(0.8) ? call.halfClose() : call.cancel()))
   }
 
-  /** Tokens mean nothing in another cluster, or across a recovery. */
+  /** Wraps a check so that it is skipped in another cluster or after a recovery, where tokens are not comparable. */
   #checked({ server, history }: Replica, check: (token: number, message: Buffer) => void) {
     const { world } = this
     const { epoch } = history

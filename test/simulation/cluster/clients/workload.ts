@@ -6,7 +6,7 @@ import { StreamClients } from './stream-clients.js'
 
 const ENTITY_CLIENTS = 3
 
-/** Starts all clients. The returned function stops them, and resolves when they have their last answers. */
+/** Starts all clients. The returned function stops them, and resolves once their last operations have completed. */
 export function startWorkload(world: ClusterWorld): () => Promise<unknown> {
   const random = randomFor(world.config.seed, 'clients')
   let isStopped = false

@@ -1,13 +1,13 @@
 import type { PeerStream } from '../../../../src/consensus/ports.js'
 import type { NodeProcess } from './node-process.js'
 
-/** A connection that carries nothing for this long is closed, as the keep-alive of the product does. */
+/** A connection that cannot carry data for this long is closed, as the real keep-alive would do. */
 const SILENCE_MS_MAX = 2000
 
 /** A TCP connection between two processes: data arrives in order, or the connection breaks. */
 export class Connection {
   isClosed = false
-  /** Data was lost, so nothing that was sent after it may arrive. */
+  /** Whether data was lost, in which case nothing sent after it may arrive. */
   #isStalled = false
   #healthyAtMs: number
   #lastArrivalMs = 0
@@ -21,7 +21,7 @@ export class Connection {
     caller.world.connections.add(this)
   }
 
-  /** Runs `arrive` in the process `to`. */
+  /** Runs `arrive` in the process `to` after the network latency, in send order. */
   send(to: NodeProcess, arrive: () => void): void {
     const { world } = to
     const from = to === this.caller ? this.callee : this.caller
@@ -44,7 +44,7 @@ export class Connection {
     for (const [side, listener] of this.#closeListeners) side.later(1, listener)
   }
 
-  /** Call this regularly. */
+  /** Closes the connection if it has been unresponsive for too long. Must be called periodically. */
   closeIfSilent(): void {
     const { caller, callee } = this
     const { network, clock } = caller.world
@@ -58,7 +58,7 @@ export class Connection {
   }
 }
 
-/** One end of the stream of a state transfer. */
+/** One end of a state transfer stream. */
 export class StreamEnd implements PeerStream {
   #link: { connection: Connection; other: StreamEnd } | undefined
   readonly #linked: Promise<void>
@@ -76,7 +76,7 @@ export class StreamEnd implements PeerStream {
 
   link(connection: Connection, other: StreamEnd): void {
     this.#link = { connection, other }
-    connection.onClose(this.process, () => this.abort(new Error('the connection of the transfer broke')))
+    connection.onClose(this.process, () => this.abort(new Error('the state transfer connection broke')))
     if (this.#error !== undefined) connection.close()
     this.#onLinked()
   }
@@ -110,7 +110,7 @@ export class StreamEnd implements PeerStream {
 
   abort(error: Error): void {
     this.#error ??= error
-    // What was written before still arrives.
+    // Data that was written earlier is still delivered.
     this.#link?.connection.send(this.#link.other.process, () => this.#link!.connection.close())
     this.#onLinked()
     this.#wake()

@@ -14,9 +14,9 @@ const SEED_MAX = 2 ** 31
 export class Disks {
   constructor(
     private readonly random: SeededRandom,
-    /** Event files, and whatever else the event store keeps beside them. */
+    /** The volume for event files and the event store's other files. */
     readonly events = new FaultyFileSystem({ seed: random.below(SEED_MAX) }),
-    /** The journal, and the files beside the state store. */
+    /** The volume for the journal and the files next to the state store. */
     readonly control = new FaultyFileSystem({ seed: random.below(SEED_MAX) }),
     readonly store = new CrashingKeyValueStore()
   ) {}
@@ -34,7 +34,7 @@ export class Disks {
     this.store.crash(this.random)
   }
 
-  /** A copy of everything that was written, synced or not. */
+  /** Returns a copy of everything that was written, whether or not it was fsynced. */
   copy(): Disks {
     const copy = new Disks(this.random, undefined, undefined, this.store.copy())
     for (const [path, file] of this.events.files) copy.events.put(path, file.content)

@@ -7,7 +7,7 @@ import type { ClusterWorld } from '../cluster-world.js'
 import { Disks } from './disks.js'
 import { Server } from './server.js'
 
-/** Begins the message of every disk error that a fault injects. No server may exit because of one. */
+/** The message prefix of every injected disk error. No server may exit because of such an error. */
 export const INJECTED_ERROR = 'EIO: injected i/o error'
 
 /** A host with its disks, its configuration, and at most one server process. */
@@ -16,13 +16,13 @@ export class Machine {
   readonly backupVolume: BackupVolume
   server: Server | undefined
   hasPower = true
-  /** It is not started again automatically: it is a spare, is lost, or an incident needs it to stay down. */
+  /** Whether automatic restarts are suspended, because the machine is a spare, is lost, or must stay down during an incident. */
   isHeldDown = true
-  /** Lost for good, with its disks. */
+  /** Whether the machine and its disks are permanently lost. */
   isLost = false
-  /** Its disks are in a state in which the server may refuse to run. */
+  /** Whether the disks are in a state in which the server is allowed to refuse to run. */
   mayExit = false
-  /** Why its last process has refused to run. It is not started again automatically then. */
+  /** Why the last process refused to run. While this is set, the machine is not restarted automatically. */
   exitReason: string | undefined
   autoclusterFirst: string | undefined
   autoclusterPeers: readonly string[] = []
@@ -51,9 +51,9 @@ export class Machine {
     return this.server?.isServing ? this.server : undefined
   }
 
-  /** Replaces the disks of a machine that is down. The old ones cease to exist, unless `keepsOld`. */
+  /** Replaces the disks of a machine that is down. The old disks are destroyed unless `keepsOld` is set. */
   mount(disks: Disks, { keepsOld = false } = {}): void {
-    assert(this.server === undefined, 'disks are exchanged only while the machine is down')
+    assert(this.server === undefined, 'disks can be replaced only while the machine is down')
     const old = this.#disks
     this.#disks = disks
     this.world.copies.watch(disks, this.name)
@@ -76,7 +76,7 @@ export class Machine {
     )
   }
 
-  /** An orderly shutdown. Resolves when the process has ended, in whatever way. */
+  /** Shuts the server down gracefully. Resolves once the process has exited, for whatever reason. */
   async shutDown(): Promise<void> {
     const { serving: server, world } = this
     if (server !== undefined) {
@@ -91,16 +91,16 @@ export class Machine {
       await world.until(
         () => this.server !== server,
         30_000,
-        () => `${this.name} does not shut down`
+        () => `${this.name} did not shut down in time`
       )
     } else this.kill()
   }
 
-  /** Ends the process. The operating system closes its connections, and keeps its unsynced writes. */
+  /** Kills the process. The operating system closes its connections, and its unflushed writes stay in the page cache. */
   kill(): void {
     const process = this.server?.process
     if (process === undefined) return
-    this.world.note(`the process on ${this.name} ends`)
+    this.world.note(`the process on ${this.name} stops`)
     this.#endProcess()
     for (const connection of this.world.connections) {
       const other = connection.caller === process ? connection.callee : connection.caller
@@ -118,18 +118,16 @@ export class Machine {
     this.world.copies.checkAll(`the power loss on ${this.name}`)
   }
 
-  /** The server ends its own process. */
+  /** Handles a server that exits on its own. Fails the run unless a fault explains the exit. */
   exit(server: Server, error: unknown): void {
     if (server.process.hasEnded) return
     const reason = reasonOf(error)
     this.world.note(`${this.name} exits: ${reason}`)
-    // A start needs a few free bytes for the journal (docs/operations.md). A running node must survive a full disk.
+    // Starting needs a few free bytes for the journal, as documented. A running node must survive a full disk.
     const isDiskFull = !server.isServing && /\/(identity|\d+\.journal) is full/.test(reason)
     if ((!this.mayExit && !isDiskFull) || reason.includes(INJECTED_ERROR))
-      this.world.fail(
-        new Violation('no unexpected error', `${this.name} has exited: ${(error as Error).stack}`)
-      )
-    // Nothing else may run in the process, but its disks must outlast the microtasks that are under way.
+      this.world.fail(new Violation('no unexpected error', `${this.name} exited: ${(error as Error).stack}`))
+    // Nothing else may run in the process, but its disks must stay attached until the pending microtasks have finished.
     server.process.pause()
     this.world.clock.after(0, () => {
       if (this.server !== server) return

@@ -3,7 +3,7 @@ import { ProcessClock } from '../../node/process-clock.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import type { Machine } from './machine.js'
 
-/** The event loop of one server process. Nothing runs in it while it is paused, or after it has ended. */
+/** The event loop of one server process. Nothing runs in it while it is paused or after it has exited. */
 export class NodeProcess {
   readonly world: ClusterWorld
   readonly clock: Clock
@@ -43,7 +43,7 @@ export class NodeProcess {
     }
   }
 
-  /** Runs a task at once, after the pause, or never. */
+  /** Runs a task immediately, after the current pause, or never if the process has exited. */
   run(task: () => void): void {
     if (this.hasEnded) return
     if (this.isPaused) this.#backlog.push(task)
@@ -53,7 +53,7 @@ export class NodeProcess {
     }
   }
 
-  /** Returns the function that ends the pause. The waiting tasks then run in order, before anything that arrives later. */
+  /** Pauses the process, and returns a function that resumes it. Queued tasks then run in order, before any that arrive later. */
   pause(): () => void {
     this.#pauses++
     const resume = () => {

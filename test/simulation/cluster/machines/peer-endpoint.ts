@@ -31,22 +31,22 @@ const CONNECT_TIMEOUT_MS = 2000
 const RETRY_MS_MIN = 20
 const RETRY_MS_MAX = 1000
 
-/** `ended`: the machine has refused the connection, so no process runs there. */
+/** The result of a connection attempt. `ended` means that the connection was refused, so no process is running on that machine. */
 type Handshake = { connection: Connection; callee: PeerEndpoint } | 'ended' | 'failed'
 
-/** Another node, to which this one keeps a connection. */
+/** Another node, to which this one maintains a connection. */
 interface Peer {
   open: Extract<Handshake, object> | undefined
-  /** Undefined after a failed attempt to connect: calls then fail at once. */
+  /** The outbound calls. Undefined after a failed connection attempt, so that calls fail immediately. */
   calls: OutboundCalls | undefined
   retryMs: number
-  /** Set while it waits for the next attempt. */
+  /** Cuts the backoff short. Set only while waiting for the next attempt. */
   retryNow: (() => void) | undefined
 }
 
 /**
- * Stands in for plugin `peers`, and follows its README: handshakes, reconnecting, refusing other clusters. Calls use the framing of the
- * product. The host name of a node is its name.
+ * A stand-in for the `peers` plugin that behaves as its README describes: it performs handshakes, reconnects, and rejects other clusters.
+ * Calls use the real framing. A node's host name is its node name.
  */
 export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   readonly problem = undefined
@@ -57,7 +57,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   #known: ReadonlyMap<string, PeerAddress> = new Map()
   readonly #greeted = new Set<string>()
   readonly #peers = new Map<string, Peer>()
-  /** The cluster that each caller has named in its handshake. */
+  /** The cluster that each caller named in its handshake. */
   readonly #inbound = new Map<Connection, string | undefined>()
   readonly #greetingListeners: ((greeting: PeerHandshake) => void)[] = []
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
@@ -96,7 +96,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     this.#receiver = receiver
   }
 
-  /** Raft messages bypass the order of the connection, so that they can also be lost, duplicated and reordered. */
+  /** Sends Raft messages. They bypass the connection's ordering, so that they can be dropped, duplicated and reordered. */
   send(node: string, messages: readonly GroupMessage[]): void {
     const { open } = this.#peer(node) ?? {}
     if (open === undefined) return
@@ -112,7 +112,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     const near = new StreamEnd(this.process)
     this.process.world.counts.snapshots++
     this.#connect(node, this.#cluster, handshake => {
-      if (typeof handshake === 'string') return near.abort(new Error(`${node} cannot be reached`))
+      if (typeof handshake === 'string') return near.abort(new Error(`${node} is unreachable`))
       const { connection, callee } = handshake
       const far = new StreamEnd(callee.process)
       connection.send(callee.process, () => callee.#receiver?.streamOpened(this.#name, header, far))
@@ -166,7 +166,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     this.#receiver?.received(sender.#name, accepted)
   }
 
-  /** Undefined: this node has no address for that name. */
+  /** Returns the peer, connecting to it on first use, or undefined if this node has no address for it. */
   #peer(node: string): Peer | undefined {
     if (!this.#peers.has(node) && node !== this.#name && (this.#known.has(node) || this.#greeted.has(node))) {
       const peer: Peer = { open: undefined, calls: undefined, retryMs: RETRY_MS_MIN, retryNow: undefined }
@@ -216,7 +216,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     const { open } = this.#peers.get(node) ?? {}
     this.#peers.delete(node)
     if (open === undefined) return
-    // What was sent before still arrives.
+    // Data that was sent earlier is still delivered.
     open.connection.send(open.callee.process, () => open.connection.close())
     this.#notify(node, false)
   }
@@ -225,7 +225,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     for (const listener of this.#connectionListeners) listener({ node, isConnected })
   }
 
-  /** Calls can be opened at once. They wait for the handshake. */
+  /** Connects to a node. Calls can be opened on the result immediately, and are queued until the handshake completes. */
   #connectCalls(
     node: string,
     cluster: string | undefined,
@@ -261,7 +261,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     return calls
   }
 
-  /** Calls `done` once, in this process. */
+  /** Connects to a node, and calls `done` exactly once in this process. */
   #connect(node: string, cluster: string | undefined, done: (handshake: Handshake) => void): void {
     const { world, machine } = this.process
     let isDone = false
@@ -306,7 +306,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   }
 }
 
-/** The function that writes frames to the channel at the other end of the connection. */
+/** Returns a function that writes frames to the channel at the other end of the connection. */
 function carrier(connection: Connection, to: NodeProcess, channel: InboundCalls | OutboundCalls) {
   const reader = new FrameReader((bytes, start, end) => channel.onFrame(openFrame(bytes, start, end)))
   return (parts: readonly Buffer[]): boolean => {

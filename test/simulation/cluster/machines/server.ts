@@ -32,7 +32,10 @@ const TIMING = {
   waitForLeaderMs: WAIT_FOR_LEADER_MS
 }
 
-/** The product in one process, wired as the plugins `journal`, `raft`, `eventstore`, `cluster` and `backup` do it. Files are tiny, so that they fill up. */
+/**
+ * One server, wired the same way as by the `journal`, `raft`, `eventstore`, `cluster` and `backup` plugins. Its files are tiny, so that
+ * they roll over often.
+ */
 export class Server {
   readonly process: NodeProcess
   readonly endpoint: PeerEndpoint
@@ -42,7 +45,7 @@ export class Server {
   readonly administration: ClusterAdministration
   readonly access: ClusterAccess
   readonly backups: Backups
-  /** It has started, and is not shutting down. */
+  /** Whether the server has started and is not shutting down. */
   isServing = false
   readonly #journal: Journal
   readonly #control: FileSystem
@@ -171,7 +174,7 @@ export class Server {
     return this.cluster.admin.metadata
   }
 
-  /** `delayMs`: how long other plugins take to start, while the port for other nodes is open already. */
+  /** Starts the server. `delayMs` is the time that other plugins take to start, during which the peer port is already open. */
   async start(delayMs: number): Promise<void> {
     const { cluster, administration, endpoint, machine, process } = this
     await new Promise<void>(resolve => process.later(delayMs, resolve))
@@ -216,7 +219,7 @@ export class Server {
   }
 }
 
-/** Reading properties is slow, and there are only a few combinations. */
+/** Caches settings, because parsing properties is slow and there are only a few combinations. */
 const cachedSettings = new Map<string, Settings>()
 
 function settingsOf({ autoclusterFirst: first, autoclusterPeers: peers }: Machine): Settings {

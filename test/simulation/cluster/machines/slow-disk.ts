@@ -1,9 +1,9 @@
 import type { FileSystem, KeyValueStore, OpenFile } from '../../../../src/storage/index.js'
 
-/** Resolves after the latency of one operation, or never if the process ends first. */
+/** Resolves after the latency of one operation, or never if the process exits first. */
 export type Latency = () => Promise<void>
 
-/** Every asynchronous change takes virtual time, so a process can end between any two of them. */
+/** Wraps a file system so that every asynchronous mutation takes virtual time, which lets a process crash between any two of them. */
 export function slowFileSystem(fs: FileSystem, latency: Latency): FileSystem {
   const slowFile = (file: OpenFile): OpenFile => ({
     ...file,
@@ -21,7 +21,7 @@ export function slowFileSystem(fs: FileSystem, latency: Latency): FileSystem {
   }
 }
 
-/** A batch is written after one latency, and confirmed after another. */
+/** Wraps a store so that a batch is written after one delay and acknowledged after another. */
 export function slowStore(store: KeyValueStore, latency: Latency): KeyValueStore {
   return {
     ...store,

@@ -6,7 +6,7 @@ const PLAN = 'plugins/backup/create/prune-plan'
 export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'backup-hides-unreadable',
-    description: 'a backup counts as current without a context whose events it could not read',
+    description: 'a backup is reported as current although it omits a context whose events it could not read',
     patches: [{ file: WRITER, find: 'gaps.set(context, ', replace: 'void (context, ' }],
     rule: 'current backup',
     with: ['backups', 'tiering', 'bitFlips', 'partition'],
@@ -15,7 +15,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'backup-overwrites-links',
-    description: 'a continued backup writes into files that it shares with earlier backups',
+    description: 'a resumed backup overwrites files that it shares with earlier backups',
     patches: [
       {
         file: WRITER,
@@ -24,23 +24,23 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
           "await fs.open(join(directory, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
       }
     ],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'interruptedBackups', 'transformations'],
     isExclusive: true,
     seed: 40
   },
   {
     name: 'keep-prunes-expired',
-    description: '--keep removes the last backup of events that retention has deleted, unasked',
+    description: '--keep removes the last backup of events deleted by retention, without being asked to',
     patches: [{ file: PLAN, find: 'policy.pruneExpired', replace: 'true' }],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'deletion', 'earlyDeletion'],
     isExclusive: true,
     seed: 6
   },
   {
     name: 'backup-without-barrier',
-    description: 'a backup counts as current although no quorum has confirmed a read index',
+    description: 'a backup is reported as current although no quorum has confirmed a read index',
     patches: [
       { file: 'plugins/backup/create/node-state', find: 'await sequencer.readBarrier?.(group)', replace: '' }
     ],
@@ -50,7 +50,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'backup-of-old-checkpoint',
-    description: 'a backup counts as current although its checkpoint is older than the read index',
+    description: 'a backup is reported as current although its checkpoint is older than the read index',
     patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
     rule: 'current backup',
     with: ['backups', 'fullDisk'],
@@ -58,7 +58,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'backup-hides-unstored',
-    description: 'a backup counts as current without the contexts that its node does not store',
+    description: 'a backup is reported as current although it omits contexts that its node does not store',
     patches: [
       { file: WRITER, find: "storedOnly && cause === 'notStored'", replace: "cause === 'notStored'" }
     ],
@@ -76,7 +76,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'backup-links-corruption',
-    description: 'a backup links the file of an earlier one without reading it',
+    description: 'a backup hard-links a file from an earlier backup without verifying it',
     patches: [
       {
         file: WRITER,
@@ -90,15 +90,15 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'backup-unsynced-directory',
-    description: 'a backup is complete before the directories of its contexts are synced',
+    description: 'a backup is marked complete before its context directories are fsynced',
     patches: [{ file: WRITER, find: 'await fs.syncDirectory(absolute)', replace: '' }],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'interruptedBackups'],
     seed: 1
   },
   {
     name: 'keep-prunes-last-of-context',
-    description: '--keep removes the last backup that holds a context',
+    description: '--keep removes the last backup that contains a context',
     patches: [
       {
         file: PLAN,
@@ -106,7 +106,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: 'if (witnesses.length === 0) return; if (false)'
       }
     ],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'contexts'],
     seed: 1
   },
@@ -114,7 +114,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'keep-prunes-last-current',
     description: '--keep removes the last current backup in favour of stale ones',
     patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'partition'],
     seed: 3
   },
@@ -128,7 +128,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: 'return true'
       }
     ],
-    rule: 'kept backups',
+    rule: 'backup retention',
     with: ['backups', 'corruptBackups', 'contexts'],
     seed: 7
   },

@@ -2,11 +2,11 @@ import type { ClusterMutant } from './mutants.js'
 
 const PLAN = 'src/cluster/tiering/deletion-plan'
 
-/** Deletion by age. */
+/** Mutants of time-based retention. */
 export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'no-clock-hold',
-    description: 'a lone node trusts its clock just after it has jumped',
+    description: 'a single node trusts its clock right after it has jumped',
     patches: [{ file: PLAN, find: 'Math.min(retentionMs, STABILITY_WINDOW_MS_MAX)', replace: '0' }],
     rule: 'last copy',
     with: ['deletion', 'earlyDeletion', 'clockSteps'],
@@ -15,18 +15,18 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'dcb-reads-deleted',
-    description: 'a DCB read that reaches deleted events answers with the remaining ones',
+    description: 'a DCB read that reaches deleted events returns the remaining ones instead of failing',
     patches: [
       { file: 'src/eventstore/features/dcb/dcb-reads', find: "deleted === 'fail'", replace: 'false' }
     ],
-    rule: 'complete answers',
+    rule: 'complete reads',
     with: ['deletion', 'earlyDeletion', 'readDeleted'],
     isExclusive: true,
     seed: 12
   },
   {
     name: 'no-clock-quorum',
-    description: 'the leader dates and deletes events by its own clock alone',
+    description: 'the leader uses only its own clock to timestamp and delete events',
     patches: [{ file: 'src/cluster/tiering/cluster-clock', find: 'agreedOffset(readings)', replace: 'own' }],
     with: ['deletion', 'earlyDeletion', 'clockSteps', 'leadership'],
     isExclusive: true,
@@ -34,7 +34,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'quiet-contexts-stay',
-    description: 'the active segment of a quiet context is never sealed, so its events never expire',
+    description: 'the active segment of an idle context is never sealed, so its events never expire',
     patches: [{ file: PLAN, find: 'Number.isFinite(retentionMs) && isSealDue', replace: 'false' }],
     rule: 'timely deletion',
     with: ['deletion', 'awaitExpiry'],

@@ -1,6 +1,6 @@
 import type { ClusterMutant } from './mutants.js'
 
-/** Scrub, repair, and the detection of forks. */
+/** Mutants of scrub, repair and fork detection. */
 export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'no-scrub',
@@ -12,13 +12,13 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    rule: 'truthful status',
+    rule: 'accurate status',
     with: ['bitFlips'],
     seed: 7
   },
   {
     name: 'no-repair-from-members',
-    description: 'a repair does not ask the other members',
+    description: 'a repair does not query the other members',
     patches: [
       {
         file: 'src/eventstore/core/integrity/integrity',
@@ -36,13 +36,13 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/health/problems', find: '...contexts.flatMap(corruptionIn),', replace: '' }
     ],
-    rule: 'truthful status',
+    rule: 'accurate status',
     with: ['repairFromBackup'],
     seed: 4
   },
   {
     name: 'stale-file-accepted',
-    description: 'a start accepts an event file from before a transformation',
+    description: 'a starting node accepts an event file from before a transformation',
     patches: [
       {
         file: 'src/storage/segments/recovery/segment-identity',
@@ -56,11 +56,11 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'no-log-chain-check',
-    description: 'a member takes Raft messages without comparing the history of their sender with its own',
+    description: "a member accepts Raft messages without comparing the sender's history with its own",
     patches: [
       { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
     ],
-    rule: 'detected fork',
+    rule: 'fork detection',
     with: ['diskRollback'],
     isExclusive: true,
     seed: 28

@@ -4,7 +4,7 @@ import { DELETION_MUTANTS } from './deletion.js'
 import { INTEGRITY_MUTANTS } from './integrity.js'
 import type { Patch } from './patch-hook.js'
 
-/** A fix or a safety check of the product, taken out again. The simulator must notice. */
+/** A patch that removes a fix or a safety check from the production code. The simulator must catch it. */
 export interface ClusterMutant extends Target {
   readonly name: string
   readonly description: string
@@ -17,7 +17,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   ...INTEGRITY_MUTANTS,
   {
     name: 'founder-removed-early',
-    description: 'a founder is removed before the first election, which needs its vote',
+    description: 'an initial member is removed before the first election, which needs its vote',
     patches: [{ file: 'src/cluster/metadata/first-quorum', find: '!hasHadLeader &&', replace: 'false &&' }],
     with: ['earlyMemberChange', 'slowDisk'],
     seed: 4
@@ -44,7 +44,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'founding-ignores-callers',
-    description: 'an empty first node founds a cluster and keeps it, whatever it hears from its peers',
+    description:
+      'an empty first node bootstraps a new cluster and keeps it, regardless of what its peers report',
     patches: [
       {
         file: 'src/cluster/membership/bootstrap-guard',
@@ -63,10 +64,10 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'no-quarantine',
-    description: 'a replica that has to leave its node is erased instead of quarantined',
+    description: 'a replica that is removed from its node is erased instead of quarantined',
     patches: [
       { file: 'src/cluster/replicas/plan', find: 'if (isErased)', replace: 'if (!desired.isPreserved)' },
-      // Without this, no SECONDARY has to leave with the last copy, and quarantine is only a second line of defence.
+      // Without this patch, no SECONDARY is ever removed while it has the last copy; quarantine is only a second line of defense.
       { file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }
     ],
     rule: 'last copy',
@@ -90,7 +91,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   {
     name: 'no-leave-guard',
     description:
-      'a SECONDARY is removed although it has the last copy of offloaded events, and nobody reads its quarantine',
+      'a SECONDARY is removed although it has the last copy of offloaded events, and its quarantine is never read',
     patches: [
       { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' },
       {
@@ -104,7 +105,8 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'secondary-on-bare-mount',
-    description: 'a SECONDARY that starts without its volumes joins by itself, and primaries offload to it',
+    description:
+      'a SECONDARY that starts without its volumes rejoins automatically, and primaries offload to it',
     patches: [{ file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }],
     with: ['lateVolume', 'tiering'],
     isExclusive: true,
@@ -161,14 +163,14 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'unsynced-segments',
-    description: 'a checkpoint does not sync the event files before it releases the journal',
+    description: 'a checkpoint does not fsync the event files before it releases the journal',
     patches: [{ file: 'src/eventstore/core/checkpoint/checkpointer', find: 'await cut.sync()', replace: '' }],
     with: [],
     seed: 1
   },
   {
     name: 'fsync-retried',
-    description: 'a failed fsync of an event file is repeated, and then counts as durable',
+    description: 'a failed fsync of an event file is retried, and the data is then considered durable',
     patches: [
       {
         file: 'src/storage/segments/write/segment-writer',
@@ -181,7 +183,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
   },
   {
     name: 'volume-failure-is-fatal',
-    description: 'an I/O error in the directory of one context ends the process at the next checkpoint',
+    description: 'an I/O error in the directory of one context terminates the process at the next checkpoint',
     patches: [
       {
         file: 'src/eventstore/core/checkpoint/checkpointer',

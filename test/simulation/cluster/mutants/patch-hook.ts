@@ -1,10 +1,10 @@
 import type { InitializeHook, LoadHook } from 'node:module'
 
-/** One edit of the compiled product. */
+/** A text replacement in the compiled production code. */
 export interface Patch {
-  /** From the root of the repository, without extension. */
+  /** Path of the source file relative to the repository root, without its extension. */
   readonly file: string
-  /** Occurs exactly once in the compiled file. Keep it within one line, because the compiler decides where lines break. */
+  /** Text that occurs exactly once in the compiled file. Keep it within one line, because the compiler decides where lines break. */
   readonly find: string
   readonly replace: string
 }
@@ -15,14 +15,14 @@ export const initialize: InitializeHook<readonly Patch[]> = data => {
   patches = data
 }
 
-/** A module loader hook that patches the product in memory, so that the product needs no switches for tests. */
+/** A module loader hook that applies the patches in memory, so that the production code needs no test switches. */
 export const load: LoadHook = async (url, context, nextLoad) => {
   const loaded = await nextLoad(url, context)
   const own = patches.filter(({ file }) => url.endsWith(`/dist/${file}.js`))
   return own.length === 0 ? loaded : { ...loaded, source: own.reduce(applyPatch, String(loaded.source)) }
 }
 
-/** Throws unless the patch fits exactly once. */
+/** Returns the patched code. Throws unless the patch matches exactly once. */
 export function applyPatch(code: string, { file, find, replace }: Patch): string {
   const parts = code.split(find)
   if (parts.length !== 2)

@@ -16,14 +16,14 @@ import type { Trigger } from '../triggers.js'
 import type { Console } from './console.js'
 
 const APPLYING_WAITS_MAX = 16
-/** Longer than the clock of a lone node is ever wrong. */
+/** Minimum retention time. It is longer than the clock of a single node is ever wrong. */
 const RETENTION_SECONDS_MIN = 8
 const DAY_MS = 24 * 3600 * 1000
 
-/** `metadata` is what some node has at the moment, and may be out of date. */
+/** A routine operator action. `metadata` is one node's current view, and may be stale. */
 export type Action = (console: Console, metadata: ClusterMetadata) => Promise<unknown>
 
-/** Routine administration, with relative frequencies. The operator does not wait for one change to settle before the next. */
+/** The routine actions with their relative frequencies. The operator does not wait for one change to settle before making the next. */
 export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
   ['contexts', 2, createOrDeleteContext],
   ['preserve', 1, onContext(preserveAndCreate)],
@@ -126,7 +126,7 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   })
 }
 
-/** In runs `--with powerLoss`, it also strikes while the nodes clean up after a deletion, where chance seldom hits. */
+/** In runs `--with powerLoss`, cuts the power while the nodes clean up after a deletion, a window that random faults rarely hit. */
 async function provokePowerLoss({ world, random }: Console): Promise<void> {
   if (!world.config.emphasized.has('powerLoss') || world.isCalm) return
   await world.sleep(between(random, 0, 200))
@@ -140,14 +140,14 @@ async function changeMember(console: Console, metadata: ClusterMetadata): Promis
   const node = pick(random, metadata.nodes).name
   if (random.chance(0.75)) {
     const role = group === ADMIN_CONTEXT || random.chance(0.4) ? 'PRIMARY' : pick(random, NODE_ROLES)
-    return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
+    return console.send(`make ${node} ${role} of ${group}`, ({ administration }) =>
       administration.setMember(group, { node, role })
     )
   }
   const preserveEventStore = group !== ADMIN_CONTEXT && world.has('preserve') && random.chance(0.3)
   if (preserveEventStore) world.ledger.historyOf(context).hasDetachedCopies = true
   return console.send(
-    `remove ${node} from ${group}${preserveEventStore ? ', preserving' : ''}`,
+    `remove ${node} from ${group}${preserveEventStore ? ', preserving its event store' : ''}`,
     ({ administration }) => administration.removeMember(group, node, { preserveEventStore })
   )
 }
@@ -190,13 +190,13 @@ async function addTier(console: Console, context: ContextRecord, metadata: Clust
   const group = context.replicationGroup
   const node = pick(console.random, metadata.nodes).name
   if (metadata.membersOf(context).every(({ role }) => role !== 'SECONDARY'))
-    await console.send(`${node} becomes SECONDARY of ${group}`, ({ administration }) =>
+    await console.send(`make ${node} SECONDARY of ${group}`, ({ administration }) =>
       administration.setMember(group, { node, role: 'SECONDARY' })
     )
   await setRetention(console, context, `${between(console.random, 1, 5)}s`)
 }
 
-/** Gives a classic and a DCB context a retention time that deletes. */
+/** Enables deletion by age in all contexts, after making sure that one of them is a DCB context. */
 export async function startDeletion(console: Console): Promise<void> {
   if ((await console.currentMetadata()).find('seats') === undefined)
     await console.sendUntilCertain('create seats', ({ administration }) =>
@@ -213,7 +213,7 @@ function changeDeletion(console: Console, context: ContextRecord): Promise<void>
     : setRetention(console, context, '')
 }
 
-/** With `deletesAfterMs`, which is what the operator means by `time`, the last copy may be deleted. */
+/** Sets a retention time. If `deletesAfterMs` is given, it is what the operator means by `time`, and the last copy may be deleted. */
 async function setRetention(
   console: Console,
   { name }: ContextRecord,
@@ -234,7 +234,7 @@ async function setRetention(
     history.retentionMs = deletesAfterMs
 }
 
-/** Replaces or blanks some events, and compacts. Gives up at the first step that fails. */
+/** Replaces or blanks some events, and then compacts the context. Gives up at the first step that fails. */
 export async function transform(console: Console, { name }: ContextRecord): Promise<void> {
   const { world, random } = console
   const server = world.leaderOf(name)
@@ -258,9 +258,9 @@ export async function transform(console: Console, { name }: ContextRecord): Prom
     while (changes.length > 0) changes.splice(0, await calls.change(changes))
     for (const event of events) if (event.transformation === 'none') event.transformation = 'ordered'
     await calls.apply(id, events.length - 1, 'operator')
-    // Until then, readers may see old and new events side by side.
+    // Until the transformation is fully applied, readers may see a mix of old and new events.
     for (let waits = 0; (await calls.list()).find(each => each.id === id)?.state !== 'APPLIED'; waits++) {
-      if (waits === APPLYING_WAITS_MAX) throw new Error('it is still being applied')
+      if (waits === APPLYING_WAITS_MAX) throw new Error('the transformation is still being applied')
       await new Promise<void>(resolve => server!.process.later(500, resolve))
     }
     for (const event of events) if (event.transformation === 'ordered') event.transformation = 'applied'

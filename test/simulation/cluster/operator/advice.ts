@@ -6,27 +6,33 @@ import type { Machine } from '../machines/machine.js'
 import type { Server } from '../machines/server.js'
 import type { Console } from './console.js'
 
-/** The operator acts on a finding only when it has lasted this long, and waits longer before giving up a quorum. */
+/** How long a finding must persist before the operator acts on it. Destructive remedies wait for the longer delay below. */
 const PATIENCE_MS = 3000
 const RECOVERY_PATIENCE_MS = 10_000
 
-/** A compaction reports its wait for the quarantine only when it has lasted long, so this finding may follow a healthy status. */
+/**
+ * Whether a finding concerns the quarantine. A compaction reports that it is waiting for the quarantine only after a long time, so such a
+ * finding can appear after the status was healthy.
+ */
 export function isAboutQuarantine({ meaning }: Finding): boolean {
   return meaning.includes('myelin quarantine')
 }
 
-/** Reads the status of any node, and does what its remedies say. It understands their words and commands, not the kinds of findings. */
+/**
+ * Reads the status of the nodes and follows its remedies. Like a human operator, it goes by the text and commands of a remedy rather than
+ * by the kind of finding.
+ */
 export class Advice {
-  /** A fault has destroyed so many nodes that a quorum may be lost for good. */
+  /** Whether a fault has destroyed so many nodes that a quorum may be permanently lost. */
   mayHaveLostQuorum = false
   #sinceMs = new Map<string, number>()
-  /** When background faults were last seen to be on. */
+  /** The last time that background faults were seen to be active. */
   #troubledAtMs = 0
   readonly #setAside: Disks[] = []
 
   constructor(private readonly console: Console) {}
 
-  /** Call this regularly, and just before the background faults end. */
+  /** Follows the remedy of one persistent finding, if any. Must be called periodically, and just before the background faults stop. */
   async follow(isRelevant: (finding: Finding) => boolean = () => true): Promise<void> {
     const { world } = this.console
     const findings = this.#members().flatMap(({ administration }) => administration.health().findings)
@@ -40,7 +46,7 @@ export class Advice {
     await this.#follow(finding, ageOf(finding))
   }
 
-  /** The nodes that the cluster lists, and that know it. */
+  /** Returns the running nodes that the cluster lists and that consider themselves part of it. */
   #members(): Server[] {
     const { servers, bestInformed } = this.console.world
     const { nodes = [], cluster } = bestInformed?.metadata ?? {}
@@ -68,7 +74,7 @@ export class Advice {
           administration.removeMember(group, node!)
         )
       }
-      return console.send(`${node} becomes ${role} of ${group}`, ({ administration }) =>
+      return console.send(`make ${node} ${role} of ${group}`, ({ administration }) =>
         administration.setMember(group, { node: node!, role: role! })
       )
     }
@@ -76,8 +82,8 @@ export class Advice {
     if (survivor !== undefined && this.#isCertain(ageMs)) {
       demand(
         this.mayHaveLostQuorum,
-        'sound advice',
-        () => `no quorum is lost, and the status says: ${remedy}`
+        'correct remedies',
+        () => `no quorum was lost, but the status recommends: ${remedy}`
       )
       return this.#continueAlone(world.machine(survivor), context)
     }
@@ -86,8 +92,12 @@ export class Advice {
     const [, rolledBack] = /^Stop (\w+), move only its journal away/.exec(remedy) ?? []
     if (rolledBack !== undefined) {
       const machine = world.machine(rolledBack)
-      demand(machine.mayExit, 'sound advice', () => `no disk was rolled back, and the status says: ${remedy}`)
-      return this.#moveJournalAway(machine, 'the status says so')
+      demand(
+        machine.mayExit,
+        'correct remedies',
+        () => `no disk was rolled back, but the status recommends: ${remedy}`
+      )
+      return this.#moveJournalAway(machine, 'the status recommends it')
     }
     const [, refused] = /^Move (\S+) out of the event storage/.exec(remedy) ?? []
     if (refused !== undefined) return this.#moveOut(named[0]!, refused)
@@ -95,13 +105,15 @@ export class Advice {
     if (finding.kind === 'copyStopped') return this.#readLog(named[0]!)
   }
 
-  /** The finding has lasted long enough without background faults. */
+  /** Whether a finding has persisted long enough in the absence of background faults. */
   #isCertain(ageMs: number): boolean {
     const { isCalm, clock } = this.console.world
     return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
   }
 
-  /** docs/operations.md, "Corruption": the directories that quorum-loss recovery has set aside may have the events intact. */
+  /**
+   * Repairs a context from a disk that was set aside during quorum-loss recovery and may have the events intact, as the manual suggests.
+   */
   async #repairFromOldDisk({ serving: server, disks }: Machine, context: string): Promise<void> {
     const record = server?.metadata.find(context)
     if (record === undefined || this.#setAside.length === 0) return
@@ -119,8 +131,8 @@ export class Advice {
   }
 
   /**
-   * docs/operations.md, "Quarantine": some entries always wait for the operator, who gives them up if the members have every event that the
-   * context has to serve.
+   * Purges the quarantine entries that are never removed automatically. As the manual advises, the operator does so only if the members
+   * have every event that the context must serve.
    */
   async #purgeQuarantine({ serving: server }: Machine, { meaning }: Finding): Promise<void> {
     const { world } = this.console
@@ -138,7 +150,7 @@ export class Advice {
         await quarantine.purge(id)
       }
     }
-    await this.console.send('purge the quarantine entries that nobody can attest', purge, server)
+    await this.console.send('purge the quarantine entries that no member can verify', purge, server)
   }
 
   async #moveOut({ serving: server, disks: { events } }: Machine, directory: string): Promise<void> {
@@ -150,9 +162,9 @@ export class Advice {
     await this.console.send(`move ${directory} out of the event storage`, move, server)
   }
 
-  /** docs/recovery.md: "With an older or damaged journal the group stops on this node: move the whole journal away". */
+  /** Handles a stopped replica as the manual advises: if its journal is outdated or corrupt, moves the whole journal aside. */
   async #readLog(machine: Machine): Promise<unknown> {
-    // Its log says "this node was removed from its cluster [...]", and asks for `myelin register-node`.
+    // The node's log says that it was removed from its cluster, and recommends `myelin register-node`.
     if (machine.serving?.administration.isInitialised === false)
       return this.console.register(machine, this.console.world.bestInformed!.name)
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
@@ -161,14 +173,14 @@ export class Advice {
   }
 
   async #moveJournalAway(machine: Machine, reason: string): Promise<void> {
-    this.console.world.note(`operator: moves the journal of ${machine.name} away, because ${reason}`)
+    this.console.world.note(`operator: moving the journal of ${machine.name} aside, because ${reason}`)
     machine.isHeldDown = true
     await machine.shutDown()
     machine.mount(machine.disks.withoutJournal(), { keepsOld: true })
     machine.start()
   }
 
-  /** docs/operations.md, "A majority lost for good" and "One context without its majority". */
+  /** Performs quorum-loss recovery as the manual describes, for one context or, if `context` is undefined, for the whole cluster. */
   async #continueAlone(survivor: Machine, context: string | undefined): Promise<void> {
     const { console } = this
     const { world } = console
@@ -189,19 +201,19 @@ export class Advice {
           history.events.filter(({ id, token }) => (token === undefined ? !kept.has(id) : token > lastToken))
         )
         history.hasDetachedCopies = true
-        // The survivor may lack the newest transformation.
+        // The survivor may be missing the newest transformation.
         for (const event of history.events)
           if (event.transformation !== 'none') event.transformation = 'ordered'
       }
       await server.cluster.quorumRecovery.recover({ context, node, cluster, by: 'operator' })
       for (const record of records) world.ledger.historyOf(record).epoch++
     }
-    const outcome = await console.send(`continue ${context ?? ADMIN_CONTEXT} alone`, recover, server)
+    const outcome = await console.send(`continue-alone for ${context ?? ADMIN_CONTEXT}`, recover, server)
     if (outcome === 'rejected' && context !== undefined && console.lastError.includes('omit -c')) {
       demand(
         !world.has('literalAdvice'),
-        'sound advice',
-        () => `the status advises continue-alone -c ${context}: ${console.lastError}`
+        'correct remedies',
+        () => `the status recommends continue-alone -c ${context}, which was rejected: ${console.lastError}`
       )
       return this.#continueAlone(survivor, undefined)
     }

@@ -12,16 +12,16 @@ import type { Server } from '../machines/server.js'
 
 const OUTCOME_UNKNOWN = 'AXONIQ-10003'
 const RETRY_MS = 300
-/** The operator insists for this long under faults, and then for the same time without them. */
+/** How long the operator retries a command before the faults are suspended. The run fails after three times as long. */
 const PATIENCE_MS = 30_000
 
 export type Outcome = 'done' | 'rejected' | 'unknown'
 
-/** How the operator sends commands to the cluster. */
+/** Sends the operator's commands to the cluster. */
 export class Console {
-  /** The message with which the last command has failed. */
+  /** The error message of the last command that failed. */
   lastError = ''
-  /** What the operator does about a command that keeps failing although the faults have ended. */
+  /** Called when a command keeps failing even though the faults have stopped. */
   whenStuck: () => Promise<void> = async () => {}
 
   constructor(
@@ -29,7 +29,7 @@ export class Console {
     readonly random: SeededRandom
   ) {}
 
-  /** Sends a command to one node, by default to any node of `_admin`. */
+  /** Sends a command to one node, by default a random member of `_admin`. */
   async send(
     description: string,
     command: (server: Server) => Promise<unknown>,
@@ -44,14 +44,14 @@ export class Console {
       world.note(`operator: done: ${description}`)
       return 'done'
     }
-    this.lastError = reasonOf(answer.error ?? 'no answer')
+    this.lastError = reasonOf(answer.error ?? 'no response')
     world.note(`operator: failed: ${description}: ${this.lastError}`)
     return answer.error instanceof ServerError && answer.error.code !== OUTCOME_UNKNOWN
       ? 'rejected'
       : 'unknown'
   }
 
-  /** Repeats a command while its outcome is unknown, so that the ledger knows what is in force. Resolves with the metadata afterwards. */
+  /** Retries a command until its outcome is known, so that the ledger knows what is in effect. Resolves with the resulting metadata. */
   async sendUntilCertain(
     description: string,
     command: (server: Server) => Promise<unknown>
@@ -60,7 +60,7 @@ export class Console {
     return this.currentMetadata()
   }
 
-  /** Metadata that has every change that was committed before this call. */
+  /** Returns metadata that includes every change committed before this call. */
   async currentMetadata(): Promise<ClusterMetadata> {
     let server: Server | undefined
     await this.insist('read the metadata', async () => {
@@ -73,7 +73,7 @@ export class Console {
     return server!.metadata
   }
 
-  /** Repeats an attempt until it succeeds, and fails the run if it does not although the faults have ended. */
+  /** Retries until `attempt` returns true. Fails the run if it keeps failing after the faults have been suspended. */
   async insist(description: string, attempt: () => Promise<boolean>): Promise<void> {
     const { world } = this
     const { isCalm } = world
@@ -81,14 +81,14 @@ export class Console {
     while (!(await attempt())) {
       const waitedMs = world.clock.now - startMs
       world.isCalm ||= waitedMs > PATIENCE_MS
-      demand(waitedMs < 3 * PATIENCE_MS, 'liveness', () => `the operator cannot ${description}`)
+      demand(waitedMs < 3 * PATIENCE_MS, 'liveness', () => `the operator failed to ${description}`)
       if (waitedMs > PATIENCE_MS) await this.whenStuck()
       await world.sleep(RETRY_MS)
     }
     world.isCalm = isCalm
   }
 
-  /** `myelin register-node` */
+  /** Runs `myelin register-node`. */
   register(machine: Machine, through: string, contexts: 'all' | string[] = 'all'): Promise<Outcome> {
     const first = { host: through, port: INTERNAL_PORT }
     if (machine.serving === undefined) return Promise.resolve('rejected')
@@ -99,7 +99,7 @@ export class Console {
     )
   }
 
-  /** `myelin unregister-node` */
+  /** Runs `myelin unregister-node`. */
   unregister(name: string): Promise<Outcome> {
     return this.send(`unregister ${name}`, ({ administration }) => administration.removeNode(name))
   }

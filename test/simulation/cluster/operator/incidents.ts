@@ -13,7 +13,10 @@ import type { Trigger } from '../triggers.js'
 import { preserveAndCreate, transform } from './actions.js'
 import type { Operator } from './operator.js'
 
-/** Begins in a healthy cluster without background faults, and does nothing if that cluster could not be expected to survive it. */
+/**
+ * A major fault. It starts in a healthy cluster without background faults, and is skipped if the cluster could not be expected to survive
+ * it.
+ */
 export type Incident = (operator: Operator, metadata: ClusterMetadata) => Promise<void>
 
 export const INCIDENTS: readonly [Trigger, Incident][] = [
@@ -50,7 +53,7 @@ async function wipeFirst(operator: Operator, metadata: ClusterMetadata): Promise
   first.mount(new Disks(world.random))
   world.counts.losses++
   const arePeersSlow = random.chance(0.5)
-  // Without a list of peers, silent ones cannot be told from none (ADR 26).
+  // Without a list of peers, a node cannot distinguish unresponsive peers from having none (ADR 26).
   first.autoclusterPeers = arePeersSlow
     ? metadata.nodes.map(({ name }) => name).filter(name => name !== first.name)
     : []
@@ -76,7 +79,7 @@ async function lateVolume(operator: Operator, metadata: ClusterMetadata): Promis
   machine.start()
 }
 
-/** Saves the state of a machine, lets it go on, and returns the function that sets it back. */
+/** Saves the state of a machine and lets it continue. Resolves with a function that rolls it back. */
 type Snapshot = (machine: Machine) => Promise<() => void>
 
 async function coldCopy(machine: Machine): ReturnType<Snapshot> {
@@ -89,10 +92,13 @@ async function coldCopy(machine: Machine): ReturnType<Snapshot> {
   }
 }
 
-/** Memory cannot be copied. So the process is suspended as the snapshot, and a second process on a copy of its disks goes on in its place. */
+/**
+ * Simulates a VM snapshot. Memory cannot be copied, so the suspended process is the snapshot, and a second process takes its place on a
+ * copy of its disks.
+ */
 async function vmSnapshot(machine: Machine): ReturnType<Snapshot> {
   const { server, disks, world } = machine
-  // Both processes use the same backup volume.
+  // Both processes share the backup volume, so no backup may be running.
   while (server!.backups.status.running !== undefined) await world.sleep(100)
   const resume = server!.process.pause()
   machine.server = undefined
@@ -107,8 +113,9 @@ async function vmSnapshot(machine: Machine): ReturnType<Snapshot> {
 }
 
 /**
- * A node is set back. In the severe form it has acknowledged events together with one other node only, and forms a quorum with the rest
- * while that witness is down. The history then forks, which no software can resolve: the run ends once the fork is reported.
+ * Rolls a node back. In the severe variant, the node has acknowledged events together with only one other node, the witness, and then forms
+ * a quorum with the rest while the witness is down. That forks the history, which no software can resolve, so the run ends once the fork is
+ * reported.
  */
 async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot: Snapshot): Promise<void> {
   const { world, random } = operator
@@ -123,7 +130,7 @@ async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot:
   await world.sleep(between(random, 4000, 9000))
   if (witness !== undefined) await stop(witness)
   machine.kill()
-  world.note(`${machine.name} is set back`)
+  world.note(`${machine.name} is rolled back`)
   world.counts.losses++
   machine.mayExit = true
   restore()
@@ -133,7 +140,7 @@ async function rollBack(operator: Operator, metadata: ClusterMetadata, snapshot:
   for (const history of world.ledger.histories.values()) history.abandon(history.events)
   for (const other of others) other.mayExit = true
   for (const other of lagging) other.start()
-  // A witness that returns soon meets the other history in the log, and one that returns late in a state transfer.
+  // A witness that returns early encounters the other history in the log; one that returns late encounters it in a state transfer.
   await world.sleep(between(random, 2000, pick(random, [4000, 20_000])))
   witness.start()
   await world.sleep(15_000)
@@ -154,10 +161,10 @@ async function staleFile(operator: Operator, metadata: ClusterMetadata): Promise
   const candidates = backup.paths.filter(
     path => events.files.has(path) && secretsIn(backup.contentOf(path)).some(isErased)
   )
-  // The newest file was still growing, so the copy of it would lack events.
+  // Skips the newest file, which was still growing, so its old copy would be missing events.
   if (candidates.length > 1) {
     const path = pick(random, candidates.slice(0, -1))
-    world.note(`an old ${path} is put back on ${machine.name}`)
+    world.note(`an old version of ${path} is restored on ${machine.name}`)
     events.put(path, backup.contentOf(path))
     world.copies.excuseLosses()
   }
@@ -184,13 +191,16 @@ async function failingPreserve(operator: Operator, metadata: ClusterMetadata): P
     checkpointed >= appliedIndex,
     'failure isolation',
     () =>
-      `${server!.name} cannot preserve ${context.name}, and has no checkpoint of the metadata since entry ${checkpointed}`
+      `${server!.name} cannot preserve ${context.name}, and has not checkpointed the metadata since entry ${checkpointed}`
   )
   disks.events.injectFault(undefined)
   await preserving
 }
 
-/** Each context keeps a replica with all its old events, and an intact copy of each, because no advice can bring those back. */
+/**
+ * Permanently destroys several nodes. Every context keeps a replica with all of its old events, and an intact copy of each event, because
+ * no remedy could bring those back.
+ */
 async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promise<void> {
   const { world, random } = operator
   const members = metadata.nodes.map(({ name }) => world.machine(name))
@@ -239,11 +249,11 @@ function dispensableMachine(
 ): Machine | undefined {
   const machines = dispensableMachines(operator, metadata, options)
   const machine = machines.length === 0 ? undefined : pick(operator.random, machines)
-  if (machine !== undefined) operator.world.note(`the incident strikes ${machine.name}`)
+  if (machine !== undefined) operator.world.note(`the incident affects ${machine.name}`)
   return machine
 }
 
-/** The nodes without which every group has a quorum. Unless they keep their event files, other nodes must have their events too. */
+/** Returns the nodes without which every group still has a quorum. Unless `keepsEvents` is set, other nodes must also have their events. */
 function dispensableMachines(
   { world }: Operator,
   metadata: ClusterMetadata,
@@ -270,7 +280,9 @@ function dispensableMachines(
     })
 }
 
-/** As the manual advises once a cluster is formed. The incident `wipeFirst` leaves this out. */
+/**
+ * Points `autocluster.first` at another node, as the manual advises once a cluster has formed. The `wipeFirst` incident omits this step.
+ */
 function joinThroughOther(machine: Machine, { nodes }: ClusterMetadata): void {
   machine.autoclusterFirst &&= nodes.find(({ name }) => name !== machine.name)!.name
 }

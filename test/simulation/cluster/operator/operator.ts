@@ -12,12 +12,12 @@ import { INCIDENTS } from './incidents.js'
 
 const EMPHASIS = 4
 const POLL_MS = 500
-/** Without faults, the cluster must be healthy within this time. */
+/** Time within which the cluster must become healthy once the faults have stopped. */
 const RECOVERY_MS_MAX = 120_000
-/** Longer than any pause, clog or keep-alive, so that a healthy status is not just out of date. */
+/** How long the status must stay healthy. This outlasts any pause, clog or keep-alive, so the status cannot merely be stale. */
 const STABLE_MS = 2500
 
-/** Forms the cluster, changes it at random, and repairs it after incidents. There is one operator, who does one thing at a time. */
+/** The simulated operator, who forms the cluster, changes it at random and repairs it after incidents, one task at a time. */
 export class Operator {
   readonly random: SeededRandom
   readonly console: Console
@@ -30,7 +30,7 @@ export class Operator {
     this.console.whenStuck = () => this.advice.follow()
   }
 
-  /** The nodes start in any order. */
+  /** Forms the cluster. The nodes start in random order. */
   async formCluster(): Promise<void> {
     const { world, console } = this
     const { founders, usesAutocluster } = world.config
@@ -50,7 +50,7 @@ export class Operator {
           first!.serving
         )
       await console.insist(
-        'initialise the cluster',
+        'initialize the cluster',
         async () => first!.serving !== undefined && (await initialise()) === 'done'
       )
       for (const other of others)
@@ -65,7 +65,7 @@ export class Operator {
     )
   }
 
-  /** Works for the length of the phase with faults. Waiting for a healthy cluster does not count. */
+  /** Performs random actions and incidents for the length of the fault phase, not counting time spent waiting for a healthy cluster. */
   async work(): Promise<void> {
     const { world, random } = this
     const actions = ACTIONS.flatMap(([trigger, weight, action]) =>
@@ -86,7 +86,7 @@ export class Operator {
     }
   }
 
-  /** Ends the background faults, and follows the advice of the status until every node reports a healthy cluster. */
+  /** Stops the background faults, and follows the remedies in the status until every node reports a healthy cluster. */
   async restoreHealth(): Promise<void> {
     const { world } = this
     await this.advice.follow()
@@ -109,7 +109,7 @@ export class Operator {
     world.note(`incident: ${trigger}`)
     await incident(this, await this.console.currentMetadata())
     if (world.isForked) return
-    // The repair runs under faults for a while. The operator changes nothing else until it is complete.
+    // The repair runs under faults for a while. The operator makes no other changes until it is complete.
     world.isCalm = trigger === 'wipeFirst'
     await world.sleep(between(this.random, 0, 6000))
     await this.restoreHealth()

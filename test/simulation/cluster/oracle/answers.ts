@@ -5,7 +5,7 @@ import type { EventRecord, History } from './history.js'
 
 export interface Expectation {
   readonly token?: number | undefined
-  /** Events whose transformation was acknowledged before the read began. */
+  /** Events whose transformation was acknowledged before the read started. */
   readonly replaced?: readonly EventRecord[]
 }
 
@@ -17,16 +17,12 @@ export function checkEvent(
   { token, replaced = [] }: Expectation
 ): EventRecord {
   const event = world.ledger.events[idIn(bytes) ?? -1]
-  demand(
-    event !== undefined,
-    'complete answers',
-    () => `${history.name} has served an event that nobody sent`
-  )
+  demand(event !== undefined, 'complete reads', () => `${history.name} served an event that no client sent`)
   history.stored(event, token)
   const isOriginal = secretsIn(bytes).includes(event.id)
   demand(
     isOriginal || event.transformation !== 'none',
-    'complete answers',
+    'complete reads',
     () => `${event} was served without its content`
   )
   demand(
@@ -37,7 +33,7 @@ export function checkEvent(
   return event
 }
 
-/** An entity is served from its first event on, without a gap, and with every event in `known` that is not deletable. */
+/** Checks that an entity was served from its first event, without gaps, and including every event in `known` that must be readable. */
 export function checkEntity(
   node: string,
   served: readonly EventRecord[],
@@ -46,26 +42,22 @@ export function checkEntity(
   for (const [i, event] of served.entries())
     demand(
       event.sequence === i,
-      'complete answers',
-      () => `${node} has served ${event} as event ${i} of its entity`
+      'complete reads',
+      () => `${node} served ${event} as event ${i} of its entity`
     )
   const missing = known.find(event => event.mustBeReadable && !served.includes(event))
-  demand(
-    missing === undefined,
-    'reads in real time',
-    () => `${node} has served the entity without ${missing}`
-  )
+  demand(missing === undefined, 'linearizable reads', () => `${node} served the entity without ${missing}`)
 }
 
-/** A stream that should continue at `expected` may skip only events that are deletable. */
+/** Checks that a stream that should have continued at `expected` skipped only deletable events. */
 export function checkNoSkip(node: string, history: History, expected: number, token: number): void {
   for (let skipped = expected; skipped < token; skipped++) {
     const event = history.at(skipped)
     const isAllowed = event === undefined ? history.events[0]?.isDeletable : event.isDeletable
     demand(
       isAllowed === true,
-      'scan without holes',
-      () => `a stream of ${history.name} on ${node} has skipped token ${skipped}`
+      'gapless scans',
+      () => `a stream of ${history.name} on ${node} skipped token ${skipped}`
     )
   }
 }

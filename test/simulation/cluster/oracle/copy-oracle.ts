@@ -7,20 +7,20 @@ import type { Machine } from '../machines/machine.js'
 import { intactFrames } from './event-parser.js'
 import type { EventRecord } from './history.js'
 
-/** No event of the clients is larger. */
+/** Upper bound on the size of an event that the clients send. */
 const FRAME_BYTES_MAX = 1024
 
 interface ParsedFile {
   readonly version: number
-  /** Events that a reader finds intact. */
+  /** The ids of the events that are intact in the file. */
   readonly readable: ReadonlySet<number>
-  /** Those of them that are synced. */
+  /** The subset of `readable` that has been fsynced. */
   readonly durable: ReadonlySet<number>
 }
 
 /**
- * Checks every unlink, truncate, rename and overwrite on every disk, and every power loss: each acknowledged event still has an intact,
- * synced copy in some file, unless an operator's order or policy covers it. Names and places of files do not matter.
+ * The durability oracle. On every unlink, truncate, rename, overwrite and power loss, it checks that each acknowledged event still has an
+ * intact, durable copy in some file, unless an operator's command or a policy allows its deletion. File names and locations are irrelevant.
  */
 export class CopyOracle {
   readonly #disks = new Set<Disks>()
@@ -34,16 +34,16 @@ export class CopyOracle {
       volume.onDestruction = destruction => this.#destroyed(node, destruction)
   }
 
-  /** A fault has destroyed these disks. */
+  /** Stops tracking disks that a fault has destroyed. */
   forget(disks: Disks): void {
     this.#disks.delete(disks)
     this.excuseLosses()
   }
 
-  /** Call this after a fault has destroyed data: the product is not to blame for events that have no copy now. */
+  /** Exempts the events that now have no copy from further checks. Call this after a fault has destroyed data. */
   excuseLosses(): void {
     for (const event of this.#withoutCopy(this.world.ledger.events)) {
-      this.world.note(`the fault has destroyed the last copy of ${event}`)
+      this.world.note(`the fault destroyed the last copy of ${event}`)
       event.isDestroyed = true
     }
   }
@@ -52,7 +52,7 @@ export class CopyOracle {
     this.#check(this.world.ledger.events, cause)
   }
 
-  /** Whether the events would be safe without their copies on this machine: another member has them, and will not offload them. */
+  /** Whether the events would be safe without their copies on this machine, because another member has them and will not offload them. */
   isSafeWithout(machine: Machine, events: readonly EventRecord[]): boolean {
     const { world } = this
     const metadata = world.bestInformed?.metadata
@@ -63,13 +63,13 @@ export class CopyOracle {
         ({ node, role }) => node !== machine.name && !(isSecondary && role === 'PRIMARY')
       )
       const directory = `${EVENTS_DIRECTORY}/${context.directory}`
-      // A member may discard what it has received of an unfinished transfer.
+      // A member may discard the files of an unfinished state transfer.
       const isKept = (path: string) => !path.includes('/incoming-')
       const copies = holders.map(({ node }) =>
         this.readableOn(world.machine(node).disks.events, directory, isKept)
       )
       const history = world.ledger.historyOf(context)
-      // A context with a SECONDARY deletes nothing, so it still has to serve the events that it was once allowed to delete.
+      // A context with a SECONDARY deletes nothing, so it must still serve the events that it was once allowed to delete.
       return events.every(
         ({ id, history: own, isDeletable }) =>
           own !== history || (isDeletable && !isSecondary) || copies.some(ids => ids.has(id))
@@ -77,7 +77,7 @@ export class CopyOracle {
     })
   }
 
-  /** The events that are intact in the files of a volume, or in those below a directory. */
+  /** Returns the ids of the events that are intact on a volume, optionally only under one directory. */
   readableOn(volume: FaultyFileSystem, directory = '', isWanted = (_path: string) => true): Set<number> {
     const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`) && isWanted(path))
     return new Set(files.flatMap(([, file]) => [...this.#parse(file).readable]))
@@ -98,14 +98,14 @@ export class CopyOracle {
       this.world.fail(
         new Violation(
           'last copy',
-          `${cause} has left no intact copy of ${lost.length} acknowledged events, such as ${lost[0]}`
+          `${cause} left no intact copy of ${lost.length} acknowledged events, such as ${lost[0]}`
         )
       )
   }
 
   #withoutCopy(events: readonly EventRecord[]): EventRecord[] {
     let missing = events.filter(event => event.needsCopy)
-    // Event files come first: they seldom change, so they are seldom parsed.
+    // Searches event files first: they rarely change, so their parse results are usually cached.
     const volumes = [
       ...[...this.#disks].map(({ events }) => events),
       ...[...this.#disks].map(({ control }) => control)

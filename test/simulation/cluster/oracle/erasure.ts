@@ -9,7 +9,7 @@ import type { EventRecord, History } from './history.js'
 
 const WATCH_MS = 15_000
 
-/** Says where the machine still has the original content of an erased event. */
+/** Searches a machine for the original content of erased events. Describes the first match, or returns undefined. */
 export function findErasedContent(
   machine: Machine,
   isErased: (event: EventRecord, place: string) => boolean
@@ -27,7 +27,7 @@ export function findErasedContent(
   return undefined
 }
 
-/** Searches the disks of each member as soon as it claims to have finished this compaction, before new writes can hide what it has left. */
+/** Searches each member's disks as soon as it reports this compaction as finished, before new writes can hide any leftovers. */
 export async function watchCompaction(
   world: ClusterWorld,
   history: History,
@@ -50,7 +50,7 @@ export async function watchCompaction(
         continue
       checked.add(server.machine)
       const found = findErasedContent(server.machine, event => erased.has(event))
-      demand(found === undefined, 'erasure', () => `${found}, although it has finished the compaction`)
+      demand(found === undefined, 'erasure', () => `${found}, although the node has finished the compaction`)
     }
     await world.sleep(STEP_MS)
   }

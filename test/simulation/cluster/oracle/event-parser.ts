@@ -1,13 +1,13 @@
 import { crc32 } from 'node:zlib'
 
 /**
- * Finds the clients' events in any bytes, without the product's readers and without knowing the kind of file. Segments, the journal and
- * preserved logs all frame an event as `u32 length, u32 crc32, bytes`, and every event begins with its identifier.
+ * Finds the clients' events in arbitrary bytes, without using the production readers or knowing the file type. Segments, the journal and
+ * preserved logs all frame an event as `u32 length, u32 crc32, bytes`, and every event starts with its identifier.
  */
 
 const FRAME_HEADER_BYTES = 8
 const CRC_SEED = 0x4d79656c
-/** The stored forms of an event have a few bytes before its identifier. */
+/** Maximum number of bytes before the identifier in any stored form of an event. */
 const PREFIX_BYTES_MAX = 16
 const IDENTIFIER = /event#(\d+)#/g
 const SECRET = /secret#(\d+)[A-Z]/g
@@ -16,7 +16,9 @@ export function identifierOf(id: number): string {
   return `event#${id}#`
 }
 
-/** The content of an event that erasure must remove. It ends with a check letter, so that no bit flip makes it that of another event. */
+/**
+ * Returns the event content that erasure must remove. It ends with a check letter, so that a bit flip cannot turn it into another event's.
+ */
 export function secretOf(id: number): string {
   return `secret#${id}${String.fromCharCode(65 + (id % 23))}`
 }
@@ -27,7 +29,7 @@ export interface Frame {
   readonly to: number
 }
 
-/** The events whose frames match their checksums. */
+/** Returns the event frames whose checksums are valid. */
 export function intactFrames(bytes: Buffer): Frame[] {
   const frames: Frame[] = []
   for (const { index, 1: id } of bytes.toString('latin1').matchAll(IDENTIFIER)) {
@@ -43,13 +45,13 @@ export function intactFrames(bytes: Buffer): Frame[] {
   return frames
 }
 
-/** The id of an event in any encoding. */
+/** Returns the id of an event in any encoding. */
 export function idIn(event: Buffer): number | undefined {
   const [match] = event.toString('latin1').matchAll(IDENTIFIER)
   return match && Number(match[1])
 }
 
-/** The ids of the events whose original content is in these bytes, intact or not. */
+/** Returns the ids of the events whose original content appears in these bytes, whether or not their frames are intact. */
 export function secretsIn(bytes: Buffer): number[] {
   const matches = [...bytes.toString('latin1').matchAll(SECRET)]
   return matches.flatMap(([secret, id]) => (secret === secretOf(Number(id)) ? Number(id) : []))

@@ -12,15 +12,18 @@ import type { EventRecord } from './history.js'
 import { statusProblem } from './status.js'
 
 const RETRY_MS = 3000
-/** A compaction reports its wait for the quarantine after a minute, and then the operator has to act. */
+/** Timeout of each check. A compaction reports after a minute that it is waiting for the quarantine, and then the operator has to act. */
 const AUDIT_MS_MAX = 90_000
 /** Events with a longer retention time need not expire during the audit. */
 const RETENTION_MS_MAX = 30_000
 
-/** Something that is wrong now, and that the cluster may still put right by itself. */
+/** A violation that the cluster may still resolve by itself, or undefined if there is none. */
 type Problem = readonly [Rule, string] | undefined
 
-/** Checks a cluster whose faults have ended and whose status was healthy: everything converges, and the status is true. */
+/**
+ * Audits a cluster after the faults have stopped and the status has become healthy: everything must converge, and the status must be
+ * accurate.
+ */
 export class FinalAudit {
   readonly #client: EntityClient
 
@@ -37,7 +40,7 @@ export class FinalAudit {
       await this.#eventually(async () =>
         (await this.#client.handleCommand(name, world.randomId()))
           ? undefined
-          : ['liveness', `${name} stores nothing`]
+          : ['liveness', `${name} accepts no appends`]
       )
     await this.#eventually(() => this.#audit())
     world.copies.checkAll('the run')
@@ -51,7 +54,7 @@ export class FinalAudit {
       const status = statusProblem(world)
       if (world.clock.now >= endMs)
         throw new Violation(
-          rule === 'truthful status' && status !== undefined ? 'liveness' : rule,
+          rule === 'accurate status' && status !== undefined ? 'liveness' : rule,
           `${description}; ${status ?? 'the status is healthy'}`
         )
       await this.beforeRetry()
@@ -67,7 +70,7 @@ export class FinalAudit {
         if (role === 'MESSAGING_ONLY') continue
         const server = world.machine(node).serving
         const replica = server && replicaOn(server, context.name)
-        if (replica === undefined) return ['truthful status', `${node} has no replica of ${context.name}`]
+        if (replica === undefined) return ['accurate status', `${node} has no replica of ${context.name}`]
         const mayOffload =
           role === 'PRIMARY' && metadata.membersOf(context).some(other => other.role === 'SECONDARY')
         const problem =
@@ -86,7 +89,7 @@ export class FinalAudit {
     for (const { name } of metadata.nodes) {
       const machine = world.machine(name)
       if (findErasedContent(machine, isErased) === undefined) continue
-      // A compaction does not reach former members (docs/transformations.md), and they keep an entry that they cannot compare.
+      // Compaction does not reach former members, and they retain a quarantine entry that they cannot verify.
       const formerContexts = metadata.contexts
         .filter(context => !metadata.membersOf(context).some(({ node }) => node === name))
         .map(context => context.name)
@@ -110,7 +113,7 @@ export class FinalAudit {
       `${EVENTS_DIRECTORY}/${directory}`
     )
     const missing = history.events.find(event => event.mustBeReadable && !intact.has(event.id))
-    return missing && ['truthful status', `the files of ${server.name} have no intact copy of ${missing}`]
+    return missing && ['accurate status', `the files of ${server.name} have no intact copy of ${missing}`]
   }
 
   /** Replays the context, and reads some entities through the indexes. */
@@ -134,15 +137,15 @@ export class FinalAudit {
       }
     })
     if (!answer.isOk)
-      return ['truthful status', `${server.name} cannot replay ${history.name}: ${reasonOf(answer.error)}`]
+      return ['accurate status', `${server.name} cannot replay ${history.name}: ${reasonOf(answer.error)}`]
     const isDue = (event: EventRecord) =>
       event.isScheduled && event.outcome === 'unknown' && !event.isAbandoned && !event.isDeletable
     const missing = history.events.find(event => (event.mustBeReadable || isDue(event)) && !served.has(event))
-    if (missing !== undefined) return ['truthful status', `a replay on ${server.name} lacks ${missing}`]
+    if (missing !== undefined) return ['accurate status', `a replay on ${server.name} is missing ${missing}`]
     for (const { entity } of [...served].filter(({ id, entity }) => id % 16 === 0 && entity !== '')) {
       const isWhole = () => history.eventsOf(entity).every(event => !event.isDeletable)
       if ((await this.#client.load(replica, entity)) === undefined && isWhole())
-        return ['truthful status', `${server.name} cannot read ${entity} of ${history.name}`]
+        return ['accurate status', `${server.name} cannot read ${entity} of ${history.name}`]
     }
     return undefined
   }

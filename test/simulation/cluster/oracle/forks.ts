@@ -5,14 +5,14 @@ import { EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
 
 /**
- * Call this when the witness of a rolled-back quorum has stopped, and the returned function some time after its return. Where another node
- * leads without events of the witness, its replica must still have them, and must report the fork.
+ * Records the events of the witness of a rolled-back quorum. Call this once the witness has stopped, and call the returned check some time
+ * after it has restarted. If another node leads without some of those events, the witness must still have them and must report the fork.
  */
 export function expectForkDetection(witness: Machine, metadata: ClusterMetadata): () => void {
   const { world } = witness
   const eventsOn = ({ disks }: Machine, { directory }: ContextRecord) =>
     world.copies.readableOn(disks.events, `${EVENTS_DIRECTORY}/${directory}`)
-  // A SECONDARY has events that the others lack without any fork.
+  // A SECONDARY can have events that the other members lack even without a fork.
   const witnessed = metadata.contexts
     .filter(context =>
       metadata.membersOf(context).every(m => m.node !== witness.name || m.role !== 'SECONDARY')
@@ -32,12 +32,12 @@ export function expectForkDetection(witness: Machine, metadata: ClusterMetadata)
       const require = (holds: boolean, what: string) =>
         demand(
           holds,
-          'detected fork',
-          () => `${leader.name} leads without ${event}, and ${witness.name} ${what}`
+          'fork detection',
+          () => `${leader.name} is the leader without ${event}, and ${witness.name} ${what}`
         )
-      require(eventsOn(witness, context).has(event.id), 'has given it up')
+      require(eventsOn(witness, context).has(event.id), 'has discarded it')
       const { consensus, administration } = witness.serving ?? {}
-      require(consensus?.status(context.group)?.fork !== undefined, 'has not noticed the fork')
+      require(consensus?.status(context.group)?.fork !== undefined, 'has not detected the fork')
       require(administration!.health().findings.length > 0, 'reports a healthy cluster')
     }
   }

@@ -1,36 +1,36 @@
 import { demand } from '../../world/violation.js'
 import type { VirtualClock } from '../../world/virtual-clock.js'
 
-/** What a client has sent, and what it was told. Times are true times of the virtual clock. */
+/** An event that a client has sent, and what is known about its outcome. Times are true times on the virtual clock. */
 export class EventRecord {
-  /** `unknown`: there is no answer yet, or the answer leaves it open. */
+  /** The outcome is `unknown` until there is a response, or if the response is inconclusive. */
   outcome: 'unknown' | 'acknowledged' | 'rejected' = 'unknown'
   token: number | undefined
-  /** A scheduled event counts as acknowledged once a client has read it. */
+  /** Whether the event was scheduled. Such an event counts as acknowledged once a client has read it. */
   isScheduled = false
-  /** A fault has destroyed its last copy. */
+  /** Whether a fault has destroyed its last copy. */
   isDestroyed = false
-  /** The context may lack it, because of a quorum-loss recovery or a rolled-back quorum. Its copies must still be kept. */
+  /** Whether the context may lack the event after quorum-loss recovery or a quorum rollback. Its copies must still be retained. */
   isAbandoned = false
-  /** How far a transformation of it has come, as far as the operator was told. */
+  /** How far its transformation has progressed, according to the responses that the operator received. */
   transformation: 'none' | 'ordered' | 'applied' | 'compacted' = 'none'
 
   constructor(
     readonly id: number,
     readonly history: History,
-    /** An aggregate, or the tag of a DCB entity. Empty: none. */
+    /** The aggregate id or the tag of a DCB entity, or an empty string if the event has neither. */
     readonly entity: string,
     readonly sequence: number,
     readonly sentAtMs: number
   ) {}
 
-  /** An operator's order or policy allows that it is deleted. */
+  /** Whether an operator's command or a retention policy allows the event to be deleted. */
   get isDeletable(): boolean {
     return this.history.isErasureOrdered || this.sentAtMs <= this.history.expiredAtMs
   }
 
   get needsCopy(): boolean {
-    // The journal has a scheduled event in another form, which the parser of the oracle does not know.
+    // The journal stores scheduled events in a different form, which the oracle's parser does not recognize.
     return this.entity !== '' && this.#mustExist
   }
 
@@ -50,11 +50,11 @@ export class EventRecord {
 /** The events of one context, from its creation to its deletion. A preserved context continues its history. */
 export class History {
   readonly events: EventRecord[] = []
-  /** The context may be deleted or purged by now. */
+  /** Whether the operator has requested the deletion or purge of the context. */
   isErasureOrdered = false
-  /** A former member may keep a copy that erasure cannot reach. */
+  /** Whether a former member may have a replica that erasure cannot reach. */
   hasDetachedCopies = false
-  /** Rises when events are abandoned. Reads that overlap with that are not checked. */
+  /** Incremented whenever events are abandoned. Reads that span an increment are not checked. */
   epoch = 0
   /** The shortest retention time that may be deleting events now. */
   #retentionMs = Number.POSITIVE_INFINITY
@@ -77,7 +77,7 @@ export class History {
     this.#retentionMs = retentionMs
   }
 
-  /** Events that were sent up to this time have been older than a retention time while it was set. */
+  /** Events sent up to this time have exceeded a retention time while it was in effect. */
   get expiredAtMs(): number {
     return Math.max(this.#expiredAtMs, this.clock.now - this.#retentionMs)
   }
@@ -95,15 +95,19 @@ export class History {
     return this.#byToken.get(token)
   }
 
-  /** A client was told that the event is stored: by the answer to its append, or by reading it. */
+  /** Records that a client has learned that the event is stored, either from the append response or by reading it. */
   stored(event: EventRecord, token?: number): void {
-    demand(event.history === this, 'complete answers', () => `${this.name} has ${event} of another context`)
-    demand(event.outcome !== 'rejected', 'appended once', () => `${event} was rejected, and is stored`)
+    demand(event.history === this, 'complete reads', () => `${this.name} has ${event} from another context`)
+    demand(event.outcome !== 'rejected', 'appended once', () => `${event} was rejected but is stored`)
     if (event.outcome !== 'acknowledged') this.#checkSequence(event)
     event.outcome = 'acknowledged'
     if (token === undefined || event.isAbandoned) return
     const other = this.#byToken.get(token) ?? event
-    demand(other === event, 'token is place', () => `${event} is at token ${token}, where ${other} was`)
+    demand(
+      other === event,
+      'token matches position',
+      () => `${event} is at token ${token}, which belongs to ${other}`
+    )
     demand((event.token ?? token) === token, 'appended once', () => `${event} is also at token ${token}`)
     event.token = token
     this.#byToken.set(token, event)
@@ -123,6 +127,10 @@ export class History {
     const rival = this.eventsOf(event.entity).find(
       other => other.sequence === event.sequence && other.mustBeReadable
     )
-    demand(rival === undefined, 'sequence without holes', () => `${event} is stored beside ${rival}`)
+    demand(
+      rival === undefined,
+      'gapless sequence numbers',
+      () => `${event} has the same sequence number as ${rival}`
+    )
   }
 }

@@ -4,17 +4,17 @@ import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { EventRecord, History } from './history.js'
 
-/** Everything that clients were told, and that the operator has ordered. */
+/** Records every result that the clients have received and every command that the operator has issued. */
 export class Ledger {
-  /** By id. */
+  /** All events, indexed by id. */
   readonly events: EventRecord[] = []
-  /** By context id. */
+  /** The history of each context, by context id. */
   readonly histories = new Map<number, History>()
-  /** By name: histories that the next context of that name must continue. */
+  /** Preserved histories by context name. The next context with that name must continue the history. */
   readonly preserved = new Map<string, History>()
-  /** An order to delete or purge this context is under way. It may be carried out more than once. */
+  /** The context that is currently being deleted or purged. The command may be executed more than once. */
   erasing: string | undefined
-  /** The cluster that has acknowledged the first write, or its successor after a quorum-loss recovery. */
+  /** The cluster that acknowledged the first write, or its successor after quorum-loss recovery. */
   #cluster: string | undefined
 
   constructor(private readonly world: ClusterWorld) {}
@@ -45,13 +45,14 @@ export class Ledger {
     return this.#cluster === undefined || this.#cluster === cluster
   }
 
-  /** A node with this metadata has acknowledged a write. */
+  /** Checks that a node that has acknowledged a write belongs to the same cluster as all earlier ones. */
   acknowledgedBy(node: string, metadata: ClusterMetadata): void {
     if (this.world.isForked) return
     demand(
       this.isOwnCluster(metadata),
-      'one cluster',
-      () => `${node} has acknowledged a write in cluster ${metadata.cluster}, beside cluster ${this.#cluster}`
+      'no split brain',
+      () =>
+        `${node} acknowledged a write in cluster ${metadata.cluster}, but cluster ${this.#cluster} has acknowledged writes too`
     )
     this.#cluster = metadata.cluster
   }

@@ -8,9 +8,9 @@ interface Applied {
   readonly facts: readonly string[]
 }
 
-/** Checks that a node never forgets metadata that it has applied, and so may have acted on or answered. */
+/** Checks that a node never forgets metadata that it has applied, and may therefore have acted on or served. */
 export class MetadataOracle {
-  /** A fault that exchanges or edits disks makes new `Disks`, of which nothing is expected. */
+  /** What was last applied on each set of disks. A fault that replaces or edits disks creates a new `Disks`, which has no entry here. */
   readonly #before = new WeakMap<Disks, Applied>()
 
   ending(server: Server): void {
@@ -25,14 +25,14 @@ export class MetadataOracle {
     if (before?.cluster === undefined || server.cluster.admin.membershipState !== undefined) return
     if (now.cluster !== undefined && (now.cluster !== before.cluster || now.index >= before.index)) return
     const differences = [
-      ...before.facts.filter(fact => !now.facts.includes(fact)).map(fact => `lacks ${fact}`),
+      ...before.facts.filter(fact => !now.facts.includes(fact)).map(fact => `is missing ${fact}`),
       ...now.facts.filter(fact => !before.facts.includes(fact)).map(fact => `has ${fact} again`)
     ]
     demand(
       differences.length === 0,
       'durable metadata',
       () =>
-        `${server.name} had applied entry ${before.index}, starts at ${now.index}, and ${differences.join(', ')}`
+        `${server.name} had applied entry ${before.index}, but restarted at ${now.index} and ${differences.join(', ')}`
     )
   }
 }

@@ -1,15 +1,18 @@
 import type { ClusterWorld } from '../cluster-world.js'
 
-/** What an operator who asks every node sees to be wrong or unfinished. Undefined: the cluster is healthy, and all changes are in force. */
+/**
+ * Describes the first problem or pending change that an operator would see by querying every node. Returns undefined if the cluster is
+ * healthy and all changes have taken effect.
+ */
 export function statusProblem(world: ClusterWorld): string | undefined {
   const best = world.bestInformed
-  if (best === undefined) return 'no node of the cluster runs'
+  if (best === undefined) return 'no node of the cluster is running'
   for (const { name } of best.metadata.nodes) {
     const { serving: server, exitReason } = world.machine(name)
     if (server === undefined)
-      return `${name} does not run${exitReason === undefined ? '' : `: ${exitReason}`}`
+      return `${name} is not running${exitReason === undefined ? '' : `: ${exitReason}`}`
     const { administration, process } = server
-    if (process.isPaused) return `${name} does not answer`
+    if (process.isPaused) return `${name} is not responding`
     const [finding] = administration.health().findings
     if (finding !== undefined)
       return `${name} reports: ${finding.title}. ${finding.meaning}. ${finding.remedy}`
@@ -21,8 +24,7 @@ export function statusProblem(world: ClusterWorld): string | undefined {
     const { administration, cluster } = world.machine(name).serving!
     if (administration.cluster !== best.metadata.cluster) return `${name} is not in the cluster that lists it`
     if (administration.isRejoining) return `${name} is rejoining`
-    if (cluster.admin.appliedIndex < best.cluster.admin.appliedIndex)
-      return `${name} lacks the newest metadata`
+    if (cluster.admin.appliedIndex < best.cluster.admin.appliedIndex) return `${name} has stale metadata`
   }
   return undefined
 }
