@@ -3,10 +3,10 @@ import type { EventPosition, NodeFigures } from './node-figures.js'
 import type { Client, Connection, Handler, Processor, Store } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
 
-/** The figures of all nodes that have answered, before they are filtered by the rights of a user. */
+/** The combined stats of all nodes that responded, before they are filtered by a user's permissions. */
 export interface ClusterFigures {
   readonly byNode: ReadonlyMap<string, NodeFigures>
-  /** By context: the copy that has the most events. */
+  /** For each context, the replica with the most events. */
   readonly stores: ReadonlyMap<string, Store>
   readonly clients: readonly Client[]
   readonly connections: readonly Connection[]
@@ -14,8 +14,10 @@ export interface ClusterFigures {
   readonly processors: readonly Processor[]
 }
 
+/** The status of an event processor, and whether it is balanced automatically. */
 export type ListedProcessor = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
 
+/** Combines the stats of all nodes, and computes the lag of each event processor. */
 export function clusterFigures(
   byNode: ReadonlyMap<string, NodeFigures>,
   statuses: readonly ListedProcessor[],
@@ -44,7 +46,7 @@ export function clusterFigures(
   }
 }
 
-/** The first event that the slowest segment has not handled; undefined if no segment is claimed. */
+/** Returns the position of the first event that the slowest segment has not handled, or undefined if no segment is claimed. */
 export function nextPosition({ context, instances }: ProcessorStatus): EventPosition | undefined {
   const tokens = instances.flatMap(({ segments }) => segments.map(segment => segment.tokenPosition))
   if (tokens.length === 0) return undefined

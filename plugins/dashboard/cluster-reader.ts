@@ -9,7 +9,7 @@ const FIGURES = defineRpc<readonly EventPosition[], NodeFigures>('/myelin.Dashbo
 })
 const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { timeoutMs: 10_000 })
 
-/** Reads figures and events on the nodes that have them, and answers the same questions from other nodes. */
+/** Reads stats and events from the nodes that have them, and serves the same requests from other nodes. */
 export class ClusterReader implements NodeService {
   readonly methods: NodeService['methods']
   readonly #rpc: RpcClient
@@ -27,7 +27,7 @@ export class ClusterReader implements NodeService {
     ]
   }
 
-  /** By name of the node. Nodes that do not answer in time are left out. */
+  /** Returns the stats of this node and all connected nodes, by node name. Nodes that do not respond in time are omitted. */
   async figures(positions: readonly EventPosition[]): Promise<ReadonlyMap<string, NodeFigures>> {
     const { administration } = this.sources
     const others = administration
@@ -41,12 +41,12 @@ export class ClusterReader implements NodeService {
     return new Map([[administration.node, own], ...responses])
   }
 
-  /** Asks the leader if this node does not store the context. */
+  /** Reads a page of events, from the leader if this node does not store the context. Throws AXONIQ-1302 if the context is unknown. */
   async events(request: PageRequest): Promise<EventPage> {
     const { administration, eventStore } = this.sources
     const { context } = request
     const found = administration.contexts().find(listed => listed.context === context)
-    if (found === undefined) throw new ServerError('AXONIQ-1302', `There is no context ${context}`)
+    if (found === undefined) throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
     const { leader } = found
     if (eventStore.has(context) || leader === null || leader === administration.node)
       return this.#ownEvents(request)

@@ -1,6 +1,9 @@
 import { type BrowserPages, type Html, html } from '../../src/wire/index.js'
 
-/** Nothing inline and nothing from elsewhere, so that markup in a name or payload could not run even if it reached the page. */
+/**
+ * The Content Security Policy. It forbids inline and cross-origin content, so markup in a name or payload cannot run even if it reaches the
+ * page.
+ */
 const POLICY = [
   "default-src 'none'",
   "script-src 'self'",
@@ -12,14 +15,14 @@ const POLICY = [
   "frame-ancestors 'none'"
 ].join('; ')
 
-/** The two HTML documents: the frame that the script fills, and the login form, which also works without one. */
+/** The two HTML documents: the shell that the dashboard script renders into, and the login form, which works without JavaScript. */
 export const documents: BrowserPages = {
   policy: POLICY,
   start: () =>
     frame(
       'Myelin',
       html`<div id="app"></div>
-<noscript>The dashboard needs JavaScript. In a shell, <code>myelin cluster</code> gives the same verdict.</noscript>
+<noscript>The dashboard requires JavaScript. Run <code>myelin cluster</code> in a shell to get the same health report.</noscript>
 <script type="module" src="dashboard/main.js"></script>`
     ),
   login: message =>
@@ -34,7 +37,7 @@ export const documents: BrowserPages = {
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>
 <button class="primary">Log in</button>
 </form>
-<p class="soft">No user yet? Make the first one in the working directory of the server. A node that is in no cluster needs <code>myelin init-cluster</code> before that.</p>
+<p class="soft">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
 <pre>myelin register-user -u NAME -r ADMIN</pre>
 </main>
 <script type="module" src="dashboard/login.js"></script>`

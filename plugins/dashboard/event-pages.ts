@@ -3,23 +3,24 @@ import { readEventContent, scanEvent } from '../../src/wire/index.js'
 import type { EventPage, StoredEvent } from './state.js'
 
 const PREVIEW_BYTES = 160
-/** In Base64 this still fits into one message between nodes. */
+/** Small enough to fit into one peer message after Base64 encoding. */
 const PAYLOAD_BYTES_MAX = 2 * 1024 * 1024
 const BYTES_PER_READ = 1024 * 1024
 
+/** A request for a page of events. It is sent between nodes as JSON. */
 export interface PageRequest {
   readonly context: string
-  /** Undefined: all events of the context. */
+  /** The aggregate to read, or undefined for all events of the context. */
   readonly aggregate: string | undefined
-  /** The first position. Without it and `sinceMs`, the page holds the newest events. */
+  /** The first token or sequence number. If this and `sinceMs` are undefined, the page holds the newest events. */
   readonly from: number | undefined
-  /** Begins at the first event with this timestamp or a later one. Not for aggregates. */
+  /** Starts at the first event with this timestamp or a later one. Ignored for aggregates. */
   readonly sinceMs: number | undefined
-  /** A page of one event has its metadata and payload. Longer pages have only the beginning of each payload. */
+  /** Maximum number of events. If 1, the event includes its metadata and up to 2 MiB of payload; otherwise only a payload preview. */
   readonly count: number
 }
 
-/** Reads events with their payloads as bytes. `/v1/events` and `/v1/search` give them as text, which damages binary ones. */
+/** Reads a page of events with their raw payloads. `/v1/events` and `/v1/search` return payloads as text, which mangles binary ones. */
 export async function readPage(store: ContextStore, request: PageRequest): Promise<EventPage> {
   const { aggregate, count } = request
   if (aggregate !== undefined && store.feature(dcbFeature).isActive)
@@ -54,7 +55,10 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
   return { firstPosition, lastPosition, events }
 }
 
-/** The sequence numbers have gaps, and the index leads only forward. So the page and its neighbours are picked from the whole aggregate. */
+/**
+ * Reads a page of an aggregate in a DCB context. Sequence numbers may have gaps there and the index can only be read forward, so this scans
+ * the whole aggregate to find the page and its neighbours.
+ */
 async function readTaggedPage(
   store: ContextStore,
   aggregate: string,
@@ -88,7 +92,7 @@ async function readTaggedPage(
   }
 }
 
-/** Milliseconds since the epoch; undefined if there is no such event yet. */
+/** Returns the timestamp of the event at `token`, in milliseconds since the epoch, or undefined if the event does not exist yet. */
 export async function timestampAt(store: ContextStore, token: number): Promise<number | undefined> {
   if (token > store.lastToken()) return undefined
   const [event] = await readRun(store, token, 1)

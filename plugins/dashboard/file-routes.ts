@@ -25,7 +25,7 @@ export function fileRoutes(): HttpRoute[] {
       summary: `Get the dashboard file ${name}`,
       responses: {
         200: { description: 'The file', type, schema: Type.String() },
-        304: { description: "The browser's cached copy is current" }
+        304: { description: "The browser's cached copy is up to date" }
       },
       handle: async request => {
         file ??= await load(name)

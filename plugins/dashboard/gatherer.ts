@@ -2,10 +2,10 @@ import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js
 import { type ClusterFigures, clusterFigures, type ListedProcessor, nextPosition } from './cluster-figures.js'
 import type { EventPosition, NodeFigures } from './node-figures.js'
 
-/** Figures are gathered at most this often, however many pages are open. */
+/** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
 export const ROUND_MS = 1000
 const PROCESSORS_WAIT_MS = 300
-/** Each position costs its leader one read in a round. Further processors have their lag only in events. */
+/** Each position costs its leader one read per round. For processors beyond this limit, the lag is reported in events but not in time. */
 const POSITIONS_MAX = 200
 
 export interface GathererPorts {
@@ -14,7 +14,7 @@ export interface GathererPorts {
   readonly clock: Clock
 }
 
-/** Gathers the figures of all nodes when a page asks, and shares them between pages. It does nothing by itself. */
+/** Collects the stats of all nodes on demand, and shares each result between all open dashboards. It does no background work. */
 export class Gatherer {
   rounds = 0
   #round: Promise<ClusterFigures> | undefined
@@ -24,6 +24,7 @@ export class Gatherer {
 
   constructor(private readonly ports: GathererPorts) {}
 
+  /** Returns the stats of the current round, starting a new round if the previous one has expired. */
   newest(): Promise<ClusterFigures> {
     this.#round ??= this.#gather().finally(() => {
       this.#roundOver = new Promise(resolve =>
@@ -36,7 +37,7 @@ export class Gatherer {
     return this.#round
   }
 
-  /** Resolves when `newest` gathers again. A page that waited by a timer of its own would get figures that are up to a round older. */
+  /** Resolves when the current round expires. A stream that used its own timer instead would get stats that are up to a round older. */
   roundOver(): Promise<void> {
     return this.#roundOver
   }
@@ -48,7 +49,10 @@ export class Gatherer {
     return clusterFigures(await this.ports.figures(positions), processors, this.ports.clock.now())
   }
 
-  /** The list waits seconds for a node that hangs. The verdict must not wait with it, so the round then takes the previous list. */
+  /**
+   * Listing the processors takes seconds if a node hangs. That must not delay the health report, so the round falls back to the previous
+   * list.
+   */
   async #newestProcessors(): Promise<readonly ListedProcessor[]> {
     const { processors, clock } = this.ports
     const listing = this.#listing.run(async () => {

@@ -18,7 +18,7 @@ import { fileRoutes } from './file-routes.js'
 import { Gatherer } from './gatherer.js'
 import { StateRoutes } from './state-routes.js'
 
-/** The pages for browsers, and the data behind them. */
+/** Serves the web dashboard and the data that it displays. */
 export default definePlugin({
   name: 'dashboard',
   version: '1.0.0',

@@ -9,8 +9,8 @@ const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errors
 const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
 
 /**
- * This node's share of the figures about applications. An instance is counted by its own node, and a message by the node of its sender,
- * so the shares of all nodes add up.
+ * Computes this node's share of the application stats. An instance is counted by the node it is connected to, and a message by the node of
+ * its sender, so the shares of all nodes can be summed.
  */
 export class MessageFigures {
   readonly #rates: Rates
@@ -77,7 +77,7 @@ export class MessageFigures {
 
   #clients(): Client[] {
     const { clients, node } = this.messaging
-    // A client that reconnects has two streams for a moment.
+    // A reconnecting client briefly has two streams.
     const newest = new Map(
       [...clients.all()].map(client => [`${client.context}\n${client.clientId}`, client])
     )

@@ -12,7 +12,7 @@ export interface EventPosition {
   readonly token: number
 }
 
-/** What only one node knows. Nodes of different versions exchange it as JSON, so new members must be optional. */
+/** The stats that one node reports about itself. Nodes of different versions exchange them as JSON, so new members must be optional. */
 export interface NodeFigures {
   readonly process: NodeProcess
   readonly clients: readonly Client[]
@@ -23,10 +23,11 @@ export interface NodeFigures {
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
-  /** Of the positions in the question, those in contexts that the node leads. */
+  /** Event timestamps for those requested positions that are in contexts this node leads. */
   readonly timestamps: readonly (EventPosition & { readonly timestampMs: number })[]
 }
 
+/** The services that the stats of a node are read from. */
 export interface FigureSources {
   readonly administration: Administration
   readonly messaging: Messaging
@@ -35,11 +36,11 @@ export interface FigureSources {
   readonly transformations: () => Promise<readonly TransformationSummary[]>
   readonly info: KernelInfo
   readonly clock: Clock
-  /** The component `backup` of the node's health, if its plugin is loaded. */
+  /** Returns the `backup` health component of the node, or undefined if the backup plugin is not loaded. */
   readonly backupHealth?: () => Health | Promise<Health> | undefined
 }
 
-/** Returns the function that reads the figures of this node, with the timestamps of the events at `positions`. */
+/** Returns a function that reads the stats of this node, including the timestamps of the events at `positions`. */
 export function nodeFigures({
   administration,
   messaging,
@@ -59,7 +60,7 @@ export function nodeFigures({
       .stores()
       .filter(({ name }) => led.some(({ context }) => context === name))) {
       for (const position of positions.filter(({ context }) => context === store.name)) {
-        // Health reports damaged events. Here the time is only left out.
+        // Corrupt events are reported by the health check, so just omit the timestamp here.
         const timestampMs = await timestampAt(store, position.token).catch(() => undefined)
         if (timestampMs !== undefined) timestamps.push({ ...position, timestampMs })
       }

@@ -10,13 +10,13 @@ interface Sample {
   readonly perSecond?: number
 }
 
-/** Derives rates from counters when somebody reads them, so that the path of a message pays nothing. A sample ends with its counter. */
+/** Derives rates from counters at read time, so that the message path has no overhead. A sample is garbage-collected with its counter. */
 export class Rates {
   readonly #samples = new WeakMap<object, Sample>()
 
   constructor(private readonly clock: Pick<Clock, 'monotonicMs'>) {}
 
-  /** The moving average over about five seconds; 0 at the first reading. */
+  /** Returns the moving average over about five seconds, or 0 on the first reading. `counter` is any object that identifies the counter. */
   perSecond(counter: object, count: number): number {
     const atMs = this.clock.monotonicMs()
     const last = this.#samples.get(counter)
@@ -28,7 +28,7 @@ export class Rates {
     if (stepMs < STEP_MS_MIN) return last.perSecond ?? 0
     const current = ((count - last.count) * 1000) / stepMs
     const weight = Math.min(1, stepMs / SMOOTHING_MS)
-    // Rounded down, so that the average reaches 0.
+    // Round down, so that the average eventually reaches 0.
     const perSecond = Math.floor(100 * (weight * current + (1 - weight) * (last.perSecond ?? current))) / 100
     this.#samples.set(counter, { count, atMs, perSecond })
     return perSecond

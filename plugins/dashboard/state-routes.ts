@@ -13,9 +13,9 @@ import type { State } from './state.js'
 import { type StateSources, userState } from './user-state.js'
 
 const STREAMS_MAX = 100
-/** The page then opens a new stream, for which its login is checked again. */
+/** The stream ends after this many states. The browser then opens a new one, so its session is checked again. */
 const STATES_PER_STREAM = 60
-/** The second header tells nginx to pass each event on at once. */
+/** `X-Accel-Buffering` tells nginx to forward each event immediately. */
 const HEADERS = { 'Cache-Control': 'no-store', 'X-Accel-Buffering': 'no' }
 const StateQuery = Type.Object({
   details: Type.Optional(Type.Boolean({ description: 'Include all clients and handlers', examples: [false] }))
@@ -25,7 +25,7 @@ const EXAMPLE = { node: 'node-1', verdict: { severity: 'works', findings: [] } }
 
 type StateRequest = RouteRequest<unknown, typeof StateQuery>
 
-/** Serves the state of the cluster to pages, once or as a stream. */
+/** Serves the cluster state to the dashboard, as a single response or as a stream. */
 export class StateRoutes implements HttpRoutes, MetricsSource {
   readonly routes: readonly HttpRoute[] = [
     defineRoute({
@@ -65,8 +65,13 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   ) {}
 
   *measurements(): Iterable<Measurement> {
-    yield gauge('myelin.dashboard.streams', 'Pages that follow the state', this.#streams, {})
-    yield counter('myelin.dashboard.rounds', 'Times that figures were gathered', this.gatherer.rounds, {})
+    yield gauge(
+      'myelin.dashboard.streams',
+      'Number of dashboards that are streaming the cluster state',
+      this.#streams,
+      {}
+    )
+    yield counter('myelin.dashboard.rounds', 'Number of times stats were collected', this.gatherer.rounds, {})
   }
 
   #open(request: StateRequest): HttpResponse<never> {
@@ -81,7 +86,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
     return { headers: HEADERS, type: 'text/event-stream', body: this.#states(request) }
   }
 
-  /** A state is made only when the connection takes it, so a slow reader skips states and nothing queues up. */
+  /** Produces each state only when the connection can accept it, so a slow reader skips states and nothing queues up. */
   async *#states(request: StateRequest): AsyncGenerator<string> {
     for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
       yield `data:${JSON.stringify(await this.#state(request))}\n\n`

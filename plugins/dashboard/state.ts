@@ -1,5 +1,5 @@
-// What the server sends to the page. A figure that is not known is undefined, never 0.
-// Both sides compile this file, so it imports only types, from files that need nothing of Node.
+// The JSON that the server sends to the dashboard. An unknown value is undefined, never 0.
+// This file is also compiled for the browser, so it imports only types, from files that do not depend on Node.js.
 
 import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
@@ -12,24 +12,26 @@ import type { ProcessorWarning } from '../../src/messaging/processor/processor-w
 
 export type { Finding, PersistentStream, ProcessorWarning, Severity, TransformationRow }
 
+/** Everything that the dashboard shows to one user at one moment. */
 export interface State {
   readonly nowMs: number
   /** Name of the node that serves the page. */
   readonly node: string
   readonly isInitialised: boolean
   readonly isAdminNode: boolean
-  /** Why this node, which is to enter a cluster by itself, is not in it yet. */
+  /** Why this node has not yet joined the cluster that it is configured to join automatically. */
   readonly notJoined: string | undefined
-  /** Undefined: access control is off. */
+  /** The name of the logged-in user, or undefined if access control is disabled. */
   readonly user: string | undefined
   readonly mayAdminister: boolean
+  /** The health report of the cluster, limited to the contexts that the user may see. */
   readonly verdict: HealthReport
   readonly nodes: readonly NodeState[]
   readonly contexts: readonly ContextState[]
   readonly groups: readonly Group[]
   readonly connections: readonly Connection[]
   readonly processors: readonly Processor[]
-  /** The long lists, if the page has asked for them. */
+  /** The long lists, present only if the dashboard requested them. */
   readonly details:
     | {
         readonly clients: readonly Client[]
@@ -40,23 +42,24 @@ export interface State {
 }
 
 export interface NodeState extends NodeInfo {
-  /** Undefined: the node has not answered, so its applications and figures are missing in all lists. */
+  /** Undefined if the node did not respond, in which case its applications and stats are missing from all lists. */
   readonly process: NodeProcess | undefined
 }
 
 export interface NodeProcess {
   readonly version: string
   readonly startedAtMs: number
-  /** Resident memory. */
+  /** Resident set size. */
   readonly memoryBytes?: number
   readonly isAdminNode: boolean
   readonly plugins: readonly string[]
-  /** Undefined: the node makes no backups. Without an age, it has none yet. */
+  /** Undefined if the node does not have the backup plugin. `ageSeconds` is undefined until the first backup. */
   readonly backup?:
     | { readonly ageSeconds: number | undefined; readonly hasFailed: boolean; readonly isStale?: boolean }
     | undefined
 }
 
+/** A member of a context or replication group, with its replication lag if known. */
 export interface Member {
   readonly node: string
   readonly role: string
@@ -64,12 +67,12 @@ export interface Member {
   readonly behindMs?: number | undefined
 }
 
-/** What a context and a replication group have in common. */
+/** The fields that contexts and replication groups have in common. */
 export interface Replicated {
   readonly name: string
   readonly roles: readonly Member[]
   readonly changePending: boolean
-  /** Milliseconds since the epoch. */
+  /** When the pending change started, in milliseconds since the epoch. */
   readonly pendingSince: number
   readonly waitsFor?: string | undefined
 }
@@ -84,10 +87,10 @@ export interface ContextState extends Replicated {
   readonly leader: string | null
   readonly metaData: Readonly<Record<string, string>>
   readonly store: Store | undefined
-  /** Undefined: it has none, or the user may not see them. */
+  /** Undefined if the context has no transformations or the user may not see them. */
   readonly transformations?: Transformations | undefined
   readonly mayReadEvents: boolean
-  /** The user may control processors, and ask clients to reconnect. */
+  /** Whether the user may control event processors and ask clients to reconnect. */
   readonly maySteer: boolean
 }
 
@@ -96,11 +99,12 @@ export interface Transformations {
   readonly work: readonly TransformationWork[]
 }
 
-/** How far one node is with the transformations of a context. */
+/** The progress of one node in applying the transformations of a context. */
 export interface TransformationWork extends Omit<TransformationSummary, 'context' | 'newest'> {
   readonly node: string
 }
 
+/** The size and append rate of one replica of a context. */
 export interface Store {
   readonly context: string
   readonly firstToken: number
@@ -109,7 +113,7 @@ export interface Store {
   readonly eventsPerSecond: number
 }
 
-/** Where an instance belongs. */
+/** Identifies the application, context and node of a client instance. */
 export interface Place {
   readonly application: string
   readonly context: string
@@ -130,14 +134,14 @@ export interface Client extends Place {
   readonly tags: Readonly<Record<string, string>>
 }
 
-/** One command or query in all instances of one application. */
+/** The stats of one command or query, summed over all instances of an application. */
 export interface Handler {
   readonly kind: 'command' | 'query'
   readonly name: string
   readonly application: string
   readonly context: string
   readonly instances: number
-  /** Messages of this name that are queued in a node, because their instance takes no more at the moment. */
+  /** Number of messages queued on the nodes because their handler has no permits left. Undefined if the user may not see it. */
   readonly waiting: number | undefined
   readonly count: number
   readonly errors: number
@@ -147,6 +151,7 @@ export interface Handler {
   readonly p99Ms: number
 }
 
+/** An event processor, combined from the reports of all its instances. */
 export interface Processor {
   readonly name: string
   readonly context: string
@@ -155,7 +160,7 @@ export interface Processor {
   readonly mode: string
   readonly isStreaming: boolean
   readonly isInError: boolean
-  /** The cluster keeps its segments spread over its instances. */
+  /** Whether the cluster automatically balances the segments across the instances. */
   readonly isKeptBalanced: boolean
   readonly warnings: readonly ProcessorWarning[]
   readonly freeThreadInstances: readonly string[]
@@ -164,7 +169,7 @@ export interface Processor {
   readonly canSplit: boolean
   readonly canMerge: boolean
   readonly segments: readonly Segment[]
-  /** Of the slowest segment. */
+  /** Number of events that the slowest segment has not handled. */
   readonly behindEvents: number | undefined
   /** Age of the first event that the slowest segment has not handled. */
   readonly behindMs: number | undefined
@@ -180,11 +185,11 @@ export interface Segment {
   readonly behindEvents: number | undefined
 }
 
-/** Consecutive events of a context or of an aggregate. A position is a token in a context, and a sequence number in an aggregate. */
+/** A page of consecutive events. A position is a token when browsing a context, and a sequence number when browsing an aggregate. */
 export interface EventPage {
   readonly firstPosition: number
   readonly lastPosition: number
-  /** Where the pages before and after this one begin. Absent when positions have no gaps. */
+  /** First positions of the previous and next pages. Present only if positions can have gaps. */
   readonly previousPage?: number
   readonly nextPage?: number
   readonly events: readonly StoredEvent[]
@@ -199,10 +204,10 @@ export interface StoredEvent {
   readonly timestampMs: number
   readonly type: string
   readonly revision: string
-  /** In a DCB context: the tags that the event has now, each as `key=value`. */
+  /** The current tags of the event, each as `key=value`. Empty outside DCB contexts. */
   readonly tags: readonly string[]
   readonly metaData: readonly (readonly [key: string, value: string])[]
-  /** Size of the whole payload. `payloadBase64` may hold only its beginning. */
+  /** Size of the full payload. `payloadBase64` may be truncated. */
   readonly payloadBytes: number
   readonly payloadBase64: string
 }

@@ -1,6 +1,6 @@
 import type { Connection, Handler } from './state.js'
 
-/** Adds up the rows that have the same application, context and node. */
+/** Sums the rows that have the same application, context and node. */
 export function sumConnections(rows: readonly Connection[]): Connection[] {
   return combine(
     rows,
@@ -15,7 +15,7 @@ export function sumConnections(rows: readonly Connection[]): Connection[] {
   )
 }
 
-/** Adds up the rows that have the same message, application and context. */
+/** Sums the rows that have the same message name, kind, application and context. */
 export function sumHandlers(rows: readonly Handler[]): Handler[] {
   return combine(
     rows,
@@ -33,7 +33,7 @@ export function sumHandlers(rows: readonly Handler[]): Handler[] {
   )
 }
 
-/** Sorted by key, so that rows keep their place on the page. */
+/** Merges rows with the same key. The result is sorted by key, so that rows do not move between refreshes. */
 function combine<T>(rows: readonly T[], keyOf: (row: T) => string, add: (one: T, other: T) => T): T[] {
   const sums = new Map<string, T>()
   for (const row of rows) {

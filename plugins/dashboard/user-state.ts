@@ -21,7 +21,7 @@ export interface Viewer {
   readonly wantsDetails: boolean
 }
 
-/** What one user may see. Each list needs the same right as the REST path that has the same data. */
+/** Builds the state that one user may see. Each list requires the same permission as the REST route that returns the same data. */
 export function userState(
   { administration, wait, clock }: StateSources,
   figures: ClusterFigures,
@@ -90,7 +90,7 @@ function contextState(
   }
 }
 
-/** The list of the leader, or else of any node, and the work of each node that has answered. */
+/** Returns the leader's list of transformations, or any node's as a fallback, and the progress of each node that responded. */
 function transformationsOf(
   context: string,
   leader: string | null,

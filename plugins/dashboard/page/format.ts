@@ -1,4 +1,4 @@
-/** Stands for a figure that is not known. */
+/** Placeholder for an unknown value. */
 export const MISSING = '–'
 
 const wholeFormat = new Intl.NumberFormat('en', { maximumFractionDigits: 0 })
@@ -8,6 +8,7 @@ export function number(value: number | undefined): string {
   return value === undefined ? MISSING : (value < 10 ? smallFormat : wholeFormat).format(value)
 }
 
+/** Formats a number with a noun, such as "1 node" or "3 nodes". */
 export function count(value: number, noun: string, plural = `${noun}s`): string {
   return `${number(value)} ${value === 1 ? noun : plural}`
 }
@@ -27,7 +28,7 @@ export function duration(ms: number | undefined): string {
   return minutes < 2880 ? `${Math.floor(minutes / 60)} h` : `${number(Math.floor(minutes / 1440))} days`
 }
 
-/** `ACTIVE_BACKUP` becomes `Active backup`. */
+/** Formats a role for display: `ACTIVE_BACKUP` becomes `Active backup`. */
 export function roleName(role: string): string {
   return role.charAt(0) + role.slice(1).toLowerCase().replaceAll('_', ' ')
 }
@@ -36,13 +37,14 @@ export function address(host: string, port: number): string {
   return host.includes(':') && !host.startsWith('[') ? `[${host}]:${port}` : `${host}:${port}`
 }
 
+/** Formats an object as `key=value` pairs. */
 export function pairs(values: Readonly<Record<string, string>>, separator = ', '): string {
   return Object.entries(values)
     .map(([key, value]) => `${key}=${value}`)
     .join(separator)
 }
 
-/** Each name once, and at most five. */
+/** Lists up to five distinct names, followed by "and N more". */
 export function names(all: readonly string[]): string {
   const distinct = [...new Set(all)]
   const more = distinct.length > 5 ? ` and ${distinct.length - 5} more` : ''

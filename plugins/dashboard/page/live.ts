@@ -4,12 +4,12 @@ import { remember } from './memory.js'
 import { events, read } from './server.js'
 
 const POLL_MS = 5000
-/** A node that hangs, or a proxy that buffers, leaves a stream open and silent. */
+/** How long to wait for data. A hung node or a buffering proxy leaves a stream open but silent. */
 const SILENCE_MS_MAX = 5000
 
-/** The newest state; undefined until the first one arrives. */
+/** The latest state, or undefined until the first one arrives. */
 export const current = signal<State | undefined>(undefined)
-/** Why the state is old; undefined while the node answers. */
+/** The error that has made the state stale, or undefined while the node is responding. */
 export const failure = signal<string | undefined>(undefined)
 
 export const isHidden = signal(document.hidden)

@@ -1,2 +1,2 @@
-// A browser keeps the part of a URL after `#` over redirects. So a colleague's link opens its view after the login.
+// Browsers preserve the URL fragment across redirects, so a shared link opens the right view after login.
 document.querySelector('form')!.action = `login${location.hash}`

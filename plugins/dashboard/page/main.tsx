@@ -40,7 +40,7 @@ const VIEWS = [
   { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
   { name: 'settings', title: 'Settings', View: Settings }
 ]
-const VERDICTS = { works: 'Well', degraded: 'Degraded', broken: 'Broken' }
+const VERDICTS = { works: 'Healthy', degraded: 'Degraded', broken: 'Broken' }
 
 const shown = computed(() => VIEWS.find(({ name }) => name === route.value.view))
 
@@ -53,7 +53,7 @@ function App() {
   const title = [route.value.parameters.name, view?.title, state?.node, 'Myelin'].filter(Boolean).join(' – ')
   useEffect(() => {
     document.title = title
-    // Keyboards and screen readers continue in the new view.
+    // Move the focus to the new view for keyboard and screen reader users.
     if (!document.activeElement?.closest('main, dialog'))
       document.querySelector('main')?.focus({ preventScroll: true })
     scrollTo(0, 0)
@@ -70,8 +70,8 @@ function App() {
       <Header state={state} isOld={isOld} />
       {isOld && (
         <p class="outage" role="alert">
-          No answer from {state.node} since <Time ms={state.nowMs} isAbsolute />. Everything below is as it
-          was then. The page keeps trying.
+          No response from {state.node} since <Time ms={state.nowMs} isAbsolute />. The data below is from
+          that time. Retrying…
         </p>
       )}
       <main class={isOld ? 'old' : ''} tabIndex={-1}>
@@ -81,8 +81,8 @@ function App() {
           </Guarded>
         ) : (
           <Missing
-            what={`page ${route.value.view}`}
-            why="The link may be from another version."
+            what={`Page ${route.value.view}`}
+            why="The link may be from a different version of Myelin."
             back="overview"
           />
         )}

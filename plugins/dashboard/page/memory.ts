@@ -7,14 +7,14 @@ const CURVE_MS = 120_000
 
 export interface Application {
   readonly name: string
-  /** Empty: the application is gone. */
+  /** Empty if the application has disconnected. */
   readonly connections: Connection[]
   readonly seenMs: number
-  /** If it is gone: those of its nodes that have sent no figures since. It may still be connected there. */
+  /** For a disconnected application, those of its nodes that have stopped reporting stats. It may still be connected to them. */
   readonly silentNodes?: readonly string[]
 }
 
-/** Totals of the cluster per second. */
+/** Cluster-wide rates per second at one point in time. */
 export interface Sample {
   readonly atMs: number
   readonly events: number
@@ -22,11 +22,11 @@ export interface Sample {
   readonly errors: number
 }
 
-/** The connected applications, and those that this page has seen leave. Sorted by name. */
+/** The connected applications, and those that disconnected recently while this dashboard was open. Sorted by name. */
 export const applications = signal<readonly Application[]>([])
 export const samples = signal<readonly Sample[]>([])
 
-/** Keeps what the page shows of the past. The server keeps none, so that it has no work while no page is open. */
+/** Adds a state to the history that the dashboard shows. The server keeps no history, so it does no work while no dashboard is open. */
 export function remember(state: State): void {
   const { connections, contexts, nowMs } = state
   const silent = silentNodes(state)
@@ -55,14 +55,14 @@ export function remember(state: State): void {
   ]
 }
 
-/** The nodes whose applications and figures are missing in a state. */
+/** Returns the nodes that did not respond, whose applications and stats are therefore missing from `state`. */
 export function silentNodes({ nodes }: State): string[] {
   return nodes.filter(node => node.process === undefined).map(node => node.name)
 }
 
-/** What is known of an application that has no connections. */
+/** Returns the status text for an application that has no connections. */
 export function absence({ silentNodes = [] }: Application): string {
-  return silentNodes.length > 0 ? 'Its node sends no figures' : 'Gone'
+  return silentNodes.length > 0 ? 'Node not reporting' : 'Disconnected'
 }
 
 export function sum<T>(rows: readonly T[], figure: (row: T) => number): number {

@@ -2,7 +2,7 @@ import { signal } from '@preact/signals'
 
 export type Parameters = Readonly<Record<string, string | number | undefined>>
 
-/** Bookmarks of Axon Server's dashboard use these names. */
+/** View names from Axon Server's dashboard, so that existing bookmarks keep working. */
 const ALIASES = new Map([
   ['', 'overview'],
   ['query', 'search'],
@@ -11,7 +11,7 @@ const ALIASES = new Map([
   ['info', 'settings']
 ])
 
-/** What the link says, as in `#contexts?name=orders`. Everything that chooses what is shown stands there. */
+/** The view and parameters in the URL fragment, such as `#contexts?name=orders`. All navigation state is stored there. */
 export const route = signal(read())
 addEventListener('hashchange', () => {
   route.value = read()
@@ -22,7 +22,7 @@ export function link(view: string, parameters: Parameters = {}): string {
   return query === '' ? `#${view}` : `#${view}?${query}`
 }
 
-/** Leaves out what is undefined. */
+/** Encodes parameters as a query string, omitting undefined values. */
 export function queryText(parameters: Parameters): string {
   const given = Object.entries(parameters).filter(([, value]) => value !== undefined)
   return new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString()
@@ -32,7 +32,7 @@ export function go(view: string, parameters: Parameters = {}): void {
   location.hash = link(view, parameters)
 }
 
-/** Changes parameters of the current view, without a new entry in the browser's history. */
+/** Updates parameters of the current view without adding an entry to the browser history. */
 export function amend(changes: Parameters): void {
   const { view, parameters } = route.value
   history.replaceState(null, '', link(view, { ...parameters, ...changes }))

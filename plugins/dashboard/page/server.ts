@@ -3,7 +3,9 @@ import { useEffect, useState } from 'preact/hooks'
 
 const CALL_TIMEOUT_MS = 60_000
 
-/** Template tag for a URL: encodes each value, so that names may hold slashes and blanks. URLs are relative, for proxies. */
+/**
+ * A template tag that URL-encodes each value, so that names may contain slashes and spaces. URLs must be relative, to work behind a proxy.
+ */
 export function url(parts: TemplateStringsArray, ...values: readonly (string | number)[]): string {
   return String.raw({ raw: parts }, ...values.map(encodeURIComponent))
 }
@@ -12,14 +14,14 @@ export async function read<T>(path: string, signal: AbortSignal): Promise<T> {
   return (await send(path, { signal })).json()
 }
 
-/** Resolves with the message of the server. Rejects with its words if it refuses. */
+/** Sends a request that changes something. Resolves with the server's message, or rejects with its error message. */
 export async function change<Body>(method: string, path: string, json?: Body): Promise<string> {
   const body = json === undefined ? null : JSON.stringify(json)
   const response = await send(path, { method, body, signal: AbortSignal.timeout(CALL_TIMEOUT_MS) })
   return messageOf(await response.text())
 }
 
-/** Reads server-sent events. `EventSource` would hide why a request was refused, and would repeat a search that has ended. */
+/** Reads server-sent events. `EventSource` is unsuitable: it hides why a request was rejected, and would restart a finished search. */
 export async function* events(path: string, signal: AbortSignal): AsyncGenerator<EventSourceMessage> {
   const { body } = await send(path, { signal })
   const reader = body!
@@ -29,7 +31,7 @@ export async function* events(path: string, signal: AbortSignal): AsyncGenerator
   for (let next = await reader.read(); !next.done; next = await reader.read()) yield next.value
 }
 
-/** Reads JSON whenever `path` or `version` changes. The previous value stays until the next one is there. */
+/** Fetches JSON whenever `path` or `version` changes. The previous value is returned until the new one arrives. */
 export function useAnswer<T>(path: string, version?: unknown): { value?: T; error?: string } {
   const [answer, setAnswer] = useState<{ value?: T; error?: string }>({})
   useEffect(() => {
@@ -44,23 +46,23 @@ export function useAnswer<T>(path: string, version?: unknown): { value?: T; erro
 }
 
 async function send(path: string, request: RequestInit): Promise<Response> {
-  // With X-Requested-With, a 401 does not make the browser open its own password dialog.
+  // X-Requested-With prevents a 401 response from opening the browser's own password dialog.
   const headers = {
     'X-Requested-With': 'XMLHttpRequest',
     ...(request.body ? { 'Content-Type': 'application/json' } : {})
   }
   const response = await fetch(path, { ...request, headers }).catch(cause => {
     const advice =
-      request.method === undefined ? '' : ' Look whether the change was made before you repeat it.'
-    throw new Error(`The node does not answer.${advice}`, { cause })
+      request.method === undefined ? '' : ' Check whether the change was applied before you retry it.'
+    throw new Error(`The node is not responding.${advice}`, { cause })
   })
   if (response.status === 401) location.assign(`login${location.hash}`)
   if (!response.ok)
-    throw new Error(messageOf(await response.text()) || `The node answers with ${response.status}.`)
+    throw new Error(messageOf(await response.text()) || `The node responded with status ${response.status}.`)
   return response
 }
 
-/** The server answers with plain text, or with JSON that has a message. */
+/** Extracts the message from a response body, which is either plain text or JSON with a `message` field. */
 function messageOf(text: string): string {
   try {
     return JSON.parse(text).message ?? text

@@ -11,7 +11,7 @@ import { becomes } from '../../support/repeated.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 const AGGREGATE = 'a/b c&d#é 注文'
-/** Each payload, and what the page shows of it. */
+/** Pairs of a payload and the text that the dashboard shows for it. */
 const PAYLOADS = [
   ['{"id":9007199254740993,"text":"a,\\"b:{"}', '{ "id": 9007199254740993, "text": "a,\\"b:{" }'],
   ['<a><script>alert(1)</script></a>', '<a> <script>alert(1)</script> </a>'],
@@ -21,7 +21,7 @@ const PAYLOADS = [
 ] as const
 
 t.test(
-  'with access control, under a context path, behind a proxy that adds another',
+  'the dashboard works with access control and a context path, behind a proxy that adds its own prefix',
   withBrowser(),
   async t => {
     const server = await ServerProcess.start({
@@ -67,7 +67,7 @@ t.test(
       await tab.shows(`Log out ${name}`)
     }
 
-    await t.test('a link leads through the login to its view', async t => {
+    await t.test('a deep link opens its view after login', async t => {
       await page.goto(`${base}#events?at=0`)
       await tab.shows('myelin register-user')
       t.same(await tab.barriers(), [])
@@ -75,13 +75,13 @@ t.test(
       await tab.shows('Event 0')
     })
 
-    await t.test('payloads are shown exactly, and the next event is the later one', async t => {
+    await t.test('payloads are shown exactly, and Next moves to the following event', async t => {
       await tab.shows('large 9007199254740993')
-      const place = await tab.button('Next').boundingBox()
+      const position = await tab.button('Next').boundingBox()
       for (const [token, [, shown]] of PAYLOADS.entries()) {
         if (token > 0) await tab.button('Next').press('Enter')
         await tab.shows(shown)
-        t.same(await tab.button('Next').boundingBox(), place)
+        t.same(await tab.button('Next').boundingBox(), position)
       }
       await tab.button('Show 1 MiB').click()
       await tab.shows('text ending')
@@ -90,7 +90,7 @@ t.test(
     await t.test('events are browsed by aggregate, token and time', async () => {
       await page.getByRole('link', { name: AGGREGATE }).click()
       await page.getByRole('link', { name: '0', exact: true }).click()
-      await tab.shows(/Event 0 Of a\/b.*"id": 9007199254740993/)
+      await tab.shows(/Event 0 Aggregate a\/b.*"id": 9007199254740993/)
       await tab.go('events')
       await tab.shows('Size 10 ')
       await tab.button('Previous').click()
@@ -101,7 +101,7 @@ t.test(
       await tab.button('Show').click()
       await tab.shows('Size 2 2020-01-03 00:00:00 UTC')
       await tab.go('events?aggregate=unknown')
-      await tab.shows('There are no such events')
+      await tab.shows('No matching events')
     })
 
     await t.test('a log level is changed with the keyboard', async t => {
@@ -115,11 +115,11 @@ t.test(
       await becomes('the focus returns', () => page.evaluate('document.activeElement.textContent'), 'Change')
     })
 
-    await t.test('no view has a barrier, an error or a request to elsewhere', async t => {
+    await t.test('no view has accessibility violations, errors or external requests', async t => {
       const views = {
-        overview: 'All is well',
+        overview: 'The cluster is healthy',
         contexts: 'Replication groups',
-        'contexts?name=default': 'Size of one',
+        'contexts?name=default': 'Size per replica',
         'events?token=32': 'Oldest',
         'events?at=0': 'Metadata',
         query: 'Events by type',
@@ -137,7 +137,7 @@ t.test(
       )
     })
 
-    await t.test('a page of another origin can neither read nor change anything', async t => {
+    await t.test('a cross-origin page can neither read nor change anything', async t => {
       await page.goto(
         await listen(t, (_incoming, outgoing) => outgoing.setHeader('Content-Type', 'text/html').end())
       )
@@ -150,10 +150,10 @@ t.test(
     })
 
     await t.test(
-      'a session that has ended leads to the login, and a monitor is offered no changes',
+      'an expired session redirects to the login page, and the MONITOR role gets a read-only view',
       async t => {
         await page.goto(`${base}/`)
-        await tab.shows('All is well')
+        await tab.shows('The cluster is healthy')
         await page.context().clearCookies()
         await tab.go('applications')
         await logIn('bob')
@@ -173,7 +173,7 @@ function eventOf(sequence: number, data: Buffer): Buffer {
     ...decodeMessage(Event, testEvent(AGGREGATE, sequence)),
     timestamp: Date.UTC(2020, 0, 1 + sequence),
     payload: { type: 'Unusual', revision: '', data },
-    // The encoder takes a bigint too, although its type says number.
+    // The encoder also accepts a bigint, although its type says number.
     metaData: { large: { data: { $case: 'numberValue', value: 9007199254740993n as never } } }
   })
 }

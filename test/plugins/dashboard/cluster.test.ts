@@ -4,7 +4,7 @@ import { ClusterProcesses, until } from '../../support/cluster-processes.js'
 import { EventClient } from '../../support/event-client.js'
 import { appendOnce } from '../../support/repeated.js'
 
-t.test('an operator forms, changes and watches a cluster of three nodes', withBrowser(), async t => {
+t.test('an operator creates, changes and monitors a three-node cluster', withBrowser(), async t => {
   const cluster = new ClusterProcesses()
   t.teardown(() => cluster.remove())
   const [tab] = await Promise.all([
@@ -19,24 +19,24 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
     async () => {
       await page.goto(cluster.server('node-1').url)
       await tab.button('Initialise').click()
-      await tab.shows('All is well. 1 node, 2 contexts')
+      await tab.shows('The cluster is healthy. 1 node, 2 contexts')
       await page.goto(cluster.server('node-3').url)
       await page.getByLabel('Host of a node').fill('localhost')
-      await page.getByLabel('Its internal port').fill(port)
+      await page.getByLabel('Internal port of that node').fill(port)
       await tab.button('Join').click()
       await tab.shows('2 nodes, 2 contexts')
       await cluster.run('node-2', 'register-node', '-h', 'localhost', '-p', port)
       await tab.shows(
-        /All is well\. 3 nodes.*default (?=(node-\d (Leader|Primary) ?){3})(node-\d Primary ?)*node-\d Leader ?(node-\d Primary ?)*Up to date/
+        /The cluster is healthy\. 3 nodes.*default (?=(node-\d (Leader|Primary) ?){3})(node-\d Primary ?)*node-\d Leader ?(node-\d Primary ?)*Up to date/
       )
     }
   )
 
-  await t.test('a refused change keeps its form, and a double click acts once', async t => {
+  await t.test('a rejected change keeps its form values, and a double click submits once', async t => {
     await tab.go('context')
     await tab.button('New context').click()
     await page.getByLabel('Name').fill('default')
-    await page.getByLabel('node-3').selectOption('No member')
+    await page.getByLabel('node-3').selectOption('Not a member')
     await tab.button('Create').click()
     await tab.shows('AXONIQ-1304')
     t.equal(await page.getByLabel('Name').inputValue(), 'default')
@@ -55,7 +55,7 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
   })
 
   await t.test(
-    'members, leader and properties of a context are changed, and it is deleted by its name',
+    'members, leader and properties of a context are changed, and deleting it requires typing its name',
     async t => {
       await tab.go('contexts?name=orders')
       await tab.button('Add node').click()
@@ -63,9 +63,9 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
       await tab.shows('node-3 Primary Connected 0')
       await cluster.settled('node-3')
       await tab.button('Make leader').click()
-      await tab.button('Hand over').click()
+      await tab.button('Transfer').click()
       await tab.shows('node-3 Leader')
-      await tab.button('Change properties').click()
+      await tab.button('Edit properties').click()
       await page.getByLabel('key=value').fill('team=sales')
       await tab.button('Save').click()
       await tab.shows('team sales')
@@ -76,15 +76,15 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
       await tab.button('Delete context').click()
       await tab.shows('Contexts 2')
       await page.goBack()
-      await tab.shows(/There is no context orders .* Go to contexts/)
+      await tab.shows(/Context orders not found .* Go to contexts/)
       t.ok(tab.requests.some(request => request.endsWith('/v1/context/orders?preserveEventStore=true')))
     }
   )
 
-  await t.test('the overview has the age of the last backup of each node', async () => {
+  await t.test('the overview shows the age of the last backup of each node', async () => {
     const backUp = () => cluster.run('node-2', 'backup', 'create', 'first')
     await until(
-      'node-2 has carried out the deletion, and makes a backup',
+      'node-2 has applied the deletion and creates a backup',
       async () => (await backUp()).exitCode === 0
     )
     await tab.go('overview')
@@ -96,21 +96,24 @@ t.test('an operator forms, changes and watches a cluster of three nodes', withBr
     await cluster.kill('node-1')
     await tab.shows(/Degraded: .*node-1 Not connected 0 of 2 –.*default node-1 Primary, down.*Leader/)
     await cluster.start('node-1')
-    await tab.shows('All is well')
+    await tab.shows('The cluster is healthy')
     await Promise.all([cluster.kill('node-1'), cluster.kill('node-2')])
     await tab.shows(
       /Appends to default are blocked: 2 of 3 nodes are down, since .*node-1 and node-2 are unreachable/
     )
   })
 
-  await t.test('the page says since when its own node is gone, and comes back by itself', async t => {
-    await cluster.kill('node-3')
-    await tab.shows(/No answer from node-3 since [\d: -]+\. Everything below is as it was then/)
-    await cluster.start('node-3')
-    await page.getByText('No answer from').waitFor({ state: 'hidden' })
-    t.same(
-      tab.errors.filter(error => !error.startsWith('Failed to load resource')),
-      []
-    )
-  })
+  await t.test(
+    'the page shows when its own node stopped responding, and reconnects automatically',
+    async t => {
+      await cluster.kill('node-3')
+      await tab.shows(/No response from node-3 since [\d: -]+\. The data below is from that time/)
+      await cluster.start('node-3')
+      await page.getByText('No response from').waitFor({ state: 'hidden' })
+      t.same(
+        tab.errors.filter(error => !error.startsWith('Failed to load resource')),
+        []
+      )
+    }
+  )
 })

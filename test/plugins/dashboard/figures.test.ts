@@ -54,25 +54,28 @@ function processorAt(...tokens: number[]): ListedProcessor {
   }
 }
 
-t.test('pages share one round, which is bounded, and without pages nothing is gathered', async t => {
-  const clock = new ManualClock()
-  const asked: number[] = []
-  const gatherer = new Gatherer({
-    clock,
-    processors: async () => Array.from({ length: 300 }, (_, token) => processorAt(token)),
-    figures: async positions => {
-      asked.push(positions.length)
-      return new Map()
-    }
-  })
-  for (let page = 0; page < 10; page++) await gatherer.newest()
-  clock.advance(100 * ROUND_MS)
-  t.equal(gatherer.rounds, 1)
-  await gatherer.newest()
-  t.same(asked, [200, 200])
-})
+t.test(
+  'dashboards share one bounded collection round, and nothing is collected while none is open',
+  async t => {
+    const clock = new ManualClock()
+    const requested: number[] = []
+    const gatherer = new Gatherer({
+      clock,
+      processors: async () => Array.from({ length: 300 }, (_, token) => processorAt(token)),
+      figures: async positions => {
+        requested.push(positions.length)
+        return new Map()
+      }
+    })
+    for (let page = 0; page < 10; page++) await gatherer.newest()
+    clock.advance(100 * ROUND_MS)
+    t.equal(gatherer.rounds, 1)
+    await gatherer.newest()
+    t.same(requested, [200, 200])
+  }
+)
 
-t.test('a list of processors that hangs does not hold up a round', async t => {
+t.test('a hung processor listing does not delay a round', async t => {
   const clock = new ManualClock()
   const round = new Gatherer({
     clock,
@@ -83,29 +86,26 @@ t.test('a list of processors that hangs does not hold up a round', async t => {
   t.same((await round).processors, [])
 })
 
-t.test(
-  'the lag of a processor is that of its slowest segment, and is missing if it is not known',
-  async t => {
-    const store = { context: 'default', firstToken: 0, lastToken: 100, bytes: 1, eventsPerSecond: 0 }
-    const nodes = new Map([
-      [
-        'leader',
-        figuresOf({ stores: [store], timestamps: [{ context: 'default', token: 41, timestampMs: 2000 }] })
-      ],
-      ['late', figuresOf({ stores: [{ ...store, lastToken: 50 }] })]
-    ])
-    const lagOf = (status: ListedProcessor, byNode = nodes) => {
-      const { behindEvents, behindMs } = clusterFigures(byNode, [status], 9000).processors[0]!
-      return [behindEvents, behindMs]
-    }
-    t.strictSame(lagOf(processorAt(90, 40)), [60, 7000])
-    t.strictSame(lagOf(processorAt(100)), [0, 0])
-    t.strictSame(lagOf(processorAt()), [undefined, undefined])
-    t.strictSame(lagOf(processorAt(40), new Map()), [undefined, undefined])
+t.test('the lag of a processor is that of its slowest segment, or undefined if it is unknown', async t => {
+  const store = { context: 'default', firstToken: 0, lastToken: 100, bytes: 1, eventsPerSecond: 0 }
+  const nodes = new Map([
+    [
+      'leader',
+      figuresOf({ stores: [store], timestamps: [{ context: 'default', token: 41, timestampMs: 2000 }] })
+    ],
+    ['late', figuresOf({ stores: [{ ...store, lastToken: 50 }] })]
+  ])
+  const lagOf = (status: ListedProcessor, byNode = nodes) => {
+    const { behindEvents, behindMs } = clusterFigures(byNode, [status], 9000).processors[0]!
+    return [behindEvents, behindMs]
   }
-)
+  t.strictSame(lagOf(processorAt(90, 40)), [60, 7000])
+  t.strictSame(lagOf(processorAt(100)), [0, 0])
+  t.strictSame(lagOf(processorAt()), [undefined, undefined])
+  t.strictSame(lagOf(processorAt(40), new Map()), [undefined, undefined])
+})
 
-t.test('a rate follows its counter, and falls to 0 when the counter stands', async t => {
+t.test('a rate follows its counter, and falls to 0 when the counter stops increasing', async t => {
   const clock = new ManualClock()
   const rates = new Rates(clock)
   const counter = {}
@@ -117,7 +117,7 @@ t.test('a rate follows its counter, and falls to 0 when the counter stands', asy
   t.equal(Array(60).fill(520).map(afterSecond).at(-1), 0)
 })
 
-t.test('all pages go on when their round is over, whenever they asked', async t => {
+t.test('all dashboards resume when the round expires, regardless of when they joined it', async t => {
   const clock = new ManualClock()
   const gatherer = new Gatherer({ clock, processors: async () => [], figures: async () => new Map() })
   await gatherer.newest()
@@ -130,33 +130,30 @@ t.test('all pages go on when their round is over, whenever they asked', async t 
   t.equal(gatherer.rounds, 2)
 })
 
-t.test(
-  'each name has its own count of waiting messages and errors, whichever node has the sender',
-  async t => {
-    const cluster = new TestCluster(['a', 'b'])
-    const [a, b] = [cluster.get('a'), cluster.get('b')]
-    handler(a.commands, { permits: 1, names: ['order', 'cancel'] })
-    const answering = new Handler(a.queries, { permits: 1 })
-    answering.subscribe('list', 'Item')
-    connect(b, { clientId: 'caller' })
-    cluster.network.settle()
-    for (const name of ['order', 'order', 'order', 'cancel'])
-      b.commands.dispatch('default', command({ name }), () => {})
-    for (const query of ['find', 'list'])
-      b.queries.query('default', queryRequest({ id: query, query }), new Caller())
-    cluster.network.settle()
-    answering.fail('find')
-    answering.complete('find')
-    cluster.network.settle()
-    const rows = sumHandlers([a, b].flatMap(node => new MessageFigures(node, cluster.clock).read().handlers))
-    t.same(
-      rows.map(({ name, instances, waiting, errors }) => [name, instances, waiting, errors]),
-      [
-        ['cancel', 1, 1, 0],
-        ['find', 1, 0, 1],
-        ['list', 1, 1, 0],
-        ['order', 1, 2, 0]
-      ]
-    )
-  }
-)
+t.test('counts waiting messages and errors per name, regardless of the node of the sender', async t => {
+  const cluster = new TestCluster(['a', 'b'])
+  const [a, b] = [cluster.get('a'), cluster.get('b')]
+  handler(a.commands, { permits: 1, names: ['order', 'cancel'] })
+  const responder = new Handler(a.queries, { permits: 1 })
+  responder.subscribe('list', 'Item')
+  connect(b, { clientId: 'caller' })
+  cluster.network.settle()
+  for (const name of ['order', 'order', 'order', 'cancel'])
+    b.commands.dispatch('default', command({ name }), () => {})
+  for (const query of ['find', 'list'])
+    b.queries.query('default', queryRequest({ id: query, query }), new Caller())
+  cluster.network.settle()
+  responder.fail('find')
+  responder.complete('find')
+  cluster.network.settle()
+  const rows = sumHandlers([a, b].flatMap(node => new MessageFigures(node, cluster.clock).read().handlers))
+  t.same(
+    rows.map(({ name, instances, waiting, errors }) => [name, instances, waiting, errors]),
+    [
+      ['cancel', 1, 1, 0],
+      ['find', 1, 0, 1],
+      ['list', 1, 1, 0],
+      ['order', 1, 2, 0]
+    ]
+  )
+})

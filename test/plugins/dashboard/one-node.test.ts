@@ -27,11 +27,11 @@ t.test('one node without access control', withBrowser(), async t => {
     )
 
   await t.test(
-    'with the keyboard alone, it is initialised, and a DCB context is made, read and searched',
+    'the node is initialised, and a DCB context is created, browsed and searched, using only the keyboard',
     async () => {
       await page.goto(base)
       await press('Initialise')
-      await tab.shows('All is well. 1 node, 2 contexts')
+      await tab.shows('The cluster is healthy. 1 node, 2 contexts')
       await follow('Contexts')
       await press('New context')
       await tab.typeAt(page.getByLabel('Name'), 'school')
@@ -41,7 +41,7 @@ t.test('one node without access control', withBrowser(), async t => {
       await tab.shows('school ')
       await follow('school')
       await tab.shows('DCB context in the replication group school')
-      await until('the context takes an event', () =>
+      await until('the context accepts an event', () =>
         append('first').then(
           () => true,
           () => false
@@ -86,7 +86,7 @@ t.test('one node without access control', withBrowser(), async t => {
   })
 
   const creation = `method: 'POST', body: new Blob(['{"context":"evil"}'])`
-  await t.test('a page of another origin can neither read nor change anything', async t => {
+  await t.test('a cross-origin page can neither read nor change anything', async t => {
     const other = await listen(t, (_incoming, outgoing) =>
       outgoing.setHeader('Content-Type', 'text/html').end()
     )
@@ -101,24 +101,21 @@ t.test('one node without access control', withBrowser(), async t => {
     await server.waitFor(/(POST \/v1\/context.*403[\s\S]*){2}/, 60_000)
   })
 
-  await t.test(
-    'nor can a page whose name points to the node, even if it poses as a script or a proxy',
-    async t => {
-      await page.goto(`http://evil.example:${server.httpPort}`)
-      await tab.shows('add it to myelin.http.allowed-hosts')
-      const headers = {
-        'Accept-Language': '',
-        'User-Agent': 'curl',
-        'Sec-Fetch-Mode': 'cors',
-        'X-Forwarded-Host': 'localhost'
-      }
-      const disguise = `referrerPolicy: 'no-referrer', headers: ${JSON.stringify(headers)}`
-      for (const request of [
-        `'/v1/public/context', { ${disguise} }`,
-        `'/v1/context', { ${disguise}, ${creation} }`
-      ])
-        t.equal(await page.evaluate(`fetch(${request}).then(answer => answer.status)`), 403)
-      t.notMatch((await call(`${server.url}/v1/public/context`)).text, 'evil')
+  await t.test('a DNS rebinding page is rejected, even if it poses as a script or a proxy', async t => {
+    await page.goto(`http://evil.example:${server.httpPort}`)
+    await tab.shows('add it to myelin.http.allowed-hosts')
+    const headers = {
+      'Accept-Language': '',
+      'User-Agent': 'curl',
+      'Sec-Fetch-Mode': 'cors',
+      'X-Forwarded-Host': 'localhost'
     }
-  )
+    const disguise = `referrerPolicy: 'no-referrer', headers: ${JSON.stringify(headers)}`
+    for (const request of [
+      `'/v1/public/context', { ${disguise} }`,
+      `'/v1/context', { ${disguise}, ${creation} }`
+    ])
+      t.equal(await page.evaluate(`fetch(${request}).then(response => response.status)`), 403)
+    t.notMatch((await call(`${server.url}/v1/public/context`)).text, 'evil')
+  })
 })

@@ -12,12 +12,12 @@ t.test('the overview', withBrowser(), async t => {
   const { page } = tab
 
   await t.test(
-    'a node in no cluster shows how to create or join one, unless it enters one by itself',
+    'a node without a cluster shows how to create or join one, unless it joins automatically',
     async t => {
       const { url, wait } = await start(t)
       wait.reason = 'No node answers at node-1:8224'
       await page.goto(url)
-      await tab.shows(/node-1 is in no cluster yet\..*No node answers at node-1:8224/)
+      await tab.shows(/node-1 is not in a cluster yet\..*No node answers at node-1:8224/)
       t.notMatch(await tab.text(), /init-cluster|register-node/)
       wait.reason = undefined
       await tab.shows(`myelin init-cluster -S ${url} `)
@@ -35,7 +35,7 @@ t.test('the overview', withBrowser(), async t => {
     await administration.setMember('default', { node: 'node-3', role: 'ACTIVE_BACKUP' })
     await page.goto(url)
     await page.getByLabel('Show times as').selectOption('Relative')
-    await tab.shows('All is well. 3 nodes, 2 contexts')
+    await tab.shows('The cluster is healthy. 3 nodes, 2 contexts')
     await tab.shows(/default node-1 Leader ?node-2 Primary ?node-3 Active backup/)
     await tab.shows(/_admin node-1 Leader ?node-2 Primary –/)
     administration.connect('node-2', false)
@@ -46,22 +46,25 @@ t.test('the overview', withBrowser(), async t => {
       waitsFor: 'node-3 fetches the events'
     }
     administration.disturb('default', { leader: null, pending })
-    await tab.shows(/Appends to default are blocked Began 0 s ago.*Start node-2 again\./)
-    await tab.shows(/node-2 Not connected.*Changing for 5 min: node-3 fetches the events/)
+    await tab.shows(/Appends to default are blocked Started 0 s ago.*Start node-2 again\./)
+    await tab.shows(/node-2 Not connected.*Change pending for 5 min: node-3 fetches the events/)
     clock.advance(300_000)
     await page.reload()
-    await tab.shows('Appends to default are blocked Began 5 min ago')
+    await tab.shows('Appends to default are blocked Started 5 min ago')
     t.same(await tab.barriers(), [])
   })
 
-  await t.test('a long list of problems is shortened, also without the stream', async t => {
-    const { administration, url } = await start(t, { streamsMax: 0 })
-    await administration.initialise(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
-    for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
-    await page.goto(url)
-    await tab.shows('Appends to a, b, c, d, e and 2 more are blocked, since')
-    await until('the stream is refused', () => tab.errors.join().includes('429'))
-  })
+  await t.test(
+    'a long list of problems is truncated, and is shown even if streaming is unavailable',
+    async t => {
+      const { administration, url } = await start(t, { streamsMax: 0 })
+      await administration.initialise(['a', 'b', 'c', 'd', 'e', 'f', 'g'])
+      for (const { name } of administration.groups()) administration.disturb(name, { leader: null })
+      await page.goto(url)
+      await tab.shows('Appends to a, b, c, d, e and 2 more are blocked, since')
+      await until('the stream is rejected', () => tab.errors.join().includes('429'))
+    }
+  )
 
   await t.test('markup in a name is shown as text, and a hidden tab has no stream', async t => {
     const { administration, network, url, streams } = await start(t)
@@ -76,27 +79,30 @@ t.test('the overview', withBrowser(), async t => {
     await until('the stream has ended', () => streams() === 0)
   })
 
-  await t.test('a view that cannot be drawn says so, and the others still work', async t => {
+  await t.test('a view that fails to render shows an error, and the other views still work', async t => {
     const clients = [{ context: 'default' } as never]
     const { administration, url } = await start(t, { figures: figuresOf({ clients }) })
     await administration.initialise(['default'])
     await page.goto(`${url}/#applications`)
-    await tab.shows('This view cannot be shown')
+    await tab.shows('This view cannot be displayed')
     await tab.go('overview')
-    await tab.shows('All is well')
+    await tab.shows('The cluster is healthy')
   })
 
-  await t.test('of 50 nodes, 200 contexts and 5,000 clients, those with a finding stay visible', async t => {
-    await page.goto(await startLarge(t))
-    await tab.shows('200 applications with 5,000 instances')
-    t.match(
-      await page.getByLabel('Topology').textContent(),
-      /194 more applications.*node-47.*44 more nodes.*195 more contexts/
-    )
-    await tab.go('applications?instances=client-499')
-    await tab.shows(/Instances 11 .*client-4999/)
-    await tab.button('Sent/s').click()
-    await page.reload()
-    await tab.shows(/Errors\/s application-199 .* application-198 /)
-  })
+  await t.test(
+    'with 50 nodes, 200 contexts and 5,000 clients, those with a finding stay visible',
+    async t => {
+      await page.goto(await startLarge(t))
+      await tab.shows('200 applications with 5,000 instances')
+      t.match(
+        await page.getByLabel('Topology').textContent(),
+        /194 more applications.*node-47.*44 more nodes.*195 more contexts/
+      )
+      await tab.go('applications?instances=client-499')
+      await tab.shows(/Instances 11 .*client-4999/)
+      await tab.button('Sent/s').click()
+      await page.reload()
+      await tab.shows(/Errors\/s application-199 .* application-198 /)
+    }
+  )
 })

@@ -1,4 +1,4 @@
-// `npm run pictures`: takes the pictures in docs/images, of three real nodes and a Java application. It needs Chromium, Java and Maven.
+// `npm run pictures`: takes the screenshots in docs/images, using three real nodes and a Java application. It requires Chromium, Java and Maven.
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
@@ -13,11 +13,11 @@ import { repository } from '../../support/repository.js'
 import { StreamClient, streamProperties } from '../../support/stream-client.js'
 import { type Replacement, TransformationClient } from '../../support/transformation-client.js'
 
-/** The curves of the overview need some seconds of history. */
+/** The sparklines on the overview need a few seconds of history. */
 const CURVES_MS = 15_000
 const VIEWS = [
   ['contexts', 'contexts', 'Replication groups'],
-  ['context', 'contexts?name=default', 'Size of one copy'],
+  ['context', 'contexts?name=default', 'Size per replica'],
   ['group', 'contexts?group=billing', 'billing Replication group'],
   ['application', 'applications?name=reporting', 'reporting-2'],
   ['applications', 'applications', 'reporting-2'],
@@ -48,7 +48,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
     }
   }
   await tab.page.goto(first!.url)
-  await take('first-steps', 'in no cluster')
+  await take('first-steps', 'not in a cluster')
   await cluster.run('node-1', 'init-cluster')
   const { internal } = await cluster.ports('node-1')
   for (const name of ['node-2', 'node-3'])
@@ -70,7 +70,7 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
   })
   await tab.page.reload()
   await delay(CURVES_MS)
-  await take('overview', 'All is well')
+  await take('overview', 'The cluster is healthy')
   await tab.page.getByRole('link', { name: 'ledgers' }).click()
   await tab.button('Split').click()
   await tab.button('Dismiss').click()
@@ -109,5 +109,5 @@ t.test('pictures', withBrowser('java', 'mvn'), async t => {
     properties: { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
   })
   await tab.page.goto(secured.url)
-  await take('login', 'No user yet?')
+  await take('login', 'No users yet?')
 })

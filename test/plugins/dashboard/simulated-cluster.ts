@@ -12,7 +12,7 @@ import { figuresOf } from './fixtures.js'
 
 export const first = { host: 'node-1', port: 8224 }
 
-/** The dashboard over a cluster in memory, for states that real nodes do not hold still in. */
+/** Starts the dashboard on an in-memory cluster, to test states that real nodes only pass through briefly. */
 export async function start(t: Test, { streamsMax = 10, figures = figuresOf() } = {}) {
   const network = new Map<string, MemoryAdministration>()
   const clock = new ManualClock()
@@ -30,7 +30,7 @@ export async function start(t: Test, { streamsMax = 10, figures = figuresOf() } 
   return { administration, network, clock, wait, streams, url: `http://127.0.0.1:${http.port}/axon` }
 }
 
-/** 50 nodes, of which node-47 is down, 200 contexts and 5,000 clients. Resolves with the URL. */
+/** Starts the dashboard with 50 nodes (node-47 is down), 200 contexts and 5,000 clients, and returns its URL. */
 export async function startLarge(t: Test): Promise<string> {
   const clients = Array.from({ length: 5000 }, (_, i) => ({
     id: `client-${i}`,

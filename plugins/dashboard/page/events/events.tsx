@@ -14,7 +14,7 @@ import { quote } from './query-text.js'
 
 const COUNT = 25
 
-/** Browses the events of a context or of an aggregate, in the order in which they were stored. */
+/** Browses the events of a context or an aggregate in storage order. */
 export function Events({ state }: { state: State }) {
   const context = chosenContext(state)
   const { aggregate, at } = route.value.parameters
@@ -23,7 +23,7 @@ export function Events({ state }: { state: State }) {
   if (at !== undefined) return <OneEvent key={key} context={context} aggregate={aggregate} at={at} />
   return (
     <>
-      <Heading title="Events" note="In the order in which they were stored." />
+      <Heading title="Events" note="Listed in the order in which they were stored." />
       <Filters key={location.hash} state={state} />
       <EventList key={key} context={context} />
     </>
@@ -58,12 +58,12 @@ function Filters({ state }: { state: State }) {
   )
 }
 
-/** An aggregate, a time or a token alone is found by an index. A type, or a combination, needs a search. */
+/** A single aggregate, time or token can be looked up in an index. A type or a combination of filters requires a search. */
 function browse(event: Event): void {
   const { context, aggregate, type, time, token } = submitted(event)
   const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined
   const conditions = [
-    // With `=`, the search would read only this aggregate and know no tokens.
+    // With `=` instead of `in`, the search would use the aggregate index, which does not yield tokens.
     aggregate && `aggregateIdentifier in [${quote(aggregate)}]`,
     type && `payloadType contains ${quote(type)}`,
     time && `timestamp >= ${since}`,
@@ -94,7 +94,7 @@ function EventList({ context }: { context: string }) {
       rows={events}
       textOf={row => String(row.position)}
       isExcerpt
-      empty="There are no such events."
+      empty="No matching events."
       columns={[
         {
           title: aggregate ? 'Sequence' : 'Token',

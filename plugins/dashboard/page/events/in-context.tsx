@@ -3,13 +3,14 @@ import { Choice } from '../parts/form.js'
 import { Missing } from '../parts/layout.js'
 import { go, route } from '../route.js'
 
-/** The context that the link names, else `default`, else the first one. Undefined: the user cannot read events there. */
+/** Returns the context named in the URL, or else `default` or the first readable one. Undefined if the user cannot read its events. */
 export function chosenContext(state: State): string | undefined {
   const all = readable(state)
   const { context } = route.value.parameters
   return all.find(name => name === (context ?? 'default')) ?? (context === undefined ? all[0] : undefined)
 }
 
+/** A drop-down list of the contexts whose events the user may read. */
 export function ContextChoice({ state }: { state: State }) {
   const chosen = chosenContext(state)
   const { view, parameters } = route.value
@@ -28,8 +29,8 @@ export function ContextChoice({ state }: { state: State }) {
 export function NoContext() {
   return (
     <Missing
-      what={`context ${route.value.parameters.context ?? ''} to read`}
-      why="Somebody may have deleted it, or you may lack the role READ_EVENTS in it."
+      what={`Context ${route.value.parameters.context ?? ''}`}
+      why="It may have been deleted, or you may lack the READ_EVENTS role in it."
       back="contexts"
     />
   )

@@ -9,10 +9,10 @@ import { useAnswer } from '../server.js'
 import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
 import { quote } from './query-text.js'
 
-/** A browser needs seconds to lay out a megabyte of text, so the rest is shown on request. */
+/** How much of a payload is shown initially. A browser needs seconds to lay out a megabyte of text. */
 const FIRST_BYTES = 32 * 1024
 
-/** One event. `at` is its token, or its sequence number in `aggregate`. */
+/** Shows a single event. `at` is its token, or its sequence number if `aggregate` is set. */
 export function OneEvent({
   context,
   aggregate,
@@ -32,13 +32,13 @@ export function OneEvent({
     <>
       <Heading
         title={`Event ${event?.position ?? at}`}
-        note={aggregate ? `Of ${aggregate} in ${context}` : `In ${context}`}
+        note={aggregate ? `Aggregate ${aggregate} in ${context}` : `Context ${context}`}
       >
         <a
           class="button"
           href={link('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: at })}
         >
-          Show in the list
+          Show in list
         </a>
         <button
           type="button"
@@ -58,7 +58,7 @@ export function OneEvent({
       <Refusal
         words={
           error ??
-          (page && !event ? 'There is no such event. It is not stored yet, or it was removed.' : undefined)
+          (page && !event ? 'Event not found. It has not been stored yet, or it was deleted.' : undefined)
         }
       />
       {event && (
@@ -87,7 +87,7 @@ export function OneEvent({
   )
 }
 
-/** Links to the other events of the same aggregate, or with the same tags. */
+/** Renders links to the other events with the same aggregate or tags. */
 export function relatedLinks(context: string, { aggregate, aggregateType, sequence, tags }: StoredEvent) {
   if (tags.length > 0) return tagLinks(context, tags)
   if (aggregateType === '' || aggregate === '') return aggregate || MISSING

@@ -1,7 +1,7 @@
 export const FORMATS = ['JSON', 'XML', 'Text', 'Hex'] as const
 type Format = (typeof FORMATS)[number]
 
-/** Without a bound, a payload of opening brackets would grow with the square of its length. */
+/** Maximum indentation depth. Without a limit, the output for a payload of opening brackets would grow quadratically. */
 const DEPTH_MAX = 20
 const BYTES_PER_LINE = 16
 
@@ -9,7 +9,7 @@ export function decodeBase64(text: string): Uint8Array {
   return Uint8Array.from(atob(text), character => character.charCodeAt(0))
 }
 
-/** `payload` may be cut off anywhere, also within a character. */
+/** Guesses the format of a payload, which may be truncated anywhere, even in the middle of a character. */
 export function guessFormat(payload: Uint8Array): Format {
   const text = new TextDecoder().decode(payload, { stream: true })
   if (/\uFFFD|[^\P{Cc}\t\n\r]/u.test(text)) return 'Hex'
@@ -17,7 +17,10 @@ export function guessFormat(payload: Uint8Array): Format {
   return /^\s*</.test(text) ? 'XML' : 'Text'
 }
 
-/** Changes only white space and parses no values, so that 64-bit numbers stay exact and broken documents can be read too. */
+/**
+ * Formats a payload for display. Only whitespace changes and no values are parsed, so 64-bit numbers stay exact and malformed documents
+ * remain readable.
+ */
 export function payloadText(payload: Uint8Array, format: Format): string {
   if (format === 'Hex') return hexDump(payload)
   const text = new TextDecoder().decode(payload)

@@ -5,14 +5,18 @@ const FUNCTIONS =
   'select groupby sortby limit count min max avg match jsonpath xpath substring left right length upper lower concat formatDate year month week day hour minute'
 const WORDS = [...`${COLUMNS} ${OPERATORS}`.split(' '), ...FUNCTIONS.split(' ').map(name => `${name}(`)]
 
+/** Returns `text` as a string literal of the query language. */
 export function quote(text: string): string {
   return `"${text.replaceAll('"', '\\"')}"`
 }
 
-/** Text that has no operator of the query language is an identifier, and is looked for wherever an event can hold one. */
+/**
+ * Converts search input to a query. Input without any query operator is treated as an identifier, and is searched for in every field that
+ * can hold one.
+ */
 export function queryOf(input: string): string {
   const text = input.trim()
-  // Identifiers in Base64 end with `=`.
+  // A trailing `=` is not an operator, because Base64 identifiers end with it.
   if (text === '' || /["(<>|]|=[^=]|\s=|^last\s|\s(in|contains)\s/i.test(text)) return text
   const places = [
     'eventIdentifier =',
@@ -28,7 +32,7 @@ export function queryOf(input: string): string {
   ].join(' or ')
 }
 
-/** The input with its last word completed, in each possible way. */
+/** Returns the input with its last word completed, once for each matching keyword. */
 export function completions(input: string): string[] {
   const isInString = input.replaceAll('\\"', '').split('"').length % 2 === 0
   const begun = /\w*$/.exec(input)![0].toLowerCase()

@@ -15,13 +15,13 @@ const EXAMPLES = {
   'Recent events of a type': 'payloadType contains "Order" | last hour',
   'Events by type': 'groupby(payloadType, count())',
   'A value in JSON payloads': 'jsonpath(payloadData, "$.amount") > 100',
-  'Chosen columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
+  'Selected columns': 'select(token, payloadType, metaData.traceId) | limit(50)'
 }
-/** A table that has these holds whole events. The list leaves them to the view of one event. */
+/** A result with all of these columns consists of whole events. The list hides them, and the event view shows them. */
 const MINOR_COLUMNS = ['eventIdentifier', 'aggregateType', 'payloadRevision', 'metaData']
 const AGGREGATE_COLUMNS = ['aggregateIdentifier', 'aggregateSequenceNumber']
 
-/** Searches stored and new events, with the query language or for a pasted identifier. */
+/** Searches stored and live events, by query or by a pasted identifier. */
 export function Search({ state }: { state: State }) {
   const context = chosenContext(state)
   const { query, live } = route.value.parameters
@@ -38,7 +38,7 @@ export function Search({ state }: { state: State }) {
     <>
       <Heading
         title="Search"
-        note="Paste any identifier, or write a query. Without limit(…), a search keeps only its newest matches."
+        note="Paste an identifier or write a query. Without limit(…), a search returns only the newest matches."
       />
       <form class="row sheet padded filters" onSubmit={start}>
         <ContextChoice state={state} />
@@ -103,7 +103,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
         textOf={row => JSON.stringify(row.idValues)}
         isExcerpt
         status={`${count(rows.length, 'row')}. ${progress}`}
-        empty={phase === 'searching' ? 'Nothing yet.' : 'Nothing was found.'}
+        empty={phase === 'searching' ? 'No matches yet.' : 'No matches.'}
         columns={
           areEvents
             ? eventColumns(columns).map(name => columnOf(name, context))
@@ -118,7 +118,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
   )
 }
 
-/** In the order of the event browser. */
+/** Returns the columns to show for whole events, in the same order as in the event browser. */
 function eventColumns(columns: readonly string[]): string[] {
   const related = columns.includes('tags') ? ['tags'] : AGGREGATE_COLUMNS
   return ['token', 'timestamp', 'payloadType', ...related, 'payloadData'].filter(name =>
@@ -126,7 +126,7 @@ function eventColumns(columns: readonly string[]): string[] {
   )
 }
 
-/** With `context`, the rows are whole events and link to them. */
+/** Defines a result column. `context` is set if the rows are whole events, so that cells can link to them. */
 function columnOf(title: string, context: string | undefined): Column<Row> {
   const text = ({ value }: Row) =>
     shorten(String(value[title] ?? MISSING), context === undefined ? 2000 : 120)
@@ -165,7 +165,7 @@ function tagsOf({ value }: Row): string[] {
   try {
     return JSON.parse(String(value.tags))
   } catch {
-    // The server cuts the longest texts of a large row.
+    // The server truncates the longest strings of a large row, which can leave invalid JSON.
     return []
   }
 }

@@ -5,7 +5,7 @@ import { events } from '../server.js'
 
 const ROWS_MAX = 10_000
 const DRAW_MS = 200
-/** The server ends the previous search that has the same token. */
+/** Identifies this tab. The server cancels the previous search with the same token. */
 const CLIENT_TOKEN = crypto.getRandomValues(new Uint32Array(4)).join('-')
 
 type Value = string | number | boolean | null
@@ -19,9 +19,9 @@ export interface Row {
 
 export interface Results {
   readonly columns: readonly string[]
-  /** The highest sort values come first. */
+  /** Sorted by `sortValues`, in descending order. */
   readonly rows: readonly Row[]
-  /** `following`: all stored events are searched, and the stream is still open. */
+  /** `following` means that all stored events have been searched and the stream is still open. */
   readonly phase: 'searching' | 'following' | 'ended'
   readonly error?: string
 }
@@ -29,8 +29,8 @@ export interface Results {
 const BEGUN: Results = { columns: [], rows: [], phase: 'searching' }
 
 /**
- * Runs `/v1/search` with these URL parameters until the view is left or `isStopped`. A live search ends when its tab is hidden, because it
- * holds one of the node's few places, and begins again when the tab is shown.
+ * Runs `/v1/search` with the given URL parameters until the component unmounts or `isStopped` is set. A live search occupies one of the
+ * node's few search slots, so it stops while its tab is hidden and restarts when the tab is visible again.
  */
 export function useSearch(
   parameters: string,
@@ -39,7 +39,7 @@ export function useSearch(
   const [results, setResults] = useState(BEGUN)
   useEffect(
     () =>
-      // An effect of signals, because a hidden tab delays those of components.
+      // Use a signal effect, because component effects are deferred in a hidden tab.
       effect(() => {
         const left = new AbortController()
         if (!isStopped && !(isLive && isHidden.value))
@@ -77,7 +77,7 @@ async function search(
     }
     if (results.phase === 'searching')
       throw new Error(
-        'The search ended before it had read all events. Narrow it, for example with "last hour".'
+        'The search ended before all events were read. Narrow it down, for example with "last hour".'
       )
   } catch (error) {
     if (!left.signal.aborted) results = { ...results, error: (error as Error).message }
@@ -92,10 +92,10 @@ function keep(rows: Map<string, Row>, row: Row): void {
   if (row.deleted) rows.delete(id)
   else rows.set(id, row)
   if (rows.size > ROWS_MAX)
-    throw new Error(`The page holds at most ${ROWS_MAX} rows. Lower the limit of the query.`)
+    throw new Error(`The dashboard can show at most ${ROWS_MAX} rows. Lower the limit of the query.`)
 }
 
-/** Keeps the digits of integers beyond 2^53 as text. */
+/** A JSON reviver that preserves integers beyond 2^53 as strings. */
 function exactIntegers(_key: string, value: unknown, context?: { source?: string }): unknown {
   return Number.isInteger(value) && !Number.isSafeInteger(value) ? (context?.source ?? value) : value
 }

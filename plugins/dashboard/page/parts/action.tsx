@@ -5,7 +5,7 @@ const NOTICE_MS = 6000
 
 export const notice = signal<{ words: string; isRefusal?: boolean } | undefined>(undefined)
 
-/** Shows how a change has ended. */
+/** Shows the result or error of a change as a notice. */
 export async function report(outcome: Promise<string>): Promise<void> {
   notice.value = await outcome.then(
     words => ({ words }),
@@ -13,7 +13,7 @@ export async function report(outcome: Promise<string>): Promise<void> {
   )
 }
 
-/** A button that makes a change at once. A double click, or a click while the change runs, adds no second one. */
+/** A button that applies a change immediately. It ignores double clicks, and clicks while the change is in progress. */
 export function Action({
   label,
   run,
@@ -23,7 +23,7 @@ export function Action({
   label: string
   run: () => Promise<string>
   isPossible?: boolean
-  /** Makes it a switch. */
+  /** If set, the button is a toggle and this is its state. */
   isOn?: boolean
 }) {
   const isBusy = useSignal(false)
@@ -46,7 +46,7 @@ export function Action({
   )
 }
 
-/** The outcome of the last change. A refusal stays until it is dismissed. */
+/** Shows the result of the last change. An error stays visible until it is dismissed. */
 export function Notice() {
   const shown = notice.value
   const dismiss = () => {

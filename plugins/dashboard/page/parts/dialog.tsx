@@ -6,10 +6,10 @@ interface Question extends FormProps {
   readonly title: string
 }
 
-/** It is held outside the views, so that no new state of the cluster disturbs a form. */
+/** The open dialog. It lives outside the views, so that cluster state updates do not reset its form. */
 const open = signal<Question | undefined>(undefined)
 
-/** A button that opens a form in a dialog. The children are its fields. */
+/** A button that opens a form in a dialog. The children are the form's fields. */
 export function Ask({ label, ...question }: Question & { label: string }) {
   return (
     <button
@@ -24,12 +24,13 @@ export function Ask({ label, ...question }: Question & { label: string }) {
   )
 }
 
+/** Renders the open dialog, if any. */
 export function Dialog() {
   const element = useRef<HTMLDialogElement>(null)
   const question = open.value
   useLayoutEffect(() => element.current?.showModal(), [question])
   if (question === undefined) return null
-  // A slow change may end after the user has opened another dialog.
+  // A slow change may complete after the user has opened another dialog.
   const close = () => open.value === question && element.current?.close()
   return (
     <dialog

@@ -6,17 +6,17 @@ import { Refusal } from './layout.js'
 export type Values = Readonly<Record<string, string>>
 
 export interface FormProps {
-  /** Text of the button. */
+  /** Label of the submit button. */
   readonly submit: string
-  /** Makes the change from the values of the fields, and resolves with the message of the server. */
+  /** Applies the change with the field values, and resolves with the server's message. */
   readonly run: (values: Values) => Promise<string>
-  /** For what cannot be undone: the button works only after this name is typed. */
+  /** For irreversible changes, the name that the user must type to enable the submit button. */
   readonly confirm?: string
   readonly close?: () => void
   readonly children: ComponentChildren
 }
 
-/** A form for one change. If the server refuses, the fields stay as they are and its words appear below them. */
+/** A form for one change. If the server rejects the change, the fields keep their values and the error appears below them. */
 export function Form({ submit, run, confirm, close, children }: FormProps) {
   const isBusy = useSignal(false)
   const refusal = useSignal('')
@@ -69,7 +69,7 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
   )
 }
 
-/** Keeps the browser from sending a form, and returns the values of its fields. */
+/** Prevents the default submission of a form, and returns its field values. */
 export function submitted(event: Event): Values {
   event.preventDefault()
   return Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement)) as Values

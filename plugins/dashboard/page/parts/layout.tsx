@@ -25,7 +25,7 @@ export function Heading({
   )
 }
 
-/** A state as a word, with a shape and a colour. */
+/** A status label, with a shape and a colour for its severity. */
 export function Status({ is, children }: { is: Severity; children: ComponentChildren }) {
   return <span class={`status ${is}`}>{children}</span>
 }
@@ -48,6 +48,7 @@ export function Tile({
   )
 }
 
+/** A list of name-value pairs. */
 export function Facts({ facts }: { facts: readonly (readonly [string, ComponentChildren])[] }) {
   return (
     <dl class="sheet">
@@ -61,6 +62,7 @@ export function Facts({ facts }: { facts: readonly (readonly [string, ComponentC
   )
 }
 
+/** Shows an error message, or nothing if it is undefined or empty. */
 export function Refusal({ words }: { words: string | undefined }) {
   return words ? (
     <p class="callout broken words" role="alert">
@@ -69,26 +71,25 @@ export function Refusal({ words }: { words: string | undefined }) {
   ) : null
 }
 
-/** Stands in for something that a link names and that is not there. */
+/** The view for a link whose target does not exist. */
 export function Missing({ what, why, back }: { what: string; why: string; back: string }) {
   return (
     <>
-      <Heading title={`There is no ${what}`} note={why} />
+      <Heading title={`${what} not found`} note={why} />
       <a href={link(back)}>Go to {back}</a>
     </>
   )
 }
 
+/** Warns that some nodes are not reporting stats. */
 export function SilentNodes({ state }: { state: State }) {
   const silent = silentNodes(state)
   return silent.length === 0 ? null : (
-    <p class="callout degraded">
-      No figures from {names(silent)}. Applications that are connected there are missing here.
-    </p>
+    <p class="callout degraded">No stats from {names(silent)}. Applications connected there are not shown.</p>
   )
 }
 
-/** The name of a class, with its package in small print. */
+/** Shows a class name, with its package in small print. */
 export function TypeName({ name }: { name: string }) {
   const prefix = /^(?:[a-z]\w*\.)+(?=[A-Z])/.exec(name)?.[0] ?? ''
   return (

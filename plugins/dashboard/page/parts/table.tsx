@@ -3,7 +3,7 @@ import { number } from '../format.js'
 import { amend, route } from '../route.js'
 
 const ROWS_PER_PAGE = 25
-/** Shorter lists need no filter. */
+/** Tables with fewer rows do not show a filter. */
 const FILTER_ROWS_MIN = 6
 
 export interface Column<T> {
@@ -12,7 +12,7 @@ export interface Column<T> {
   readonly kind?: 'figure' | 'actions' | 'code'
 }
 
-/** A column of numbers. A click on its title sorts the list by it, highest first. */
+/** A numeric column. Clicking its title sorts the table by it, in descending order. */
 interface FigureColumn<T> {
   readonly title: string
   readonly figure: (row: T) => number | undefined
@@ -20,22 +20,22 @@ interface FigureColumn<T> {
 }
 
 interface TableProps<T> {
-  /** Also names the filter, the order and the page in the link. */
+  /** The table heading. The URL parameters for the filter, sort order and page are derived from it. */
   readonly title: string
   readonly rows: readonly T[]
-  /** `false` leaves a column out. */
+  /** `false` entries are skipped, which allows conditional columns. */
   readonly columns: readonly (Column<T> | FigureColumn<T> | false)[]
-  /** Identifies a row. The filter searches in it. */
+  /** Returns the text that identifies a row, and that the filter searches. */
   readonly textOf: (row: T) => string
   readonly empty?: string
-  /** The rows are only a part of a list, so a filter would mislead. */
+  /** Whether the rows are only an excerpt of a longer list. If so, no filter is shown, because it would be misleading. */
   readonly isExcerpt?: boolean
-  /** Stands beside the title, so that it moves no button when it changes. */
+  /** Shown next to the title, so that the buttons do not move when it changes. */
   readonly status?: string
   readonly children?: ComponentChildren
 }
 
-/** A list that is first filtered and sorted, and then paged. The children are its buttons. */
+/** A table with filtering, sorting and pagination. The children are its toolbar buttons. */
 export function Table<T>({
   title,
   rows,
@@ -117,7 +117,7 @@ export function Table<T>({
                     aria-sort={title === order ? 'descending' : undefined}
                   >
                     {figure ? (
-                      <button type="button" title="Sort by this" onClick={() => sortBy(title)}>
+                      <button type="button" title="Sort by this column" onClick={() => sortBy(title)}>
                         {title}
                       </button>
                     ) : (
@@ -151,10 +151,10 @@ function withCell<T>(column: Column<T> | FigureColumn<T>): Column<T> & Partial<F
   return { ...column, kind: 'figure', cell: row => format(figure(row)) }
 }
 
-/** A sheet for content that may be wider than the window. */
+/** A scrollable panel for content that may be wider than the window. */
 export function Scroller({ label, children }: { label: string; children: ComponentChildren }) {
   return (
-    // biome-ignore lint/a11y/noNoninteractiveTabindex: A keyboard can scroll only what has the focus.
+    // biome-ignore lint/a11y/noNoninteractiveTabindex: Only a focused element can be scrolled with the keyboard.
     <section class="sheet scroller" aria-label={label} tabIndex={0}>
       {children}
     </section>

@@ -5,9 +5,12 @@ import { current } from '../live.js'
 const KEY = 'myelin.time'
 const style = signal(localStorage.getItem(KEY) ?? 'local')
 
-/** An instant, in the style that the user has chosen. Today's date is left out. `isAbsolute` is for a time after the word "since". */
+/**
+ * Shows a timestamp in the user's preferred format, omitting today's date. `isAbsolute` disables the relative format, for use after the
+ * word "since".
+ */
 export function Time({ ms, isAbsolute }: { ms: number; isAbsolute?: boolean }) {
-  // Applications choose the timestamps of their events, and some are no dates.
+  // Applications set the timestamps of their events, so the value may not be a valid date.
   if (!(Math.abs(ms) < Date.UTC(9999, 0))) return <span>{ms}</span>
   const nowMs = current.value!.nowMs
   const exact = new Date(ms).toISOString()
@@ -41,7 +44,7 @@ export function isUtc(): boolean {
   return style.value === 'utc'
 }
 
-/** `2030-01-31T14:03:00` in the chosen zone, as an input for date and time takes it. */
+/** Formats a timestamp in the selected time zone as a `datetime-local` input value, such as `2030-01-31T14:03:00`. */
 export function wallClock(ms: number): string {
   const offsetMs = isUtc() ? 0 : new Date(ms).getTimezoneOffset() * 60_000
   return new Date(ms - offsetMs).toJSON()?.slice(0, -5) ?? ''

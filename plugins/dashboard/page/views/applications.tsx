@@ -10,13 +10,13 @@ import { change, url } from '../server.js'
 import { HandlerTable } from './handlers.js'
 import { ProcessorTable } from './processor-table.js'
 
-/** All connected applications, or the one that the link names. */
+/** Shows all connected applications, or the one named in the URL. */
 export function Applications({ state }: { state: State }) {
   const { name } = route.value.parameters
   if (name === undefined)
     return (
       <>
-        <Heading title="Applications" note="Who is connected, to any node of the cluster." />
+        <Heading title="Applications" note="Applications connected to any node of the cluster." />
         <SilentNodes state={state} />
         <ApplicationTable />
         <InstanceTable clients={state.details?.clients} state={state} />
@@ -26,8 +26,8 @@ export function Applications({ state }: { state: State }) {
   if (!state.connections.some(isOwn))
     return (
       <Missing
-        what={`application ${name}`}
-        why="None of its instances is connected to a node that answers. It appears here when one connects."
+        what={`Application ${name}`}
+        why="None of its instances is connected to a responding node. It will appear here when one connects."
         back="applications"
       />
     )
@@ -53,7 +53,7 @@ export function ApplicationTable() {
       title="Applications"
       rows={applications.value}
       textOf={({ name, connections }) => `${name} ${connections.map(row => `${row.context} ${row.node}`)}`}
-      empty="No application is connected. In Axon Framework, set axon.axonserver.servers to the addresses for applications."
+      empty="No applications are connected. In Axon Framework, set axon.axonserver.servers to the client addresses of the nodes."
       columns={[
         {
           title: 'Application',

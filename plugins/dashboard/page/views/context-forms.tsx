@@ -11,7 +11,7 @@ import { PreserveField, preserveQuery } from './preserve-field.js'
 
 const ROLE_FIELD = 'role:'
 
-/** Only nodes of `_admin` take changes of the cluster. */
+/** Returns whether the user can change the cluster from this node. Only members of `_admin` accept cluster changes. */
 export function mayChange({ mayAdminister, isAdminNode }: State): boolean {
   return mayAdminister && isAdminNode
 }
@@ -51,9 +51,9 @@ export function EditProperties({ context: { name, metaData } }: { context: Conte
     return change('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
   }
   return (
-    <Ask label="Change properties" title={`Properties of ${name}`} submit="Save" run={run}>
+    <Ask label="Edit properties" title={`Properties of ${name}`} submit="Save" run={run}>
       <PropertyField properties={metaData} />
-      <p class="soft">A property that you leave out keeps its value.</p>
+      <p class="soft">Properties that you omit keep their current values.</p>
     </Ask>
   )
 }
@@ -61,7 +61,7 @@ export function EditProperties({ context: { name, metaData } }: { context: Conte
 export function DeleteContext({ name }: { name: string }) {
   return (
     <Delete noun="context" name={name} path={url`v1/context/${name}`}>
-      All its events and snapshots are deleted on every node. This cannot be undone.
+      All of its events and snapshots will be deleted on every node. This cannot be undone.
     </Delete>
   )
 }
@@ -71,7 +71,7 @@ export function DeleteGroup({ group: { name, contexts } }: { group: Group }) {
     <Delete noun="group" name={name} path={url`v1/replicationgroups/${name}`}>
       {contexts.length === 0
         ? 'It has no contexts.'
-        : `Its contexts are deleted with all their events: ${names(contexts)}. This cannot be undone.`}
+        : `Its contexts will be deleted with all their events: ${names(contexts)}. This cannot be undone.`}
     </Delete>
   )
 }
@@ -85,7 +85,7 @@ export function DcbField() {
   )
 }
 
-/** The children say what is lost. */
+/** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
   const run = async (values: Values) => {
     const message = await change('DELETE', path + preserveQuery(values))
@@ -93,13 +93,7 @@ function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' 
     return message
   }
   return (
-    <Ask
-      label="Delete"
-      title={`Delete the ${noun} ${name}`}
-      submit={`Delete ${noun}`}
-      confirm={name}
-      run={run}
-    >
+    <Ask label="Delete" title={`Delete ${noun} ${name}`} submit={`Delete ${noun}`} confirm={name} run={run}>
       <p>{children}</p>
       <PreserveField noun="context" />
     </Ask>
@@ -124,7 +118,7 @@ function GroupFields({ state }: { state: State }) {
         label="Replication group"
         name="group"
         options={['', ...groups]}
-        textOf={name => name || 'A new one'}
+        textOf={name => name || 'Create a new group'}
         onChoice={setGroup}
       />
       {group === '' && <RoleFields state={state} />}
@@ -143,7 +137,7 @@ function RoleFields({ state }: { state: State }) {
           name={ROLE_FIELD + name}
           options={['', ...ROLES]}
           initial={admins.find(({ node }) => node === name)?.role}
-          textOf={role => roleName(role) || 'No member'}
+          textOf={role => roleName(role) || 'Not a member'}
         />
       ))}
     </div>
@@ -153,7 +147,7 @@ function RoleFields({ state }: { state: State }) {
 function PropertyField({ properties }: { properties: Values }) {
   return (
     <label>
-      Properties, one key=value on each line
+      Properties (one key=value per line)
       <textarea name="properties" rows={3} defaultValue={pairs(properties, '\n')} />
     </label>
   )
@@ -163,8 +157,8 @@ function rolesOf(values: Values) {
   const roles = Object.entries(values)
     .filter(([field, role]) => field.startsWith(ROLE_FIELD) && role !== '')
     .map(([field, role]) => ({ node: field.slice(ROLE_FIELD.length), role }))
-  // The server would take an empty list for the default members.
-  if (roles.length === 0) throw new Error('Make at least one node a primary.')
+  // The server would interpret an empty list as a request for the default members.
+  if (roles.length === 0) throw new Error('Select at least one primary node.')
   return roles
 }
 
@@ -173,7 +167,7 @@ function propertiesOf({ properties = '' }: Values): Values {
   return Object.fromEntries(
     lines.map(line => {
       const at = line.indexOf('=')
-      if (at < 1) throw new Error(`Write the property "${line}" as key=value.`)
+      if (at < 1) throw new Error(`The property "${line}" must have the form key=value.`)
       return [line.slice(0, at).trim(), line.slice(at + 1).trim()]
     })
   )

@@ -14,7 +14,7 @@ export function ContextTable({ state }: { state: State }) {
       columns={[
         { title: 'Context', cell: nameOf },
         { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
-        { title: 'Slowest copy', cell: row => copyLag(row, state) },
+        { title: 'Slowest replica', cell: row => copyLag(row, state) },
         { title: 'Events', figure: ({ store }) => store && store.lastToken - store.firstToken + 1 },
         { title: 'Size', figure: ({ store }) => store?.bytes, format: bytes },
         { title: 'Slowest processor', cell: row => slowestProcessor(row, state) }
@@ -43,19 +43,20 @@ export function Members({ of, leader, state }: { of: Replicated; leader?: string
   )
 }
 
+/** Shows how long a change to a context or group has been pending, and what it is waiting for. */
 export function Progress({ of, state }: { of: Replicated; state: State }) {
   if (!of.changePending) return null
   return (
     <p>
       <Status is="degraded">
-        Changing for {duration(state.nowMs - of.pendingSince)}
+        Change pending for {duration(state.nowMs - of.pendingSince)}
         {of.waitsFor && `: ${of.waitsFor}`}
       </Status>
     </p>
   )
 }
 
-/** On a node outside `_admin`: says where the whole cluster can be seen and changed. */
+/** On a node outside `_admin`, lists the admin nodes, where the whole cluster can be viewed and changed. */
 export function AdminNodes({ state }: { state: State }) {
   if (state.isAdminNode || !state.isInitialised) return null
   const admins = state.nodes
@@ -63,8 +64,8 @@ export function AdminNodes({ state }: { state: State }) {
     .map(node => `${node.name} (${address(node.hostName, node.httpPort)})`)
   return (
     <p class="callout">
-      {state.node} is not in _admin, so it shows only the contexts that it belongs to. To see all or change
-      them, open an admin node: {admins.join(', ') || 'none answers now'}.
+      {state.node} is not in _admin, so it shows only the contexts that it belongs to. To see all contexts or
+      make changes, open an admin node: {admins.join(', ') || 'none is responding'}.
     </p>
   )
 }

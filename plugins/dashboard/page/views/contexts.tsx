@@ -16,9 +16,9 @@ import { AddMember, MemberActions } from './member-forms.js'
 import { ProcessorTable } from './processor-table.js'
 import { TransformationTables } from './transformation-tables.js'
 
-const WHY_MISSING = 'Somebody may have deleted it, or you may have no role in it.'
+const WHY_MISSING = 'It may have been deleted, or you may have no role in it.'
 
-/** All contexts and replication groups, or the one that the link names. */
+/** Shows all contexts and replication groups, or the one named in the URL. */
 export function Contexts({ state }: { state: State }) {
   const { name, group } = route.value.parameters
   if (name !== undefined) {
@@ -26,7 +26,7 @@ export function Contexts({ state }: { state: State }) {
     return found ? (
       <OneContext context={found} state={state} />
     ) : (
-      <Missing what={`context ${name}`} why={WHY_MISSING} back="contexts" />
+      <Missing what={`Context ${name}`} why={WHY_MISSING} back="contexts" />
     )
   }
   if (group !== undefined) {
@@ -34,14 +34,14 @@ export function Contexts({ state }: { state: State }) {
     return found ? (
       <OneGroup group={found} state={state} />
     ) : (
-      <Missing what={`group ${group}`} why={WHY_MISSING} back="contexts" />
+      <Missing what={`Group ${group}`} why={WHY_MISSING} back="contexts" />
     )
   }
   return (
     <>
       <Heading
         title="Contexts and groups"
-        note="Each context has its own events and handlers. Its replication group says which nodes hold it."
+        note="Each context has its own events and handlers. Its replication group determines which nodes store it."
       >
         {mayChange(state) && (
           <>
@@ -88,7 +88,7 @@ function OneContext({ context, state }: { context: ContextState; state: State })
         <Tile label="Leader" value={leader ?? 'None'} />
         <Tile label="Events" value={number(store && store.lastToken - store.firstToken + 1)} />
         <Tile label="Events per second" value={number(store?.eventsPerSecond)} />
-        <Tile label="Size of one copy" value={bytes(store?.bytes)} />
+        <Tile label="Size per replica" value={bytes(store?.bytes)} />
       </div>
       <MemberTable
         of={context}
@@ -129,9 +129,9 @@ function OneGroup({ group, state }: { group: Group; state: State }) {
 
 interface MemberTableProps {
   readonly of: Replicated
-  /** Undefined: the user may not see groups. */
+  /** Undefined if the user may not see replication groups. */
   readonly group: Group | undefined
-  /** Absent for a group, which has no leader and no log of its own. */
+  /** Omitted for a replication group, which has no leader or log of its own. */
   readonly leader?: string | null
   readonly state: State
 }

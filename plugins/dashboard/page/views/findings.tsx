@@ -6,7 +6,7 @@ import { mayChange } from './context-forms.js'
 import { ChangeRole } from './member-forms.js'
 import { RemoveNode } from './node-table.js'
 
-/** A finding may concern hundreds of groups. The next buttons appear when these are dealt with. */
+/** A finding may affect hundreds of groups. More buttons appear as the first ones are resolved. */
 const BUTTONS_MAX = 3
 
 interface FindingProps {
@@ -14,16 +14,17 @@ interface FindingProps {
   readonly state: State
 }
 
-/** The answer to "can my applications work?". */
+/** Summarises in one sentence whether applications can use the cluster. */
 export function Headline({ state }: { state: State }) {
   const { findings } = state.verdict
-  // Applications work without `_admin`, so any other broken context comes before it.
+  // Applications can work without `_admin`, so any other broken context takes precedence.
   const worst =
     findings.find(
       ({ severity, contexts }) => severity === 'broken' && contexts.some(name => name !== '_admin')
     ) ?? findings[0]
-  if (worst === undefined) return <>All is well.</>
-  if (worst.severity === 'degraded') return <>Degraded: applications work, but the cluster needs attention.</>
+  if (worst === undefined) return <>The cluster is healthy.</>
+  if (worst.severity === 'degraded')
+    return <>Degraded: applications are working, but the cluster needs attention.</>
   return (
     <>
       {worst.title}
@@ -33,16 +34,17 @@ export function Headline({ state }: { state: State }) {
   )
 }
 
+/** Shows a finding of the health report, with its impact and remedy. */
 export function FindingCard({ finding, state }: FindingProps) {
   const { severity, title, since, meaning, remedy, contexts, nodes } = finding
-  // A remedy that has a command ends with it, after a colon.
+  // If a remedy includes a command, the command comes last, after a colon.
   const [advice, command] = remedy.split(/: (?=myelin (?:(?!\. ).)*$)/)
   return (
     <div class={`callout ${severity}`}>
       <div class="heading">
         <h2>{title}</h2>
         <span class="soft">
-          Began <Time ms={since} />
+          Started <Time ms={since} />
         </span>
       </div>
       <p>{meaning}.</p>
@@ -66,7 +68,7 @@ export function FindingCard({ finding, state }: FindingProps) {
   )
 }
 
-/** Buttons for the remedies that are changes of the cluster. The others need a person at the node. */
+/** Renders buttons for the remedies that are cluster changes. Other remedies need an operator on the node. */
 function Remedies({ finding: { kind, nodes, contexts }, state }: FindingProps) {
   if (kind === 'nodeSilent' && state.verdict.severity !== 'broken')
     return <RemoveNode label={`Remove ${nodes[0]}`} name={nodes[0]!} />

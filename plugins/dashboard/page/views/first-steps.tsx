@@ -4,7 +4,7 @@ import { Form, type Values } from '../parts/form.js'
 import { change, url } from '../server.js'
 import { DcbField } from './context-forms.js'
 
-/** The overview of a node that is in no cluster. */
+/** The overview of a node that is not in a cluster yet. */
 export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { state: State }) {
   const server = location.origin + location.pathname.replace(/\/$/, '')
   const initialise = ({ context, dcb }: Values) =>
@@ -14,22 +14,23 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
   return (
     <>
       <div class="verdict degraded">
-        <h1>{node} is in no cluster yet.</h1>
+        <h1>{node} is not in a cluster yet.</h1>
         <p class="soft">It has no contexts, so applications cannot use it.</p>
       </div>
       {notJoined !== undefined ? (
         <div class="sheet padded">
           <p>
-            This node enters its cluster by itself, because <code>axoniq.axonserver.autocluster.first</code>{' '}
-            is set. It needs no command, and keeps trying. Why it is not in the cluster yet:
+            This node joins its cluster automatically, because{' '}
+            <code>axoniq.axonserver.autocluster.first</code> is set. No command is needed, and the node keeps
+            retrying. It has not joined yet for this reason:
           </p>
           <pre>{notJoined}</pre>
         </div>
       ) : (
         <div class="halves">
           <div class="sheet padded">
-            <h2>Begin a new cluster</h2>
-            <p class="soft">Do this on the first node only. One node is enough to start with.</p>
+            <h2>Create a new cluster</h2>
+            <p class="soft">Do this on the first node only. A single node is enough to get started.</p>
             {mayAdminister && (
               <Form submit="Initialise" run={initialise}>
                 <label>
@@ -43,7 +44,7 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
           </div>
           <div class="sheet padded">
             <h2>Join a cluster</h2>
-            <p class="soft">This node becomes a primary of all its contexts.</p>
+            <p class="soft">This node becomes a primary in every context of the cluster.</p>
             {mayAdminister && (
               <Form submit="Join" run={join}>
                 <div class="row">
@@ -52,7 +53,7 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
                     <input name="host" required />
                   </label>
                   <label>
-                    Its internal port
+                    Internal port of that node
                     <input name="port" type="number" min="1" max="65535" defaultValue="8224" required />
                   </label>
                 </div>

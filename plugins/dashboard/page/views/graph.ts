@@ -5,6 +5,7 @@ import { link } from '../route.js'
 
 const BOXES_MAX = 7
 
+/** An application, node or context in the topology diagram. */
 export interface Box {
   readonly name: string
   readonly note: string
@@ -12,7 +13,7 @@ export interface Box {
   readonly severity: Severity
 }
 
-/** From a row of one column to a row of the next. */
+/** Connects row `from` of `column` to row `to` of the next column. */
 export interface Edge {
   readonly column: number
   readonly from: number
@@ -21,10 +22,10 @@ export interface Edge {
   readonly kind: (typeof EDGE_KINDS)[number]
 }
 
-/** Where edges are combined, the later kind wins. */
+/** When edges are merged, the kind that is later in this list wins. */
 const EDGE_KINDS = ['plain', 'leads', 'down', 'failing'] as const
 
-/** The three columns of the overview's picture: applications, nodes and contexts. */
+/** Builds the topology diagram: three columns of applications, nodes and contexts, and the edges between them. */
 export function graphOf(state: State, applications: readonly Application[]) {
   const down = new Set(state.nodes.filter(node => !node.connected).map(node => node.name))
   const columns = [
@@ -69,7 +70,7 @@ export function graphOf(state: State, applications: readonly Application[]) {
   return { columns: columns.map(({ boxes }) => boxes), edges }
 }
 
-/** Combines the healthy boxes that do not fit into one. `rows` says where each name is drawn. */
+/** Collapses the healthy boxes that do not fit into a single box. `rows` maps each name to the row in which it is drawn. */
 function fold(all: readonly Box[], noun: string, href: string) {
   const healthy = all.filter(({ severity }) => severity === 'works')
   const room = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
@@ -78,7 +79,7 @@ function fold(all: readonly Box[], noun: string, href: string) {
   const rows = new Map(boxes.map(({ name }, row) => [name, row]))
   for (const { name } of folded) rows.set(name, boxes.length)
   if (folded.size > 0)
-    boxes.push({ name: count(folded.size, `more ${noun}`), note: 'All well', href, severity: 'works' })
+    boxes.push({ name: count(folded.size, `more ${noun}`), note: 'All healthy', href, severity: 'works' })
   return { boxes, rows }
 }
 
@@ -108,14 +109,14 @@ function contextBox(
   { verdict }: State,
   down: ReadonlySet<string>
 ): Box {
-  // A node that breaks one context is not reported again for those that it only weakens.
+  // A node that breaks one context gets no second finding for the contexts that it only degrades, so derive their severity here.
   const otherwise = roles.some(({ node, role }) => role === 'PRIMARY' && down.has(node))
     ? 'degraded'
     : 'works'
   const severity = verdict.findings.find(({ contexts }) => contexts.includes(name))?.severity ?? otherwise
-  const size = store === undefined ? 'No figures' : count(store.lastToken - store.firstToken + 1, 'event')
+  const size = store === undefined ? 'No stats' : count(store.lastToken - store.firstToken + 1, 'event')
   const content = name === '_admin' ? 'Configuration' : size
-  const broken = name === '_admin' ? 'Takes no changes' : 'Stores nothing'
+  const broken = name === '_admin' ? 'Changes blocked' : 'Appends blocked'
   const note = { works: content, degraded: `${content}, degraded`, broken }[severity]
   return { name, href: link('contexts', { name }), note, severity }
 }

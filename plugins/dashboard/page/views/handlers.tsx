@@ -4,7 +4,8 @@ import { Heading, SilentNodes, Status, TypeName } from '../parts/layout.js'
 import { Table } from '../parts/table.js'
 import { link } from '../route.js'
 
-const NOTE = 'Counted between the instances that are connected now. Durations include the wait in the server.'
+const NOTE =
+  'Counts cover the currently connected instances. Durations include the time spent queued in the server.'
 
 export function Commands({ state }: { state: State }) {
   return (
@@ -39,7 +40,7 @@ export function HandlerTable({
       title={`${title} handlers`}
       rows={handlers?.filter(row => row.kind === kind) ?? []}
       textOf={row => `${row.name} ${row.application} ${row.context}`}
-      empty={handlers ? `No ${kind} handler is registered.` : 'Loading…'}
+      empty={handlers ? `No ${kind} handlers are registered.` : 'Loading…'}
       columns={[
         { title, cell: row => <TypeName name={row.name} /> },
         {

@@ -41,8 +41,8 @@ export function MemberActions({
   return (
     <>
       {couldLead && (
-        <Ask label="Make leader" title={`Let ${node} lead`} submit="Hand over" run={lead}>
-          <p>Appends wait for a moment while the leader changes.</p>
+        <Ask label="Make leader" title={`Transfer leadership to ${node}`} submit="Transfer" run={lead}>
+          <p>Appends are paused briefly while the leader changes.</p>
           <Scope group={group} />
         </Ask>
       )}
@@ -54,7 +54,7 @@ export function MemberActions({
         confirm={node}
         run={remove}
       >
-        <p>The node deletes its copy of the events.</p>
+        <p>The node will delete its replica of the events.</p>
         {group.name !== '_admin' && <PreserveField noun="node" />}
         <Scope group={group} />
       </Ask>
@@ -62,7 +62,7 @@ export function MemberActions({
   )
 }
 
-/** The role of `member` is the one that the form proposes. */
+/** A button that changes a member's role. The form preselects the role in `member`. */
 export function ChangeRole({
   label,
   group,
@@ -87,7 +87,7 @@ export function ChangeRole({
 
 function Scope({ group: { contexts } }: { group: Group }) {
   return contexts.length > 1 ? (
-    <p class="callout degraded">This applies to all contexts of the group: {names(contexts)}.</p>
+    <p class="callout degraded">This applies to all contexts in the group: {names(contexts)}.</p>
   ) : null
 }
 

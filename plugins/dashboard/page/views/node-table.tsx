@@ -9,7 +9,7 @@ import { change, url } from '../server.js'
 export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
   const { contexts, connections } = state
   const noteOf = ({ name, tags }: NodeState) =>
-    [name === state.node && 'shows this page', pairs(tags)].filter(Boolean).join(', ')
+    [name === state.node && 'this node', pairs(tags)].filter(Boolean).join(', ')
   const instancesOn = (name: string) => sum(connections, row => (row.node === name ? row.instances : 0))
   return (
     <Table
@@ -35,12 +35,12 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
         { title: 'Instances', figure: node => node.process && instancesOn(node.name) },
         { title: 'Memory', figure: node => node.process?.memoryBytes, format: bytes },
         {
-          title: 'Up for',
+          title: 'Uptime',
           figure: ({ process }) => process && state.nowMs - process.startedAtMs,
           format: duration
         },
-        { title: 'For applications', cell: node => address(node.hostName, node.grpcPort) },
-        { title: 'For other nodes', cell: node => address(node.internalHostName, node.grpcInternalPort) },
+        { title: 'Client address', cell: node => address(node.hostName, node.grpcPort) },
+        { title: 'Internal address', cell: node => address(node.internalHostName, node.grpcInternalPort) },
         { title: 'HTTP', cell: node => node.httpPort || MISSING },
         { title: 'Version', cell: node => node.process?.version ?? MISSING },
         { title: 'Last backup', cell: backupOf },
@@ -64,7 +64,7 @@ function backupOf({ process }: NodeState) {
 
 function stateOf({ connected, process }: NodeState) {
   if (!connected) return <Status is="broken">Not connected</Status>
-  return process ? <Status is="works">Connected</Status> : <Status is="degraded">Sends no figures</Status>
+  return process ? <Status is="works">Connected</Status> : <Status is="degraded">Not reporting</Status>
 }
 
 export function RemoveNode({ label, name }: { label: string; name: string }) {
@@ -76,7 +76,7 @@ export function RemoveNode({ label, name }: { label: string; name: string }) {
       confirm={name}
       run={() => change('DELETE', url`v1/cluster/${name}`)}
     >
-      <p>The node leaves all its contexts, and loses its copies of their events.</p>
+      <p>The node will leave all of its contexts and lose its replicas of their events.</p>
     </Ask>
   )
 }

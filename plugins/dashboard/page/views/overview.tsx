@@ -9,7 +9,7 @@ import { FirstSteps } from './first-steps.js'
 import { NodeTable } from './node-table.js'
 import { Topology } from './topology.js'
 
-/** The start page: whether applications can work, then the cluster as a picture and as tables. */
+/** The start page: the health summary, followed by the topology diagram and tables. */
 export function Overview({ state }: { state: State }) {
   if (!state.isInitialised) return <FirstSteps state={state} />
   const connected = applications.value.filter(({ connections }) => connections.length > 0)
@@ -40,7 +40,7 @@ export function Overview({ state }: { state: State }) {
       <div class="tiles">
         <Curve label="Events stored per second" figure="events" without={briefly(unmeasured, 'context')} />
         <Curve label="Commands and queries per second" figure="messages" without={briefly(silent, 'node')} />
-        <Curve label="Errors of handlers per second" figure="errors" without={briefly(silent, 'node')} />
+        <Curve label="Handler errors per second" figure="errors" without={briefly(silent, 'node')} />
       </div>
       <Topology state={state} />
       <NodeTable state={state} />
@@ -57,11 +57,11 @@ function briefly(all: readonly string[], noun: string): string | undefined {
 interface CurveProps {
   readonly label: string
   readonly figure: Exclude<keyof Sample, 'atMs'>
-  /** The nodes or contexts whose share is not known. */
+  /** The nodes or contexts that are missing from the total, if any. */
   readonly without: string | undefined
 }
 
-/** A rate, with its course while the page has been open. */
+/** Shows a rate, with a sparkline of its recent history. */
 function Curve({ label, figure, without }: CurveProps) {
   const all = samples.value
   const newest = all.at(-1)!
@@ -75,7 +75,7 @@ function Curve({ label, figure, without }: CurveProps) {
   const isPartial = without !== undefined
   return (
     <Tile
-      label={isPartial ? `${label}, without ${without}` : label}
+      label={isPartial ? `${label}, excluding ${without}` : label}
       value={
         isPartial && newest[figure] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[figure])}`
       }

@@ -1,15 +1,16 @@
 import type { Values } from '../parts/form.js'
 
+/** The checkbox for preserving the event store when a context or member is removed. */
 export function PreserveField({ noun }: { noun: string }) {
   return (
     <label class="check">
       <input type="checkbox" name="preserve" />
-      Preserve the event store instead: the files stay, and are used again if the {noun} comes back
+      Preserve the event store: keep the files, and reuse them if the {noun} is added again
     </label>
   )
 }
 
-/** The query of a removal whose form has a `PreserveField`. */
+/** Returns the query string for a removal whose form has a `PreserveField`. */
 export function preserveQuery(values: Values): string {
   return 'preserve' in values ? '?preserveEventStore=true' : ''
 }

@@ -10,7 +10,7 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
       title="Processors"
       rows={processors}
       textOf={row => `${row.name} ${row.context} ${row.applications} ${row.tokenStoreIdentifier}`}
-      empty="No event processor is reported."
+      empty="No event processors have been reported."
       columns={[
         {
           title: 'Processor',
@@ -52,12 +52,12 @@ export function processorStatus({
   segments
 }: Processor) {
   if (isInError) return <Status is="broken">Error</Status>
-  if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partly paused' : 'Paused'}</Status>
+  if (isStreaming && canPlay) return <Status is="degraded">{canPause ? 'Partially paused' : 'Paused'}</Status>
   if (warnings.length > 0) return <Status is="degraded">{count(warnings.length, 'warning')}</Status>
   return <Status is="works">{segments.some(row => row.replaying) ? 'Replaying' : 'Running'}</Status>
 }
 
-/** Each claimed segment is as wide as its share of the events. What nobody has claimed stays hatched. */
+/** Draws each claimed segment with a width proportional to its share of the events. The unclaimed share is hatched. */
 export function SegmentBar({ processor: { segments } }: { processor: Processor }) {
   const distinct = [...new Map(segments.map(segment => [segment.segmentId, segment])).values()]
   return (

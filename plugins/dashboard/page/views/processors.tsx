@@ -9,7 +9,7 @@ import { type Parameters, queryText, route } from '../route.js'
 import { change, url } from '../server.js'
 import { ProcessorTable, processorStatus, SegmentBar } from './processor-table.js'
 
-/** All event processors, or the one that the link names. */
+/** Shows all event processors, or the one named in the URL. */
 export function Processors({ state }: { state: State }) {
   const { name, context, store } = route.value.parameters
   if (name === undefined)
@@ -17,7 +17,7 @@ export function Processors({ state }: { state: State }) {
       <>
         <Heading
           title="Event processors"
-          note="How far projections and sagas are, as their applications report it."
+          note="The progress of projections and sagas, as reported by their applications."
         />
         <SilentNodes state={state} />
         <ProcessorTable processors={state.processors} />
@@ -29,8 +29,8 @@ export function Processors({ state }: { state: State }) {
   if (found === undefined)
     return (
       <Missing
-        what={`processor ${name}`}
-        why="No connected application reports it. It appears here when one does."
+        what={`Processor ${name}`}
+        why="No connected application reports this processor. It will appear here when one does."
         back="processors"
       />
     )
@@ -75,7 +75,7 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
               run={() => balance('PATCH', 'loadbalance', 'threadNumber')}
             />
             <Action
-              label="Keep balanced"
+              label="Auto-balance"
               isOn={isKeptBalanced}
               run={() => balance('PUT', 'autoloadbalance', isKeptBalanced ? 'disabled' : 'threadNumber')}
             />
@@ -86,12 +86,12 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
         <Tile label="State" value={processorStatus(processor)} />
         <Tile label="Events behind" value={number(processor.behindEvents)} />
         <Tile label="Time behind" value={duration(processor.behindMs)} />
-        {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'By hand'} />}
+        {processor.isStreaming && <Tile label="Balancing" value={isKeptBalanced ? 'Automatic' : 'Manual'} />}
       </div>
       {processor.isStreaming && <SegmentBar processor={processor} />}
       {processor.isInError && (
         <p class="callout broken">
-          <strong>The processor has failed.</strong> The log of the application has the cause. Remove it, and
+          <strong>The processor has failed.</strong> Check the application's log for the cause. Fix it, then
           start the processor if it has stopped.
         </p>
       )}
@@ -104,7 +104,7 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
         title="Segments"
         rows={processor.segments}
         textOf={row => `${row.segmentId} ${row.clientId}`}
-        empty="No segment is claimed."
+        empty="No segments are claimed."
         columns={[
           { title: 'Segment', cell: row => row.segmentId },
           { title: 'Share', cell: row => `1/${row.onePartOf}` },
@@ -132,7 +132,7 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
 
 function Move({ processor, segment: { segmentId, clientId } }: { processor: Processor; segment: Segment }) {
   const targets = processor.freeThreadInstances.filter(id => id !== clientId)
-  if (targets.length === 0) return <small>No other instance has room</small>
+  if (targets.length === 0) return <small>No other instance has a free thread</small>
   return (
     <Ask
       label="Move"
@@ -140,19 +140,19 @@ function Move({ processor, segment: { segmentId, clientId } }: { processor: Proc
       submit="Move"
       run={({ target }) => instruct(processor, `segments/${segmentId}/move`, { target })}
     >
-      <Choice label="To the instance" name="target" options={targets} />
+      <Choice label="Target instance" name="target" options={targets} />
     </Ask>
   )
 }
 
 function remedyOf({ kind }: ProcessorWarning, { canPause, freeThreadInstances }: Processor): string {
-  if (kind === 'silentNode') return 'Wait with changes until it answers. If this lasts, read its log.'
+  if (kind === 'silentNode') return 'Avoid changes until the node responds. If this persists, check its log.'
   if (kind === 'claimedTwice')
-    return 'If this lasts, events are handled twice: give all instances the same token store.'
-  if (!canPause) return 'Start the processor: a paused one releases its segments.'
+    return 'If this persists, events are handled twice: configure all instances with the same token store.'
+  if (!canPause) return 'Start the processor: a paused processor releases its segments.'
   if (freeThreadInstances.length === 0)
     return 'No instance has a free thread: add threads or instances, or merge segments.'
-  return 'Free segments are claimed within seconds. If this lasts, check that all nodes answer, and read the log of the application.'
+  return "Unclaimed segments are normally claimed within seconds. If this persists, check that all nodes are responding, and check the application's log."
 }
 
 function instruct(

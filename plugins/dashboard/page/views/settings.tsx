@@ -10,7 +10,7 @@ import { change, url, useAnswer } from '../server.js'
 import { mayChange } from './context-forms.js'
 import { NodeTable } from './node-table.js'
 
-/** How the node that serves the page is set up. */
+/** Shows the configuration of the node that serves the dashboard. */
 export function Settings({ state }: { state: State }) {
   const process = state.nodes.find(({ name }) => name === state.node)?.process
   const me = useAnswer<LocalNodeJson>('v1/public/me').value
@@ -19,7 +19,7 @@ export function Settings({ state }: { state: State }) {
   )
   return (
     <>
-      <Heading title="Settings" note={`Of ${state.node}. Each node has its own.`}>
+      <Heading title="Settings" note={`These settings apply to ${state.node} only.`}>
         {mayChange(state) && (
           <a class="button" href="v1/cluster/download-template">
             Download cluster template
@@ -34,7 +34,7 @@ export function Settings({ state }: { state: State }) {
           ['Version', process?.version],
           ['Started', process && <Time key="started" ms={process.startedAtMs} />],
           ['Access control', me && protection(me.authentication)],
-          ['TLS for applications', me && protection(me.ssl)],
+          ['TLS for clients', me && protection(me.ssl)],
           ['Plugins', process?.plugins.join(', ')]
         ]}
       />
@@ -65,7 +65,7 @@ function Properties() {
           cell: ([, { value }]) => (typeof value === 'object' ? JSON.stringify(value) : String(value))
         },
         {
-          title: 'From',
+          title: 'Source',
           cell: ([, { origin }]) => <span class={origin === 'default' ? 'soft' : ''}>{origin}</span>
         }
       ]}
@@ -79,7 +79,7 @@ function LogLevels() {
   const setLevel = async (name: string, { level }: Values) => {
     await change('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
     setChanges(count => count + 1)
-    return `The level of ${name} is ${level || 'inherited'} until the node restarts`
+    return `The log level of ${name} is ${level || 'inherited'} until the node restarts`
   }
   return (
     <Table
@@ -122,5 +122,5 @@ function LogLevels() {
 function whyEmpty(endpoint: string, error: string | undefined): string {
   return error === undefined
     ? 'Loading…'
-    : `This list needs /actuator/${endpoint} on this port, which management.* properties can hide or move. The answer: ${error}`
+    : `This list requires /actuator/${endpoint} on this port, but management.* properties can hide or move that endpoint. The request failed: ${error}`
 }

@@ -6,14 +6,14 @@ import { Table } from '../parts/table.js'
 import { link, queryText, route } from '../route.js'
 import { change, url } from '../server.js'
 
-/** All persistent streams, or the one that the link names. */
+/** Shows all persistent streams, or the one named in the URL. */
 export function Streams({ state }: { state: State }) {
   const { name, context } = route.value.parameters
   const streams = state.details?.streams
   if (name === undefined || streams === undefined)
     return (
       <>
-        <Heading title="Persistent streams" note="Event streams whose progress the server keeps." />
+        <Heading title="Persistent streams" note="Event streams whose progress is tracked by the server." />
         <SilentNodes state={state} />
         <StreamTable streams={streams} />
       </>
@@ -22,8 +22,8 @@ export function Streams({ state }: { state: State }) {
   if (stream === undefined)
     return (
       <Missing
-        what={`persistent stream ${name}`}
-        why="It was deleted, or its context has no leader at the moment."
+        what={`Persistent stream ${name}`}
+        why="It was deleted, or its context currently has no leader."
         back="streams"
       />
     )
@@ -45,7 +45,7 @@ export function Streams({ state }: { state: State }) {
         title="Segments"
         rows={stream.segments}
         textOf={row => `${row.segment} ${row.clientId}`}
-        empty="The leader has too many segments to show them all. /v1/persistent-streams lists them."
+        empty="There are too many segments on the leader to show here. Use /v1/persistent-streams to list them."
         columns={[
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || MISSING },
@@ -102,9 +102,9 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         confirm={id}
         run={({ to }) => change('POST', `${path}/reset?${queryText({ context, to })}`)}
       >
-        <p>Going back delivers events again, marked as replay. Going forward skips events.</p>
+        <p>Moving back redelivers events, marked as a replay. Moving forward skips events.</p>
         <label>
-          Go to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z
+          Reset to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z
           <input name="to" required defaultValue="tail" />
         </label>
       </Ask>
@@ -116,8 +116,8 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
         run={() => change('DELETE', `${path}?${queryText({ context })}`)}
       >
         <p>
-          Its positions are lost, and its clients get no more events. An application that starts creates it
-          anew.
+          Its positions will be lost, and its clients will receive no more events. An application recreates
+          the stream when it starts.
         </p>
       </Ask>
     </>

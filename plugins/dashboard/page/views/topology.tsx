@@ -9,7 +9,7 @@ const BOX = { width: 250, height: 54 }
 const COLUMN_STEP = 465
 const ROW_STEP = 68
 const TOP = 32
-/** A short column is centred, but stays in sight beside a very long one. */
+/** Maximum vertical offset of a column, in rows. A short column is centred, but must stay visible next to a very long one. */
 const INDENT_ROWS_MAX = 3
 
 /** Draws which applications are connected to which nodes, and which nodes hold which contexts. */
@@ -28,7 +28,7 @@ export function Topology({ state }: { state: State }) {
       <svg
         class="topology"
         viewBox={`-2 0 ${2 * COLUMN_STEP + BOX.width + 4} ${TOP + rows * ROW_STEP}`}
-        aria-label="The tables below hold the same data"
+        aria-label="Cluster diagram. The tables below contain the same data."
       >
         {TITLES.map((title, column) => (
           <text key={title} class="note" x={column * COLUMN_STEP} y="14">
@@ -37,7 +37,7 @@ export function Topology({ state }: { state: State }) {
         ))}
         {columns[0]!.length === 0 && (
           <text class="note" y={middleOf(0, -0.5) + 4}>
-            None is connected.
+            None connected
           </text>
         )}
         {[...edges].map(([key, edge]) => (
@@ -69,9 +69,9 @@ export function Topology({ state }: { state: State }) {
         )}
       </svg>
       <p class="legend">
-        <span class="works">leads</span>
-        <span>is connected or a member</span>
-        <span class="broken">has errors or is down</span>Thicker lines carry more.
+        <span class="leader">leads</span>
+        <span>connection or member</span>
+        <span class="broken">failing or down</span>Thicker lines carry more traffic.
       </p>
     </Scroller>
   )

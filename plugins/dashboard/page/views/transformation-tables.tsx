@@ -10,9 +10,9 @@ const STATES = {
   APPLYING: 'Applying',
   APPLIED: 'Applied'
 }
-const OLD_CONTENT = { kept: 'May be on disk until Compact', erasing: 'Being erased', erased: 'Erased' }
+const OLD_CONTENT = { kept: 'May remain on disk until compaction', erasing: 'Being erased', erased: 'Erased' }
 
-/** The newest transformations of a context, and how far each node is with them. */
+/** Shows the latest transformations of a context, and each node's progress in applying them. */
 export function TransformationTables({ newest, work }: Transformations) {
   return (
     <>
@@ -27,7 +27,7 @@ export function TransformationTables({ newest, work }: Transformations) {
           { title: 'Changes', kind: 'figure', cell: row => number(row.sequence + 1) },
           { title: 'Applied at', cell: row => row.appliedAtMs >= 0 && <Time ms={row.appliedAtMs} /> },
           { title: 'Applied by', cell: row => row.applyRequester },
-          { title: 'Id', kind: 'code', cell: row => row.id }
+          { title: 'ID', kind: 'code', cell: row => row.id }
         ]}
       />
       <Table
@@ -39,7 +39,7 @@ export function TransformationTables({ newest, work }: Transformations) {
           { title: 'Events left to rewrite', kind: 'figure', cell: row => number(row.eventsLeft) },
           { title: 'Old content', cell: row => OLD_CONTENT[row.oldContent] },
           work.some(row => row.obstacle) && {
-            title: 'Held up because',
+            title: 'Blocked because',
             cell: row => row.obstacle && <Status is="broken">{row.obstacle}</Status>
           }
         ]}
