@@ -1,7 +1,7 @@
 // Times the page in Chromium, with simulated answers for 50 nodes, 200 contexts and 5,000 clients.
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
-import { ROUND_MS } from '../../plugins/dashboard/gatherer.js'
+import { ROUND_MS } from '../../plugins/dashboard/stats-collector.js'
 import { startLarge } from '../../test/plugins/dashboard/simulated-cluster.js'
 import { Tab, withBrowser } from '../../test/support/browser.js'
 import { shippedServer } from '../../test/support/shipped-server.js'

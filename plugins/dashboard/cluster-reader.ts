@@ -1,10 +1,10 @@
 import { defineRpc, type NodeCalls, type NodeService, RpcClient, rpcHandler } from '../../src/peers/index.js'
 import { ServerError } from '../../src/wire/index.js'
 import { type PageRequest, readPage } from './event-pages.js'
-import { type EventPosition, type FigureSources, type NodeFigures, nodeFigures } from './node-figures.js'
+import { createNodeStatsReader, type EventPosition, type NodeStats, type StatsSources } from './node-stats.js'
 import type { EventPage } from './state.js'
 
-const FIGURES = defineRpc<readonly EventPosition[], NodeFigures>('/myelin.Dashboard/Figures', {
+const STATS = defineRpc<readonly EventPosition[], NodeStats>('/myelin.Dashboard/Figures', {
   timeoutMs: 900
 })
 const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { timeoutMs: 10_000 })
@@ -13,30 +13,30 @@ const EVENTS = defineRpc<PageRequest, EventPage>('/myelin.Dashboard/Events', { t
 export class ClusterReader implements NodeService {
   readonly methods: NodeService['methods']
   readonly #rpc: RpcClient
-  readonly #ownFigures: ReturnType<typeof nodeFigures>
+  readonly #localStats: ReturnType<typeof createNodeStatsReader>
 
   constructor(
-    private readonly sources: FigureSources,
+    private readonly sources: StatsSources,
     calls: NodeCalls
   ) {
     this.#rpc = new RpcClient(calls, sources.clock)
-    this.#ownFigures = nodeFigures(sources)
+    this.#localStats = createNodeStatsReader(sources)
     this.methods = [
-      rpcHandler(FIGURES, positions => this.#ownFigures(positions)),
-      rpcHandler(EVENTS, request => this.#ownEvents(request))
+      rpcHandler(STATS, positions => this.#localStats(positions)),
+      rpcHandler(EVENTS, request => this.#localEvents(request))
     ]
   }
 
   /** Returns the stats of this node and all connected nodes, by node name. Nodes that do not respond in time are omitted. */
-  async figures(positions: readonly EventPosition[]): Promise<ReadonlyMap<string, NodeFigures>> {
+  async stats(positions: readonly EventPosition[]): Promise<ReadonlyMap<string, NodeStats>> {
     const { administration } = this.sources
     const others = administration
       .nodes()
       .filter(({ name, connected }) => connected && name !== administration.node)
       .map(({ name }) => name)
     const [own, { responses }] = await Promise.all([
-      this.#ownFigures(positions),
-      this.#rpc.broadcast(others, FIGURES, positions)
+      this.#localStats(positions),
+      this.#rpc.broadcast(others, STATS, positions)
     ])
     return new Map([[administration.node, own], ...responses])
   }
@@ -49,11 +49,11 @@ export class ClusterReader implements NodeService {
     if (found === undefined) throw new ServerError('AXONIQ-1302', `The context ${context} does not exist`)
     const { leader } = found
     if (eventStore.has(context) || leader === null || leader === administration.node)
-      return this.#ownEvents(request)
+      return this.#localEvents(request)
     return this.#rpc.call(leader, EVENTS, request)
   }
 
-  #ownEvents(request: PageRequest): Promise<EventPage> {
+  #localEvents(request: PageRequest): Promise<EventPage> {
     return readPage(this.sources.eventStore.get(request.context), request)
   }
 }

@@ -30,14 +30,14 @@ export const documents: BrowserPages = {
       'Log in – Myelin',
       html`<main class="login">
 <p class="brand"><img src="dashboard/icon.svg" alt="">Myelin</p>
-<form method="post" action="login" class="sheet padded">
+<form method="post" action="login" class="panel padded">
 <h1>Log in</h1>
 <p role="status">${message}</p>
 <label>User name <input name="username" autocomplete="username" required autofocus></label>
 <label>Password <input name="password" type="password" autocomplete="current-password" required></label>
 <button class="primary">Log in</button>
 </form>
-<p class="soft">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
+<p class="muted">No users yet? Create the first one with this command, in the server's working directory. If the node is not in a cluster, run <code>myelin init-cluster</code> first.</p>
 <pre>myelin register-user -u NAME -r ADMIN</pre>
 </main>
 <script type="module" src="dashboard/login.js"></script>`

@@ -32,11 +32,11 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
   const lastPosition = await (aggregate === undefined
     ? store.currentLastToken()
     : store.feature(aggregateFeature).highestSequence(aggregate))
-  const wanted = (await startOf(store, request)) ?? lastPosition - count + 1
-  const from = Math.max(firstPosition, wanted)
-  const to = Math.min(lastPosition, wanted + count - 1)
+  const requested = (await startPosition(store, request)) ?? lastPosition - count + 1
+  const from = Math.max(firstPosition, requested)
+  const to = Math.min(lastPosition, requested + count - 1)
   const events: StoredEvent[] = []
-  const pieces =
+  const batches =
     aggregate === undefined
       ? byToken(store, from, to)
       : store.feature(aggregateFeature).events({
@@ -45,8 +45,8 @@ export async function readPage(store: ContextStore, request: PageRequest): Promi
           maxSequence: Math.max(1, to),
           allowSnapshots: false
         })
-  for await (const piece of pieces) {
-    for (const bytes of piece) {
+  for await (const batch of batches) {
+    for (const bytes of batch) {
       const event = await describe(store, { token: from + events.length, stored: bytes }, count === 1)
       const position = aggregate === undefined ? from + events.length : event.sequence
       if (position <= to) events.push({ position, ...event })
@@ -99,7 +99,7 @@ export async function timestampAt(store: ContextStore, token: number): Promise<n
   return event && readEventContent(event).event.timestamp
 }
 
-async function startOf(store: ContextStore, { aggregate, from, sinceMs }: PageRequest) {
+async function startPosition(store: ContextStore, { aggregate, from, sinceMs }: PageRequest) {
   return from ?? (aggregate === undefined && sinceMs !== undefined ? store.tokenAt(sinceMs) : undefined)
 }
 
@@ -126,7 +126,7 @@ function readRun(store: ContextStore, token: number, countMax: number): Promise<
 async function describe(
   store: ContextStore,
   { token, stored }: { token: number; stored: Buffer },
-  isWhole: boolean
+  includesDetails: boolean
 ): Promise<Omit<StoredEvent, 'position'>> {
   const { event, metaData, tags } = readEventContent(stored, token)
   const { type = '', revision = '', data = Buffer.alloc(0) } = event.payload ?? {}
@@ -141,10 +141,10 @@ async function describe(
     tags: store.feature(dcbFeature).isActive
       ? ((await store.feature(dcbFeature).tags.changed(token)) ?? tags)
       : [],
-    metaData: isWhole ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
+    metaData: includesDetails ? [...metaData()].map(([key, value]) => [key, String(value)]) : [],
     payloadBytes: data.length,
-    payloadBase64: Buffer.from(data.subarray(0, isWhole ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)).toString(
-      'base64'
-    )
+    payloadBase64: Buffer.from(
+      data.subarray(0, includesDetails ? PAYLOAD_BYTES_MAX : PREVIEW_BYTES)
+    ).toString('base64')
   }
 }

@@ -15,8 +15,8 @@ import { ClusterReader } from './cluster-reader.js'
 import { documents } from './documents.js'
 import { eventRoute } from './event-route.js'
 import { fileRoutes } from './file-routes.js'
-import { Gatherer } from './gatherer.js'
 import { StateRoutes } from './state-routes.js'
+import { StatsCollector } from './stats-collector.js'
 
 /** Serves the web dashboard and the data that it displays. */
 export default definePlugin({
@@ -37,13 +37,13 @@ export default definePlugin({
   optional: [FormationStatus],
   extends: [HttpRoutes, NodeService, MetricsSource],
   register: ({ services }) => {
-    let made: ReturnType<typeof assemble> | undefined
-    const parts = (bound: Services) => (made ??= assemble(bound))
+    let assembled: ReturnType<typeof assemble> | undefined
+    const components = (bound: Services) => (assembled ??= assemble(bound))
     services.bind(BrowserPages, () => documents)
-    services.add(HttpRoutes, bound => ({ routes: [...fileRoutes(), eventRoute(parts(bound).reader)] }))
-    services.add(HttpRoutes, bound => parts(bound).states)
-    services.add(MetricsSource, bound => parts(bound).states)
-    services.add(NodeService, bound => parts(bound).reader)
+    services.add(HttpRoutes, bound => ({ routes: [...fileRoutes(), eventRoute(components(bound).reader)] }))
+    services.add(HttpRoutes, bound => components(bound).states)
+    services.add(MetricsSource, bound => components(bound).states)
+    services.add(NodeService, bound => components(bound).reader)
   }
 })
 
@@ -65,8 +65,8 @@ function assemble(services: Services) {
   }
   const reader = new ClusterReader(sources, services.get(NodeCalls))
   const { processors, processorBalancer } = sources.messaging
-  const gatherer = new Gatherer({
-    figures: positions => reader.figures(positions),
+  const collector = new StatsCollector({
+    stats: positions => reader.stats(positions),
     processors: async () =>
       (await processors.list()).map(status => ({
         ...status,
@@ -74,5 +74,5 @@ function assemble(services: Services) {
       })),
     clock: sources.clock
   })
-  return { reader, states: new StateRoutes(sources, gatherer) }
+  return { reader, states: new StateRoutes(sources, collector) }
 }

@@ -8,9 +8,9 @@ import {
   type HttpRoutes,
   type RouteRequest
 } from '../../src/wire/index.js'
-import type { Gatherer } from './gatherer.js'
 import type { State } from './state.js'
-import { type StateSources, userState } from './user-state.js'
+import type { StatsCollector } from './stats-collector.js'
+import { buildUserState, type StateSources } from './user-state.js'
 
 const STREAMS_MAX = 100
 /** The stream ends after this many states. The browser then opens a new one, so its session is checked again. */
@@ -60,7 +60,7 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
 
   constructor(
     private readonly sources: StateSources,
-    private readonly gatherer: Gatherer,
+    private readonly collector: StatsCollector,
     private readonly streamsMax = STREAMS_MAX
   ) {}
 
@@ -71,7 +71,12 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
       this.#streams,
       {}
     )
-    yield counter('myelin.dashboard.rounds', 'Number of times stats were collected', this.gatherer.rounds, {})
+    yield counter(
+      'myelin.dashboard.rounds',
+      'Number of times stats were collected',
+      this.collector.rounds,
+      {}
+    )
   }
 
   #open(request: StateRequest): HttpResponse<never> {
@@ -90,12 +95,12 @@ export class StateRoutes implements HttpRoutes, MetricsSource {
   async *#states(request: StateRequest): AsyncGenerator<string> {
     for (let sent = 0; sent < STATES_PER_STREAM && !request.signal.aborted; sent++) {
       yield `data:${JSON.stringify(await this.#state(request))}\n\n`
-      await this.gatherer.roundOver()
+      await this.collector.roundExpired()
     }
   }
 
   async #state({ rights, query }: StateRequest): Promise<State> {
-    const figures = await this.gatherer.newest()
-    return userState(this.sources, figures, { rights, wantsDetails: query.details === true })
+    const stats = await this.collector.latest()
+    return buildUserState(this.sources, stats, { rights, wantsDetails: query.details === true })
   }
 }

@@ -86,7 +86,7 @@ export interface ContextState extends Replicated {
   readonly dcbContext?: true
   readonly leader: string | null
   readonly metaData: Readonly<Record<string, string>>
-  readonly store: Store | undefined
+  readonly store: StoreStats | undefined
   /** Undefined if the context has no transformations or the user may not see them. */
   readonly transformations?: Transformations | undefined
   readonly mayReadEvents: boolean
@@ -96,16 +96,16 @@ export interface ContextState extends Replicated {
 
 export interface Transformations {
   readonly newest: readonly TransformationRow[]
-  readonly work: readonly TransformationWork[]
+  readonly work: readonly TransformationProgress[]
 }
 
 /** The progress of one node in applying the transformations of a context. */
-export interface TransformationWork extends Omit<TransformationSummary, 'context' | 'newest'> {
+export interface TransformationProgress extends Omit<TransformationSummary, 'context' | 'newest'> {
   readonly node: string
 }
 
 /** The size and append rate of one replica of a context. */
-export interface Store {
+export interface StoreStats {
   readonly context: string
   readonly firstToken: number
   readonly lastToken: number
@@ -114,21 +114,21 @@ export interface Store {
 }
 
 /** Identifies the application, context and node of a client instance. */
-export interface Place {
+export interface ClientLocation {
   readonly application: string
   readonly context: string
   readonly node: string
 }
 
 /** The instances of one application in one context on one node, with the commands and queries that they send and handle. */
-export interface Connection extends Place {
+export interface Connection extends ClientLocation {
   readonly instances: number
   readonly sentPerSecond: number
   readonly handledPerSecond: number
   readonly errorsPerSecond: number
 }
 
-export interface Client extends Place {
+export interface Client extends ClientLocation {
   readonly id: string
   readonly version: string
   readonly tags: Readonly<Record<string, string>>

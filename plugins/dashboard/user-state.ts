@@ -6,8 +6,8 @@ import {
 } from '../../src/cluster/index.js'
 import type { Clock } from '../../src/kernel/index.js'
 import { ALL_RIGHTS, type CallRights } from '../../src/wire/index.js'
-import type { ClusterFigures } from './cluster-figures.js'
-import type { NodeFigures } from './node-figures.js'
+import type { ClusterStats } from './cluster-stats.js'
+import type { NodeStats } from './node-stats.js'
 import type { ContextState, State, Transformations } from './state.js'
 
 export interface StateSources {
@@ -22,23 +22,23 @@ export interface Viewer {
 }
 
 /** Builds the state that one user may see. Each list requires the same permission as the REST route that returns the same data. */
-export function userState(
+export function buildUserState(
   { administration, wait, clock }: StateSources,
-  figures: ClusterFigures,
+  stats: ClusterStats,
   { rights, wantsDetails }: Viewer
 ): State {
   const contexts = administration.contexts().filter(({ context }) => rights.sees(context))
   const visible = new Set(contexts.map(({ context }) => context))
   const isVisible = ({ context }: { context: string }) => visible.has(context)
   const details = () => ({
-    clients: figures.clients.filter(isVisible),
+    clients: stats.clients.filter(isVisible),
     streams: contexts
       .filter(({ context }) => rights.may(context, 'LIST_PERSISTENT_STREAMS'))
       .flatMap(
         ({ context, leader }) =>
-          figures.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
+          stats.byNode.get(leader ?? '')?.streams?.filter(row => row.context === context) ?? []
       ),
-    handlers: figures.handlers
+    handlers: stats.handlers
       .filter(isVisible)
       .map(row => (rights.may(row.context, 'GET_COMMANDS_QUEUE') ? row : { ...row, waiting: undefined }))
   })
@@ -53,12 +53,12 @@ export function userState(
     verdict: administration.health(context => rights.sees(context)),
     nodes: administration
       .nodes()
-      .map(node => ({ ...node, process: figures.byNode.get(node.name)?.process }))
+      .map(node => ({ ...node, process: stats.byNode.get(node.name)?.process }))
       .sort((one, other) => (one.name < other.name ? -1 : 1)),
-    contexts: contexts.map(context => contextState(context, figures, rights)),
+    contexts: contexts.map(context => contextState(context, stats, rights)),
     groups: rights.may(undefined, 'LIST_REPLICATION_GROUPS') ? administration.groups() : [],
-    connections: figures.connections.filter(isVisible),
-    processors: figures.processors.filter(
+    connections: stats.connections.filter(isVisible),
+    processors: stats.processors.filter(
       row => isVisible(row) && rights.may(row.context, 'GET_EVENT_PROCESSORS')
     ),
     details: wantsDetails ? details() : undefined
@@ -67,12 +67,10 @@ export function userState(
 
 function contextState(
   { context: name, ...description }: ContextDescription,
-  figures: ClusterFigures,
+  stats: ClusterStats,
   rights: CallRights
 ): ContextState {
-  const leader = rights.may(name, 'RAFT_GET_STATUS')
-    ? figures.byNode.get(description.leader ?? '')
-    : undefined
+  const leader = rights.may(name, 'RAFT_GET_STATUS') ? stats.byNode.get(description.leader ?? '') : undefined
   const followers = leader?.led.find(({ context }) => context === name)?.followers ?? []
   return {
     ...description,
@@ -81,9 +79,9 @@ function contextState(
       const follower = followers.find(({ node, isAnswering }) => node === member.node && isAnswering)
       return { ...member, behindEntries: follower?.behindEntries, behindMs: follower?.behindMs }
     }),
-    store: figures.stores.get(name),
+    store: stats.stores.get(name),
     transformations: rights.may(name, 'PREPARE_TRANSFORMATION')
-      ? transformationsOf(name, description.leader, figures.byNode)
+      ? transformationsOf(name, description.leader, stats.byNode)
       : undefined,
     mayReadEvents: name !== ADMIN_CONTEXT && rights.may(name, 'LIST_EVENTS'),
     maySteer: rights.may(name, 'PAUSE_EVENT_PROCESSOR')
@@ -94,13 +92,13 @@ function contextState(
 function transformationsOf(
   context: string,
   leader: string | null,
-  byNode: ReadonlyMap<string, NodeFigures>
+  byNode: ReadonlyMap<string, NodeStats>
 ): Transformations | undefined {
-  const copies = [...byNode]
+  const replicas = [...byNode]
     .flatMap(([node, { transformations = [] }]) =>
       transformations.filter(each => each.context === context).map(each => ({ ...each, node }))
     )
     .sort((one, other) => (one.node < other.node ? -1 : 1))
-  const listing = copies.find(({ node }) => node === leader) ?? copies[0]
-  return listing && { newest: listing.newest, work: copies.map(({ newest: _, ...work }) => work) }
+  const listing = replicas.find(({ node }) => node === leader) ?? replicas[0]
+  return listing && { newest: listing.newest, work: replicas.map(({ newest: _, ...work }) => work) }
 }

@@ -1,7 +1,10 @@
 import type { Messaging } from '../../src/messaging/index.js'
 
 /** Returns a function that counts the messages of one name queued on this node for a handler stream, which may be local or remote. */
-export function waitingMessages({ commands, queries }: Messaging): (stream: object, name: string) => number {
+export function countWaitingMessages({
+  commands,
+  queries
+}: Messaging): (stream: object, name: string) => number {
   const counts = new Map<object | undefined, Map<string, number>>()
   const count = (stream: object | undefined, name: string) => {
     const byName = counts.get(stream) ?? new Map<string, number>()

@@ -1,6 +1,6 @@
 import { batch, effect, type ReadonlySignal, signal } from '@preact/signals'
 import type { State } from '../state.js'
-import { remember } from './memory.js'
+import { recordHistory } from './history.js'
 import { events, read } from './server.js'
 
 const POLL_MS = 5000
@@ -18,29 +18,29 @@ document.addEventListener('visibilitychange', () => {
 })
 
 /** Keeps `current` up to date while the tab is visible. */
-export function follow(wantsDetails: ReadonlySignal<boolean>): void {
+export function subscribeToState(wantsDetails: ReadonlySignal<boolean>): void {
   effect(() => {
-    const ended = new AbortController()
-    if (!isHidden.value) void keepReading(`?details=${wantsDetails.value}`, ended.signal)
-    return () => ended.abort()
+    const stopped = new AbortController()
+    if (!isHidden.value) void keepReading(`?details=${wantsDetails.value}`, stopped.signal)
+    return () => stopped.abort()
   })
 }
 
-async function keepReading(query: string, ended: AbortSignal): Promise<void> {
-  while (!ended.aborted) {
+async function keepReading(query: string, stopped: AbortSignal): Promise<void> {
+  while (!stopped.aborted) {
     const pause = new Promise(resolve => setTimeout(resolve, POLL_MS))
-    await stream(query, ended).catch(() => poll(query, ended))
+    await stream(query, stopped).catch(() => poll(query, stopped))
     await pause
   }
 }
 
-async function stream(query: string, ended: AbortSignal): Promise<void> {
+async function stream(query: string, stopped: AbortSignal): Promise<void> {
   const silent = new AbortController()
   const watch = () => setTimeout(() => silent.abort(), SILENCE_MS_MAX)
   let timer = watch()
   for await (const { data } of events(
     `internal/dashboard/stream${query}`,
-    AbortSignal.any([ended, silent.signal])
+    AbortSignal.any([stopped, silent.signal])
   )) {
     clearTimeout(timer)
     timer = watch()
@@ -48,18 +48,18 @@ async function stream(query: string, ended: AbortSignal): Promise<void> {
   }
 }
 
-async function poll(query: string, ended: AbortSignal): Promise<void> {
+async function poll(query: string, stopped: AbortSignal): Promise<void> {
   try {
-    const signal = AbortSignal.any([ended, AbortSignal.timeout(SILENCE_MS_MAX)])
+    const signal = AbortSignal.any([stopped, AbortSignal.timeout(SILENCE_MS_MAX)])
     show(await read(`internal/dashboard/state${query}`, signal))
   } catch (error) {
-    if (!ended.aborted) failure.value = (error as Error).message
+    if (!stopped.aborted) failure.value = (error as Error).message
   }
 }
 
 function show(state: State): void {
   batch(() => {
-    remember(state)
+    recordHistory(state)
     current.value = state
     failure.value = undefined
   })

@@ -2,14 +2,14 @@ import { computed } from '@preact/signals'
 import { render } from 'preact'
 import { useEffect } from 'preact/hooks'
 import type { State } from '../state.js'
+import { Notice } from './components/action.js'
+import { Dialog } from './components/dialog.js'
+import { ErrorBoundary } from './components/error-boundary.js'
+import { NotFound } from './components/layout.js'
+import { Time, TimeFormatSelect } from './components/time.js'
 import { Events } from './events/events.js'
 import { Search } from './events/search.js'
-import { current, failure, follow } from './live.js'
-import { Notice } from './parts/action.js'
-import { Dialog } from './parts/dialog.js'
-import { Guarded } from './parts/guarded.js'
-import { Missing } from './parts/layout.js'
-import { Time, TimeChoice } from './parts/time.js'
+import { current, failure, subscribeToState } from './live.js'
 import { link, route } from './route.js'
 import { Applications } from './views/applications.js'
 import { Contexts } from './views/contexts.js'
@@ -40,11 +40,11 @@ const VIEWS = [
   { name: 'search', title: 'Search', View: Search, isOffered: mayReadEvents },
   { name: 'settings', title: 'Settings', View: Settings }
 ]
-const VERDICTS = { works: 'Healthy', degraded: 'Degraded', broken: 'Broken' }
+const HEALTH_LABELS = { works: 'Healthy', degraded: 'Degraded', broken: 'Broken' }
 
 const shown = computed(() => VIEWS.find(({ name }) => name === route.value.view))
 
-follow(computed(() => shown.value?.hasDetails === true))
+subscribeToState(computed(() => shown.value?.hasDetails === true))
 render(<App />, document.getElementById('app')!)
 
 function App() {
@@ -64,23 +64,23 @@ function App() {
         <p role="status">{failure.value ?? 'Loading…'}</p>
       </main>
     )
-  const isOld = failure.value !== undefined
+  const isStale = failure.value !== undefined
   return (
     <>
-      <Header state={state} isOld={isOld} />
-      {isOld && (
+      <Header state={state} isStale={isStale} />
+      {isStale && (
         <p class="outage" role="alert">
           No response from {state.node} since <Time ms={state.nowMs} isAbsolute />. The data below is from
           that time. Retrying…
         </p>
       )}
-      <main class={isOld ? 'old' : ''} tabIndex={-1}>
+      <main class={isStale ? 'stale' : ''} tabIndex={-1}>
         {view ? (
-          <Guarded key={view.name}>
+          <ErrorBoundary key={view.name}>
             <view.View state={state} />
-          </Guarded>
+          </ErrorBoundary>
         ) : (
-          <Missing
+          <NotFound
             what={`Page ${route.value.view}`}
             why="The link may be from a different version of Myelin."
             back="overview"
@@ -93,7 +93,7 @@ function App() {
   )
 }
 
-function Header({ state, isOld }: { state: State; isOld: boolean }) {
+function Header({ state, isStale }: { state: State; isStale: boolean }) {
   const { severity } = state.verdict
   return (
     <header>
@@ -109,12 +109,12 @@ function Header({ state, isOld }: { state: State; isOld: boolean }) {
         ))}
       </nav>
       <div class="row">
-        {state.isInitialised && !isOld && (
+        {state.isInitialised && !isStale && (
           <a href="#overview" class={`status ${severity}`}>
-            {VERDICTS[severity]}
+            {HEALTH_LABELS[severity]}
           </a>
         )}
-        <TimeChoice />
+        <TimeFormatSelect />
         {state.user !== undefined && (
           <form method="post" action="logout">
             <button type="submit">Log out {state.user}</button>

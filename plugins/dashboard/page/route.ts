@@ -24,16 +24,16 @@ export function link(view: string, parameters: Parameters = {}): string {
 
 /** Encodes parameters as a query string, omitting undefined values. */
 export function queryText(parameters: Parameters): string {
-  const given = Object.entries(parameters).filter(([, value]) => value !== undefined)
-  return new URLSearchParams(given.map(([name, value]) => [name, String(value)])).toString()
+  const defined = Object.entries(parameters).filter(([, value]) => value !== undefined)
+  return new URLSearchParams(defined.map(([name, value]) => [name, String(value)])).toString()
 }
 
-export function go(view: string, parameters: Parameters = {}): void {
+export function navigate(view: string, parameters: Parameters = {}): void {
   location.hash = link(view, parameters)
 }
 
 /** Updates parameters of the current view without adding an entry to the browser history. */
-export function amend(changes: Parameters): void {
+export function updateParameters(changes: Parameters): void {
   const { view, parameters } = route.value
   history.replaceState(null, '', link(view, { ...parameters, ...changes }))
   route.value = read()

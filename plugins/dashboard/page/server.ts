@@ -6,8 +6,8 @@ const CALL_TIMEOUT_MS = 60_000
 /**
  * A template tag that URL-encodes each value, so that names may contain slashes and spaces. URLs must be relative, to work behind a proxy.
  */
-export function url(parts: TemplateStringsArray, ...values: readonly (string | number)[]): string {
-  return String.raw({ raw: parts }, ...values.map(encodeURIComponent))
+export function url(strings: TemplateStringsArray, ...values: readonly (string | number)[]): string {
+  return String.raw({ raw: strings }, ...values.map(encodeURIComponent))
 }
 
 export async function read<T>(path: string, signal: AbortSignal): Promise<T> {
@@ -32,17 +32,17 @@ export async function* events(path: string, signal: AbortSignal): AsyncGenerator
 }
 
 /** Fetches JSON whenever `path` or `version` changes. The previous value is returned until the new one arrives. */
-export function useAnswer<T>(path: string, version?: unknown): { value?: T; error?: string } {
-  const [answer, setAnswer] = useState<{ value?: T; error?: string }>({})
+export function useJson<T>(path: string, version?: unknown): { value?: T; error?: string } {
+  const [result, setResult] = useState<{ value?: T; error?: string }>({})
   useEffect(() => {
-    const left = new AbortController()
-    read<T>(path, left.signal).then(
-      value => setAnswer({ value }),
-      (error: Error) => left.signal.aborted || setAnswer({ error: error.message })
+    const controller = new AbortController()
+    read<T>(path, controller.signal).then(
+      value => setResult({ value }),
+      (error: Error) => controller.signal.aborted || setResult({ error: error.message })
     )
-    return () => left.abort()
+    return () => controller.abort()
   }, [path, version])
-  return answer
+  return result
 }
 
 async function send(path: string, request: RequestInit): Promise<Response> {

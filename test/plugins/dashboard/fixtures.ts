@@ -1,6 +1,6 @@
-import type { NodeFigures } from '../../../plugins/dashboard/node-figures.js'
+import type { NodeStats } from '../../../plugins/dashboard/node-stats.js'
 
-export function figuresOf(changes: Partial<NodeFigures> = {}): NodeFigures {
+export function nodeStats(changes: Partial<NodeStats> = {}): NodeStats {
   const process = { version: '1.2.3', startedAtMs: 0, isAdminNode: true, plugins: [] }
   return {
     process,

@@ -3,7 +3,7 @@ import { Tab, withBrowser } from '../../support/browser.js'
 import { until } from '../../support/cluster-processes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { shippedServer } from '../../support/shipped-server.js'
-import { figuresOf } from './fixtures.js'
+import { nodeStats } from './fixtures.js'
 import { first, start, startLarge } from './simulated-cluster.js'
 
 t.test('the overview', withBrowser(), async t => {
@@ -81,7 +81,7 @@ t.test('the overview', withBrowser(), async t => {
 
   await t.test('a view that fails to render shows an error, and the other views still work', async t => {
     const clients = [{ context: 'default' } as never]
-    const { administration, url } = await start(t, { figures: figuresOf({ clients }) })
+    const { administration, url } = await start(t, { stats: nodeStats({ clients }) })
     await administration.initialise(['default'])
     await page.goto(`${url}/#applications`)
     await tab.shows('This view cannot be displayed')

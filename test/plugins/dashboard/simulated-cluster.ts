@@ -1,29 +1,29 @@
 import type { Test } from 'tap'
 import { documents } from '../../../plugins/dashboard/documents.js'
 import { fileRoutes } from '../../../plugins/dashboard/file-routes.js'
-import { Gatherer } from '../../../plugins/dashboard/gatherer.js'
 import { StateRoutes } from '../../../plugins/dashboard/state-routes.js'
+import { StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import type { FormationStatus } from '../../../src/cluster/index.js'
 import { ManualClock, systemClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { listener } from '../rest/fixtures.js'
-import { figuresOf } from './fixtures.js'
+import { nodeStats } from './fixtures.js'
 
 export const first = { host: 'node-1', port: 8224 }
 
 /** Starts the dashboard on an in-memory cluster, to test states that real nodes only pass through briefly. */
-export async function start(t: Test, { streamsMax = 10, figures = figuresOf() } = {}) {
+export async function start(t: Test, { streamsMax = 10, stats = nodeStats() } = {}) {
   const network = new Map<string, MemoryAdministration>()
   const clock = new ManualClock()
   const wait: FormationStatus = {}
   const administration = new MemoryAdministration('node-1', network, clock)
-  const gatherer = new Gatherer({
-    figures: async () => new Map([['node-1', figures]]),
+  const collector = new StatsCollector({
+    stats: async () => new Map([['node-1', stats]]),
     processors: async () => [],
     clock: systemClock
   })
-  const states = new StateRoutes({ administration, wait, clock }, gatherer, streamsMax)
+  const states = new StateRoutes({ administration, wait, clock }, collector, streamsMax)
   const http = listener(t, { contextPath: '/axon' })
   await http.listen([...rootRoutes('Myelin', '/axon', documents), ...fileRoutes(), ...states.routes])
   const streams = () => [...states.measurements()][0]!.value
@@ -49,7 +49,7 @@ export async function startLarge(t: Test): Promise<string> {
     handledPerSecond: 1,
     errorsPerSecond: 0
   }))
-  const { administration, network, url } = await start(t, { figures: figuresOf({ clients, connections }) })
+  const { administration, network, url } = await start(t, { stats: nodeStats({ clients, connections }) })
   await administration.initialise(clients.slice(0, 200).map(({ context }) => context))
   for (let i = 2; i <= 50; i++)
     await new MemoryAdministration(`node-${i}`, network).join({ first, contexts: i <= 3 ? 'all' : [] })

@@ -1,14 +1,14 @@
 import { useState } from 'preact/hooks'
 import type { EventPage, State, StoredEvent } from '../../state.js'
+import { submittedValues } from '../components/form.js'
+import { ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { Table } from '../components/table.js'
+import { isUtc, Time, wallClock } from '../components/time.js'
 import { bytes, MISSING, shorten } from '../format.js'
-import { submitted } from '../parts/form.js'
-import { Heading, Refusal, TypeName } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
-import { isUtc, Time, wallClock } from '../parts/time.js'
-import { go, link, queryText, route } from '../route.js'
-import { useAnswer } from '../server.js'
-import { ContextChoice, chosenContext, NoContext } from './in-context.js'
-import { OneEvent, relatedLinks } from './one-event.js'
+import { link, navigate, queryText, route } from '../route.js'
+import { useJson } from '../server.js'
+import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
+import { EventDetails, relatedLinks } from './event-details.js'
 import { decodeBase64, guessFormat, payloadText } from './payload-text.js'
 import { quote } from './query-text.js'
 
@@ -16,11 +16,11 @@ const COUNT = 25
 
 /** Browses the events of a context or an aggregate in storage order. */
 export function Events({ state }: { state: State }) {
-  const context = chosenContext(state)
+  const context = selectedContext(state)
   const { aggregate, at } = route.value.parameters
-  if (context === undefined) return <NoContext />
+  if (context === undefined) return <ContextNotFound />
   const key = queryText({ context, aggregate })
-  if (at !== undefined) return <OneEvent key={key} context={context} aggregate={aggregate} at={at} />
+  if (at !== undefined) return <EventDetails key={key} context={context} aggregate={aggregate} at={at} />
   return (
     <>
       <Heading title="Events" note="Listed in the order in which they were stored." />
@@ -33,8 +33,8 @@ export function Events({ state }: { state: State }) {
 function Filters({ state }: { state: State }) {
   const { aggregate = '', token = '', since } = route.value.parameters
   return (
-    <form class="row sheet padded filters" onSubmit={browse}>
-      <ContextChoice state={state} />
+    <form class="row panel padded filters" onSubmit={browse}>
+      <ContextSelect state={state} />
       <label>
         Aggregate
         <input name="aggregate" defaultValue={aggregate} />
@@ -60,7 +60,7 @@ function Filters({ state }: { state: State }) {
 
 /** A single aggregate, time or token can be looked up in an index. A type or a combination of filters requires a search. */
 function browse(event: Event): void {
-  const { context, aggregate, type, time, token } = submitted(event)
+  const { context, aggregate, type, time, token } = submittedValues(event)
   const since = time ? Date.parse(isUtc() ? `${time}Z` : time) : undefined
   const conditions = [
     // With `=` instead of `in`, the search would use the aggregate index, which does not yield tokens.
@@ -69,21 +69,21 @@ function browse(event: Event): void {
     time && `timestamp >= ${since}`,
     token && `token >= ${token}`
   ].filter(Boolean)
-  if (type || conditions.length > 1) go('search', { context, query: conditions.join(' | ') })
-  else go('events', { context, aggregate: aggregate || undefined, since, token: token || undefined })
+  if (type || conditions.length > 1) navigate('search', { context, query: conditions.join(' | ') })
+  else navigate('events', { context, aggregate: aggregate || undefined, since, token: token || undefined })
 }
 
 function EventList({ context }: { context: string }) {
   const { aggregate, token, sequence, since } = route.value.parameters
   const [reloads, setReloads] = useState(0)
   const query = queryText({ context, aggregate, from: aggregate ? sequence : token, since, count: COUNT })
-  const { value: page, error } = useAnswer<EventPage>(`internal/dashboard/events?${query}`, reloads)
-  if (page === undefined) return error ? <Refusal words={error} /> : <p class="empty">Loading…</p>
+  const { value: page, error } = useJson<EventPage>(`internal/dashboard/events?${query}`, reloads)
+  if (page === undefined) return error ? <ErrorMessage message={error} /> : <p class="empty">Loading…</p>
   const { events, firstPosition, lastPosition } = page
   const first = events[0]?.position ?? lastPosition + 1
   const { previousPage = first - COUNT, nextPage = first + COUNT } = page
   const showFrom = (position?: number) =>
-    go('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: position })
+    navigate('events', { context, aggregate, [aggregate ? 'sequence' : 'token']: position })
   const showNewest = () => {
     showFrom(undefined)
     setReloads(reloads + 1)
@@ -107,7 +107,7 @@ function EventList({ context }: { context: string }) {
           cell: row => relatedLinks(context, row)
         },
         { title: 'Payload', kind: 'code', cell: preview },
-        { title: 'Size', kind: 'figure', cell: row => bytes(row.payloadBytes) }
+        { title: 'Size', kind: 'numeric', cell: row => bytes(row.payloadBytes) }
       ]}
     >
       <button type="button" disabled={first <= firstPosition} onClick={() => showFrom(firstPosition)}>

@@ -3,7 +3,7 @@ const COLUMNS =
 const OPERATORS = 'and or not in contains last as'
 const FUNCTIONS =
   'select groupby sortby limit count min max avg match jsonpath xpath substring left right length upper lower concat formatDate year month week day hour minute'
-const WORDS = [...`${COLUMNS} ${OPERATORS}`.split(' '), ...FUNCTIONS.split(' ').map(name => `${name}(`)]
+const KEYWORDS = [...`${COLUMNS} ${OPERATORS}`.split(' '), ...FUNCTIONS.split(' ').map(name => `${name}(`)]
 
 /** Returns `text` as a string literal of the query language. */
 export function quote(text: string): string {
@@ -14,11 +14,11 @@ export function quote(text: string): string {
  * Converts search input to a query. Input without any query operator is treated as an identifier, and is searched for in every field that
  * can hold one.
  */
-export function queryOf(input: string): string {
+export function toQuery(input: string): string {
   const text = input.trim()
   // A trailing `=` is not an operator, because Base64 identifiers end with it.
   if (text === '' || /["(<>|]|=[^=]|\s=|^last\s|\s(in|contains)\s/i.test(text)) return text
-  const places = [
+  const conditions = [
     'eventIdentifier =',
     'aggregateIdentifier =',
     'payloadType contains',
@@ -27,7 +27,7 @@ export function queryOf(input: string): string {
     'concat(tags, " ") contains'
   ]
   return [
-    ...places.map(place => `${place} ${quote(text)}`),
+    ...conditions.map(condition => `${condition} ${quote(text)}`),
     ...(/^\d+$/.test(text) ? [`token = ${text}`] : [])
   ].join(' or ')
 }
@@ -35,9 +35,9 @@ export function queryOf(input: string): string {
 /** Returns the input with its last word completed, once for each matching keyword. */
 export function completions(input: string): string[] {
   const isInString = input.replaceAll('\\"', '').split('"').length % 2 === 0
-  const begun = /\w*$/.exec(input)![0].toLowerCase()
-  if (isInString || begun === '') return []
-  return WORDS.filter(word => word.length > begun.length && word.toLowerCase().startsWith(begun)).map(
-    word => input.slice(0, -begun.length) + word
+  const prefix = /\w*$/.exec(input)![0].toLowerCase()
+  if (isInString || prefix === '') return []
+  return KEYWORDS.filter(word => word.length > prefix.length && word.toLowerCase().startsWith(prefix)).map(
+    word => input.slice(0, -prefix.length) + word
   )
 }

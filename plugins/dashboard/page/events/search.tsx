@@ -1,14 +1,14 @@
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { State } from '../../state.js'
+import { submittedValues } from '../components/form.js'
+import { DescriptionList, ErrorMessage, Heading, TypeName } from '../components/layout.js'
+import { type Column, Table } from '../components/table.js'
+import { Time } from '../components/time.js'
 import { count, MISSING, shorten } from '../format.js'
-import { submitted } from '../parts/form.js'
-import { Facts, Heading, Refusal, TypeName } from '../parts/layout.js'
-import { type Column, Table } from '../parts/table.js'
-import { Time } from '../parts/time.js'
-import { go, link, queryText, route } from '../route.js'
-import { ContextChoice, chosenContext, NoContext } from './in-context.js'
-import { tagLinks } from './one-event.js'
-import { completions, queryOf } from './query-text.js'
+import { link, navigate, queryText, route } from '../route.js'
+import { ContextNotFound, ContextSelect, selectedContext } from './context-select.js'
+import { tagLinks } from './event-details.js'
+import { completions, toQuery } from './query-text.js'
 import { type Row, useSearch } from './use-search.js'
 
 const EXAMPLES = {
@@ -23,16 +23,16 @@ const AGGREGATE_COLUMNS = ['aggregateIdentifier', 'aggregateSequenceNumber']
 
 /** Searches stored and live events, by query or by a pasted identifier. */
 export function Search({ state }: { state: State }) {
-  const context = chosenContext(state)
+  const context = selectedContext(state)
   const { query, live } = route.value.parameters
   const [input, setInput] = useState(query ?? '')
   const [repeats, setRepeats] = useState(0)
   useLayoutEffect(() => setInput(query ?? ''), [query])
-  if (context === undefined) return <NoContext />
+  if (context === undefined) return <ContextNotFound />
   const start = (event: Event) => {
-    const values = submitted(event)
+    const values = submittedValues(event)
     if (values.query === query && values.live === live) setRepeats(repeats + 1)
-    else go('search', values)
+    else navigate('search', values)
   }
   return (
     <>
@@ -40,8 +40,8 @@ export function Search({ state }: { state: State }) {
         title="Search"
         note="Paste an identifier or write a query. Without limit(…), a search returns only the newest matches."
       />
-      <form class="row sheet padded filters" onSubmit={start}>
-        <ContextChoice state={state} />
+      <form class="row panel padded filters" onSubmit={start}>
+        <ContextSelect state={state} />
         <label class="wide">
           Identifier or query
           <input
@@ -67,8 +67,8 @@ export function Search({ state }: { state: State }) {
         </button>
       </form>
       {query === undefined ? (
-        <Facts
-          facts={Object.entries(EXAMPLES).map(([name, query]) => [
+        <DescriptionList
+          items={Object.entries(EXAMPLES).map(([name, query]) => [
             name,
             <a key={name} href={link('search', { context, query })}>
               <code>{query}</code>
@@ -79,7 +79,7 @@ export function Search({ state }: { state: State }) {
         <Matches
           key={queryText({ context, query, live, repeats })}
           context={context}
-          query={queryOf(query)}
+          query={toQuery(query)}
           isLive={live !== undefined}
         />
       )}
@@ -96,7 +96,7 @@ function Matches({ context, query, isLive }: { context: string; query: string; i
   const progress = { searching: 'Searching…', following: 'Following new events', ended }[phase]
   return (
     <>
-      <Refusal words={error} />
+      <ErrorMessage message={error} />
       <Table
         title="Matches"
         rows={rows}

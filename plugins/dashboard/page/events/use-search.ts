@@ -26,7 +26,7 @@ export interface Results {
   readonly error?: string
 }
 
-const BEGUN: Results = { columns: [], rows: [], phase: 'searching' }
+const INITIAL_RESULTS: Results = { columns: [], rows: [], phase: 'searching' }
 
 /**
  * Runs `/v1/search` with the given URL parameters until the component unmounts or `isStopped` is set. A live search occupies one of the
@@ -36,15 +36,15 @@ export function useSearch(
   parameters: string,
   { isLive, isStopped }: { isLive: boolean; isStopped: boolean }
 ): Results {
-  const [results, setResults] = useState(BEGUN)
+  const [results, setResults] = useState(INITIAL_RESULTS)
   useEffect(
     () =>
       // Use a signal effect, because component effects are deferred in a hidden tab.
       effect(() => {
-        const left = new AbortController()
+        const controller = new AbortController()
         if (!isStopped && !(isLive && isHidden.value))
-          void search(`${parameters}&liveupdates=${isLive}`, left, setResults)
-        return () => left.abort()
+          void search(`${parameters}&liveupdates=${isLive}`, controller, setResults)
+        return () => controller.abort()
       }),
     [parameters, isLive, isStopped]
   )
@@ -53,11 +53,11 @@ export function useSearch(
 
 async function search(
   parameters: string,
-  left: AbortController,
+  controller: AbortController,
   show: (results: Results) => void
 ): Promise<void> {
   const rows = new Map<string, Row>()
-  let results = BEGUN
+  let results = INITIAL_RESULTS
   let timer: number | undefined
   const draw = () => {
     clearTimeout(timer)
@@ -67,12 +67,12 @@ async function search(
   try {
     for await (const { event: name, data } of events(
       `v1/search?${parameters}&clientToken=${CLIENT_TOKEN}`,
-      left.signal
+      controller.signal
     )) {
       if (name === 'error') throw new Error(data)
       if (name === 'metadata') results = { ...results, columns: JSON.parse(data) }
       if (name === 'done') results = { ...results, phase: 'following' }
-      if (name === 'row') keep(rows, JSON.parse(data, exactIntegers))
+      if (name === 'row') applyRow(rows, JSON.parse(data, exactIntegers))
       timer ??= setTimeout(draw, DRAW_MS)
     }
     if (results.phase === 'searching')
@@ -80,14 +80,14 @@ async function search(
         'The search ended before all events were read. Narrow it down, for example with "last hour".'
       )
   } catch (error) {
-    if (!left.signal.aborted) results = { ...results, error: (error as Error).message }
+    if (!controller.signal.aborted) results = { ...results, error: (error as Error).message }
   }
-  left.abort()
+  controller.abort()
   results = { ...results, phase: 'ended' }
   draw()
 }
 
-function keep(rows: Map<string, Row>, row: Row): void {
+function applyRow(rows: Map<string, Row>, row: Row): void {
   const id = JSON.stringify(row.idValues)
   if (row.deleted) rows.delete(id)
   else rows.set(id, row)

@@ -1,10 +1,10 @@
 import type { Client, Connection, State } from '../../state.js'
+import { ActionButton } from '../components/action.js'
+import { Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
+import { Time } from '../components/time.js'
 import { MISSING, names, pairs } from '../format.js'
-import { type Application, absence, applications, sum } from '../memory.js'
-import { Action } from '../parts/action.js'
-import { Heading, Missing, SilentNodes, Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
-import { Time } from '../parts/time.js'
+import { type Application, applications, disconnectedStatus, sum } from '../history.js'
 import { link, route } from '../route.js'
 import { change, url } from '../server.js'
 import { HandlerTable } from './handlers.js'
@@ -17,7 +17,7 @@ export function Applications({ state }: { state: State }) {
     return (
       <>
         <Heading title="Applications" note="Applications connected to any node of the cluster." />
-        <SilentNodes state={state} />
+        <SilentNodesWarning state={state} />
         <ApplicationTable />
         <InstanceTable clients={state.details?.clients} state={state} />
       </>
@@ -25,7 +25,7 @@ export function Applications({ state }: { state: State }) {
   const isOwn = (row: { application: string }) => row.application === name
   if (!state.connections.some(isOwn))
     return (
-      <Missing
+      <NotFound
         what={`Application ${name}`}
         why="None of its instances is connected to a responding node. It will appear here when one connects."
         back="applications"
@@ -34,7 +34,7 @@ export function Applications({ state }: { state: State }) {
   return (
     <>
       <Heading title={name} note="Application" />
-      <SilentNodes state={state} />
+      <SilentNodesWarning state={state} />
       <InstanceTable clients={state.details?.clients.filter(isOwn)} state={state} />
       <HandlerTable kind="command" handlers={state.details?.handlers.filter(isOwn)} />
       <HandlerTable kind="query" handlers={state.details?.handlers.filter(isOwn)} />
@@ -45,9 +45,9 @@ export function Applications({ state }: { state: State }) {
 
 export function ApplicationTable() {
   const total =
-    (figure: (row: Connection) => number) =>
+    (select: (row: Connection) => number) =>
     ({ connections }: Application) =>
-      connections.length === 0 ? undefined : sum(connections, figure)
+      connections.length === 0 ? undefined : sum(connections, select)
   return (
     <Table
       title="Applications"
@@ -66,23 +66,23 @@ export function ApplicationTable() {
               <Status is="works">Connected</Status>
             ) : (
               <Status is="degraded">
-                {absence(row)}, last seen <Time ms={row.seenMs} />
+                {disconnectedStatus(row)}, last seen <Time ms={row.seenMs} />
               </Status>
             )
         },
         { title: 'Contexts', cell: ({ connections }) => names(connections.map(row => row.context)) },
         { title: 'Nodes', cell: ({ connections }) => names(connections.map(row => row.node)) },
-        { title: 'Instances', figure: total(row => row.instances) },
-        { title: 'Sent/s', figure: total(row => row.sentPerSecond) },
-        { title: 'Handled/s', figure: total(row => row.handledPerSecond) },
-        { title: 'Errors/s', figure: total(row => row.errorsPerSecond) }
+        { title: 'Instances', value: total(row => row.instances) },
+        { title: 'Sent/s', value: total(row => row.sentPerSecond) },
+        { title: 'Handled/s', value: total(row => row.handledPerSecond) },
+        { title: 'Errors/s', value: total(row => row.errorsPerSecond) }
       ]}
     />
   )
 }
 
 function InstanceTable({ clients, state }: { clients: readonly Client[] | undefined; state: State }) {
-  const steerable = new Set(state.contexts.filter(row => row.maySteer).map(row => row.name))
+  const controllable = new Set(state.contexts.filter(row => row.maySteer).map(row => row.name))
   const reconnect = ({ id, context }: Client) =>
     change('PATCH', url`v1/instructions?client=${id}&context=${context}`)
   return (
@@ -98,10 +98,11 @@ function InstanceTable({ clients, state }: { clients: readonly Client[] | undefi
         { title: 'Node', cell: row => row.node },
         { title: 'Tags', cell: row => pairs(row.tags) || MISSING },
         { title: 'Library', cell: row => row.version || MISSING },
-        steerable.size > 0 && {
+        controllable.size > 0 && {
           title: 'Actions',
           kind: 'actions',
-          cell: row => steerable.has(row.context) && <Action label="Reconnect" run={() => reconnect(row)} />
+          cell: row =>
+            controllable.has(row.context) && <ActionButton label="Reconnect" run={() => reconnect(row)} />
         }
       ]}
     />

@@ -1,10 +1,10 @@
 import { useState } from 'preact/hooks'
 import type { CreateContextBody, CreateGroupBody } from '../../../../src/api/index.js'
 import type { ContextState, Group, State } from '../../state.js'
+import { DialogButton } from '../components/dialog.js'
+import { type FormValues, Select } from '../components/form.js'
 import { names, pairs, roleName } from '../format.js'
-import { Ask } from '../parts/dialog.js'
-import { Choice, type Values } from '../parts/form.js'
-import { go } from '../route.js'
+import { navigate } from '../route.js'
 import { change, url } from '../server.js'
 import { ROLES } from './member-forms.js'
 import { PreserveField, preserveQuery } from './preserve-field.js'
@@ -17,7 +17,7 @@ export function mayChange({ mayAdminister, isAdminNode }: State): boolean {
 }
 
 export function CreateContext({ state }: { state: State }) {
-  const run = (values: Values) =>
+  const run = (values: FormValues) =>
     change<CreateContextBody>('POST', 'v1/context', {
       context: values.name!,
       dcbContext: 'dcb' in values,
@@ -25,36 +25,36 @@ export function CreateContext({ state }: { state: State }) {
       metaData: propertiesOf(values)
     })
   return (
-    <Ask label="New context" title="New context" submit="Create" run={run}>
+    <DialogButton label="New context" title="New context" submit="Create" run={run}>
       <NameField />
       <DcbField />
       <GroupFields state={state} />
       <PropertyField properties={{}} />
-    </Ask>
+    </DialogButton>
   )
 }
 
 export function CreateGroup({ state }: { state: State }) {
-  const run = (values: Values) =>
+  const run = (values: FormValues) =>
     change<CreateGroupBody>('POST', 'v1/replicationgroups', { name: values.name!, roles: rolesOf(values) })
   return (
-    <Ask label="New group" title="New replication group" submit="Create" run={run}>
+    <DialogButton label="New group" title="New replication group" submit="Create" run={run}>
       <NameField />
       <RoleFields state={state} />
-    </Ask>
+    </DialogButton>
   )
 }
 
 export function EditProperties({ context: { name, metaData } }: { context: ContextState }) {
-  const run = (values: Values) => {
+  const run = (values: FormValues) => {
     const changed = Object.entries(propertiesOf(values)).filter(([key, value]) => metaData[key] !== value)
     return change('PATCH', url`v1/context/${name}`, Object.fromEntries(changed))
   }
   return (
-    <Ask label="Edit properties" title={`Properties of ${name}`} submit="Save" run={run}>
+    <DialogButton label="Edit properties" title={`Properties of ${name}`} submit="Save" run={run}>
       <PropertyField properties={metaData} />
-      <p class="soft">Properties that you omit keep their current values.</p>
-    </Ask>
+      <p class="muted">Properties that you omit keep their current values.</p>
+    </DialogButton>
   )
 }
 
@@ -87,16 +87,22 @@ export function DcbField() {
 
 /** A delete button with a confirmation dialog. The children describe what will be lost. */
 function Delete({ noun, name, path, children }: Record<'noun' | 'name' | 'path' | 'children', string>) {
-  const run = async (values: Values) => {
+  const run = async (values: FormValues) => {
     const message = await change('DELETE', path + preserveQuery(values))
-    go('contexts')
+    navigate('contexts')
     return message
   }
   return (
-    <Ask label="Delete" title={`Delete ${noun} ${name}`} submit={`Delete ${noun}`} confirm={name} run={run}>
+    <DialogButton
+      label="Delete"
+      title={`Delete ${noun} ${name}`}
+      submit={`Delete ${noun}`}
+      confirm={name}
+      run={run}
+    >
       <p>{children}</p>
       <PreserveField noun="context" />
-    </Ask>
+    </DialogButton>
   )
 }
 
@@ -114,12 +120,12 @@ function GroupFields({ state }: { state: State }) {
   const groups = state.groups.map(({ name }) => name).filter(name => name !== '_admin')
   return (
     <>
-      <Choice
+      <Select
         label="Replication group"
         name="group"
         options={['', ...groups]}
         textOf={name => name || 'Create a new group'}
-        onChoice={setGroup}
+        onSelect={setGroup}
       />
       {group === '' && <RoleFields state={state} />}
     </>
@@ -131,7 +137,7 @@ function RoleFields({ state }: { state: State }) {
   return (
     <div class="row">
       {state.nodes.map(({ name }) => (
-        <Choice
+        <Select
           key={name}
           label={name}
           name={ROLE_FIELD + name}
@@ -144,7 +150,7 @@ function RoleFields({ state }: { state: State }) {
   )
 }
 
-function PropertyField({ properties }: { properties: Values }) {
+function PropertyField({ properties }: { properties: FormValues }) {
   return (
     <label>
       Properties (one key=value per line)
@@ -153,7 +159,7 @@ function PropertyField({ properties }: { properties: Values }) {
   )
 }
 
-function rolesOf(values: Values) {
+function rolesOf(values: FormValues) {
   const roles = Object.entries(values)
     .filter(([field, role]) => field.startsWith(ROLE_FIELD) && role !== '')
     .map(([field, role]) => ({ node: field.slice(ROLE_FIELD.length), role }))
@@ -162,7 +168,7 @@ function rolesOf(values: Values) {
   return roles
 }
 
-function propertiesOf({ properties = '' }: Values): Values {
+function propertiesOf({ properties = '' }: FormValues): FormValues {
   const lines = properties.split('\n').filter(line => line.trim() !== '')
   return Object.fromEntries(
     lines.map(line => {

@@ -1,7 +1,7 @@
 import type { ContextState, Replicated, State } from '../../state.js'
+import { Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { address, bytes, count, duration, MISSING, roleName } from '../format.js'
-import { Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { link } from '../route.js'
 import { processorLink } from './processor-table.js'
 
@@ -14,9 +14,9 @@ export function ContextTable({ state }: { state: State }) {
       columns={[
         { title: 'Context', cell: nameOf },
         { title: 'Members', cell: row => <Members of={row} leader={row.leader} state={state} /> },
-        { title: 'Slowest replica', cell: row => copyLag(row, state) },
-        { title: 'Events', figure: ({ store }) => store && store.lastToken - store.firstToken + 1 },
-        { title: 'Size', figure: ({ store }) => store?.bytes, format: bytes },
+        { title: 'Slowest replica', cell: row => replicaLag(row, state) },
+        { title: 'Events', value: ({ store }) => store && store.lastToken - store.firstToken + 1 },
+        { title: 'Size', value: ({ store }) => store?.bytes, format: bytes },
         { title: 'Slowest processor', cell: row => slowestProcessor(row, state) }
       ]}
     />
@@ -38,13 +38,13 @@ export function Members({ of, leader, state }: { of: Replicated; leader?: string
         )
       )}
       {leader === null && <Status is="broken">No leader</Status>}
-      <Progress of={of} state={state} />
+      <PendingChange of={of} state={state} />
     </>
   )
 }
 
 /** Shows how long a change to a context or group has been pending, and what it is waiting for. */
-export function Progress({ of, state }: { of: Replicated; state: State }) {
+export function PendingChange({ of, state }: { of: Replicated; state: State }) {
   if (!of.changePending) return null
   return (
     <p>
@@ -83,7 +83,7 @@ function nameOf({ name, replicationGroup }: ContextState) {
   )
 }
 
-function copyLag({ roles }: ContextState, state: State) {
+function replicaLag({ roles }: ContextState, state: State) {
   const [slowest] = roles.toSorted((one, other) => (other.behindEntries ?? -1) - (one.behindEntries ?? -1))
   if (slowest?.behindEntries === undefined || roles.some(({ node }) => isDown(node, state))) return MISSING
   return slowest.behindEntries === 0

@@ -1,7 +1,7 @@
 import type { ContextState, Group, Replicated, State } from '../../state.js'
+import { Heading, NotFound, Status, Tile } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { bytes, duration, names, number, roleName } from '../format.js'
-import { Heading, Missing, Status, Tile } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { link, route } from '../route.js'
 import {
   CreateContext,
@@ -11,12 +11,12 @@ import {
   EditProperties,
   mayChange
 } from './context-forms.js'
-import { AdminNodes, ContextTable, isDown, Members, Progress } from './context-table.js'
+import { AdminNodes, ContextTable, isDown, Members, PendingChange } from './context-table.js'
 import { AddMember, MemberActions } from './member-forms.js'
 import { ProcessorTable } from './processor-table.js'
 import { TransformationTables } from './transformation-tables.js'
 
-const WHY_MISSING = 'It may have been deleted, or you may have no role in it.'
+const NOT_FOUND_REASON = 'It may have been deleted, or you may have no role in it.'
 
 /** Shows all contexts and replication groups, or the one named in the URL. */
 export function Contexts({ state }: { state: State }) {
@@ -24,17 +24,17 @@ export function Contexts({ state }: { state: State }) {
   if (name !== undefined) {
     const found = state.contexts.find(row => row.name === name)
     return found ? (
-      <OneContext context={found} state={state} />
+      <ContextDetails context={found} state={state} />
     ) : (
-      <Missing what={`Context ${name}`} why={WHY_MISSING} back="contexts" />
+      <NotFound what={`Context ${name}`} why={NOT_FOUND_REASON} back="contexts" />
     )
   }
   if (group !== undefined) {
     const found = state.groups.find(row => row.name === group)
     return found ? (
-      <OneGroup group={found} state={state} />
+      <GroupDetails group={found} state={state} />
     ) : (
-      <Missing what={`Group ${group}`} why={WHY_MISSING} back="contexts" />
+      <NotFound what={`Group ${group}`} why={NOT_FOUND_REASON} back="contexts" />
     )
   }
   return (
@@ -68,7 +68,7 @@ export function Contexts({ state }: { state: State }) {
   )
 }
 
-function OneContext({ context, state }: { context: ContextState; state: State }) {
+function ContextDetails({ context, state }: { context: ContextState; state: State }) {
   const { name, store, leader, replicationGroup } = context
   const isEditable = mayChange(state) && name !== '_admin'
   return (
@@ -113,7 +113,7 @@ function OneContext({ context, state }: { context: ContextState; state: State })
   )
 }
 
-function OneGroup({ group, state }: { group: Group; state: State }) {
+function GroupDetails({ group, state }: { group: Group; state: State }) {
   return (
     <>
       <Heading title={group.name} note="Replication group">
@@ -140,7 +140,7 @@ function MemberTable({ of, group, leader, state }: MemberTableProps) {
   const isEditable = mayChange(state) && group !== undefined
   return (
     <>
-      <Progress of={of} state={state} />
+      <PendingChange of={of} state={state} />
       <Table
         title="Members"
         rows={of.roles}
@@ -162,12 +162,12 @@ function MemberTable({ of, group, leader, state }: MemberTableProps) {
           },
           leader !== undefined && {
             title: 'Entries behind',
-            kind: 'figure',
+            kind: 'numeric',
             cell: row => number(row.behindEntries)
           },
           leader !== undefined && {
             title: 'Time behind',
-            kind: 'figure',
+            kind: 'numeric',
             cell: row => duration(row.behindMs)
           },
           isEditable && {

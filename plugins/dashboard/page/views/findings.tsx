@@ -1,6 +1,6 @@
 import type { Finding, State } from '../../state.js'
+import { Time } from '../components/time.js'
 import { count } from '../format.js'
-import { Time } from '../parts/time.js'
 import { link } from '../route.js'
 import { mayChange } from './context-forms.js'
 import { ChangeRole } from './member-forms.js'
@@ -43,7 +43,7 @@ export function FindingCard({ finding, state }: FindingProps) {
     <div class={`callout ${severity}`}>
       <div class="heading">
         <h2>{title}</h2>
-        <span class="soft">
+        <span class="muted">
           Started <Time ms={since} />
         </span>
       </div>

@@ -1,6 +1,6 @@
 import type { ContextState, NodeState, Severity, State } from '../../state.js'
 import { count } from '../format.js'
-import { type Application, absence, sum } from '../memory.js'
+import { type Application, disconnectedStatus, sum } from '../history.js'
 import { link } from '../route.js'
 
 const BOXES_MAX = 7
@@ -26,7 +26,7 @@ export interface Edge {
 const EDGE_KINDS = ['plain', 'leads', 'down', 'failing'] as const
 
 /** Builds the topology diagram: three columns of applications, nodes and contexts, and the edges between them. */
-export function graphOf(state: State, applications: readonly Application[]) {
+export function buildGraph(state: State, applications: readonly Application[]) {
   const down = new Set(state.nodes.filter(node => !node.connected).map(node => node.name))
   const columns = [
     fold(applications.map(applicationBox), 'application', '#applications'),
@@ -73,8 +73,8 @@ export function graphOf(state: State, applications: readonly Application[]) {
 /** Collapses the healthy boxes that do not fit into a single box. `rows` maps each name to the row in which it is drawn. */
 function fold(all: readonly Box[], noun: string, href: string) {
   const healthy = all.filter(({ severity }) => severity === 'works')
-  const room = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
-  const folded = new Set(healthy.length > room + 1 ? healthy.slice(room) : [])
+  const freeRows = Math.max(0, BOXES_MAX - 1 - (all.length - healthy.length))
+  const folded = new Set(healthy.length > freeRows + 1 ? healthy.slice(freeRows) : [])
   const boxes = all.filter(box => !folded.has(box))
   const rows = new Map(boxes.map(({ name }, row) => [name, row]))
   for (const { name } of folded) rows.set(name, boxes.length)
@@ -86,7 +86,8 @@ function fold(all: readonly Box[], noun: string, href: string) {
 function applicationBox(application: Application): Box {
   const { name, connections } = application
   const href = link('applications', { name })
-  if (connections.length === 0) return { name, href, note: absence(application), severity: 'degraded' }
+  if (connections.length === 0)
+    return { name, href, note: disconnectedStatus(application), severity: 'degraded' }
   const note = count(
     sum(connections, row => row.instances),
     'instance'

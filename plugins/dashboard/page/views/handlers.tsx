@@ -1,7 +1,7 @@
 import type { Handler, State } from '../../state.js'
+import { Heading, SilentNodesWarning, Status, TypeName } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { duration, number } from '../format.js'
-import { Heading, SilentNodes, Status, TypeName } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { link } from '../route.js'
 
 const NOTE =
@@ -11,7 +11,7 @@ export function Commands({ state }: { state: State }) {
   return (
     <>
       <Heading title="Commands" note={NOTE} />
-      <SilentNodes state={state} />
+      <SilentNodesWarning state={state} />
       <HandlerTable kind="command" handlers={state.details?.handlers} />
     </>
   )
@@ -21,7 +21,7 @@ export function Queries({ state }: { state: State }) {
   return (
     <>
       <Heading title="Queries" note={NOTE} />
-      <SilentNodes state={state} />
+      <SilentNodesWarning state={state} />
       <HandlerTable kind="query" handlers={state.details?.handlers} />
     </>
   )
@@ -52,17 +52,17 @@ export function HandlerTable({
             </>
           )
         },
-        { title: 'Instances', figure: row => row.instances },
-        { title: 'Per second', figure: row => row.perSecond },
-        { title: 'Handled', figure: row => row.count },
+        { title: 'Instances', value: row => row.instances },
+        { title: 'Per second', value: row => row.perSecond },
+        { title: 'Handled', value: row => row.count },
         {
           title: 'Errors',
-          figure: row => row.errors,
+          value: row => row.errors,
           format: errors => (errors ? <Status is="broken">{number(errors)}</Status> : 0)
         },
-        { title: 'Mean', figure: row => row.totalMs / row.count || undefined, format: duration },
-        { title: 'Worst p99', figure: row => row.p99Ms || undefined, format: duration },
-        { title: 'Waiting', figure: row => row.waiting }
+        { title: 'Mean', value: row => row.totalMs / row.count || undefined, format: duration },
+        { title: 'Worst p99', value: row => row.p99Ms || undefined, format: duration },
+        { title: 'Waiting', value: row => row.waiting }
       ]}
     />
   )

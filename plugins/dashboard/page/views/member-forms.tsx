@@ -1,7 +1,7 @@
 import type { Group, Member, State } from '../../state.js'
+import { DialogButton } from '../components/dialog.js'
+import { type FormValues, Select } from '../components/form.js'
 import { names, roleName } from '../format.js'
-import { Ask } from '../parts/dialog.js'
-import { Choice, type Values } from '../parts/form.js'
 import { change, url } from '../server.js'
 import { PreserveField, preserveQuery } from './preserve-field.js'
 
@@ -13,16 +13,16 @@ export function AddMember({ group, state }: { group: Group; state: State }) {
     .filter(name => !group.roles.some(({ node }) => node === name))
   if (others.length === 0) return null
   return (
-    <Ask
+    <DialogButton
       label="Add node"
       title={`Add a node to ${group.name}`}
       submit="Add"
       run={({ node, role }) => setRole(group, node!, role!)}
     >
-      <Choice label="Node" name="node" options={others} />
-      <Choice label="Role" name="role" options={ROLES} textOf={roleName} />
+      <Select label="Node" name="node" options={others} />
+      <Select label="Role" name="role" options={ROLES} textOf={roleName} />
       <Scope group={group} />
-    </Ask>
+    </DialogButton>
   )
 }
 
@@ -36,18 +36,23 @@ export function MemberActions({
   couldLead: boolean
 }) {
   const lead = () => change('POST', url`v1/replicationgroups/${group.name}/transfer-leadership?node=${node}`)
-  const remove = (values: Values) =>
+  const remove = (values: FormValues) =>
     change('DELETE', url`v1/replicationgroups/${group.name}/${node}` + preserveQuery(values))
   return (
     <>
       {couldLead && (
-        <Ask label="Make leader" title={`Transfer leadership to ${node}`} submit="Transfer" run={lead}>
+        <DialogButton
+          label="Make leader"
+          title={`Transfer leadership to ${node}`}
+          submit="Transfer"
+          run={lead}
+        >
           <p>Appends are paused briefly while the leader changes.</p>
           <Scope group={group} />
-        </Ask>
+        </DialogButton>
       )}
       <ChangeRole label="Change role" group={group} member={{ node, role }} />
-      <Ask
+      <DialogButton
         label="Remove"
         title={`Remove ${node} from ${group.name}`}
         submit="Remove node"
@@ -57,7 +62,7 @@ export function MemberActions({
         <p>The node will delete its replica of the events.</p>
         {group.name !== '_admin' && <PreserveField noun="node" />}
         <Scope group={group} />
-      </Ask>
+      </DialogButton>
     </>
   )
 }
@@ -73,15 +78,15 @@ export function ChangeRole({
   member: Member
 }) {
   return (
-    <Ask
+    <DialogButton
       label={label}
       title={`Role of ${node} in ${group.name}`}
       submit="Save"
       run={values => setRole(group, node, values.role!)}
     >
-      <Choice label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
+      <Select label="Role" name="role" options={ROLES} initial={role} textOf={roleName} />
       <Scope group={group} />
-    </Ask>
+    </DialogButton>
   )
 }
 

@@ -1,9 +1,9 @@
 import type { NodeState, State } from '../../state.js'
+import { DialogButton } from '../components/dialog.js'
+import { Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { address, bytes, duration, MISSING, pairs } from '../format.js'
-import { sum } from '../memory.js'
-import { Ask } from '../parts/dialog.js'
-import { Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
+import { sum } from '../history.js'
 import { change, url } from '../server.js'
 
 export function NodeTable({ state, offersRemoval = false }: { state: State; offersRemoval?: boolean }) {
@@ -32,11 +32,11 @@ export function NodeTable({ state, offersRemoval = false }: { state: State; offe
           cell: ({ name }) =>
             `${contexts.filter(({ leader }) => leader === name).length} of ${contexts.length}`
         },
-        { title: 'Instances', figure: node => node.process && instancesOn(node.name) },
-        { title: 'Memory', figure: node => node.process?.memoryBytes, format: bytes },
+        { title: 'Instances', value: node => node.process && instancesOn(node.name) },
+        { title: 'Memory', value: node => node.process?.memoryBytes, format: bytes },
         {
           title: 'Uptime',
-          figure: ({ process }) => process && state.nowMs - process.startedAtMs,
+          value: ({ process }) => process && state.nowMs - process.startedAtMs,
           format: duration
         },
         { title: 'Client address', cell: node => address(node.hostName, node.grpcPort) },
@@ -69,7 +69,7 @@ function stateOf({ connected, process }: NodeState) {
 
 export function RemoveNode({ label, name }: { label: string; name: string }) {
   return (
-    <Ask
+    <DialogButton
       label={label}
       title={`Remove ${name} from the cluster`}
       submit="Remove node"
@@ -77,6 +77,6 @@ export function RemoveNode({ label, name }: { label: string; name: string }) {
       run={() => change('DELETE', url`v1/cluster/${name}`)}
     >
       <p>The node will leave all of its contexts and lose its replicas of their events.</p>
-    </Ask>
+    </DialogButton>
   )
 }

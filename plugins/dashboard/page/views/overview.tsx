@@ -1,17 +1,17 @@
 import type { State } from '../../state.js'
+import { Tile } from '../components/layout.js'
 import { count, MISSING, names, number } from '../format.js'
-import { applications, type Sample, samples, silentNodes, sum } from '../memory.js'
-import { Tile } from '../parts/layout.js'
+import { applications, type Sample, samples, silentNodes, sum } from '../history.js'
 import { ApplicationTable } from './applications.js'
+import { ClusterSetup } from './cluster-setup.js'
 import { AdminNodes, ContextTable } from './context-table.js'
 import { FindingCard, Headline } from './findings.js'
-import { FirstSteps } from './first-steps.js'
 import { NodeTable } from './node-table.js'
 import { Topology } from './topology.js'
 
 /** The start page: the health summary, followed by the topology diagram and tables. */
 export function Overview({ state }: { state: State }) {
-  if (!state.isInitialised) return <FirstSteps state={state} />
+  if (!state.isInitialised) return <ClusterSetup state={state} />
   const connected = applications.value.filter(({ connections }) => connections.length > 0)
   const silent = silentNodes(state)
   const unmeasured = state.contexts
@@ -19,11 +19,11 @@ export function Overview({ state }: { state: State }) {
     .map(({ name }) => name)
   return (
     <>
-      <div class={`verdict ${state.verdict.severity}`}>
+      <div class={`health-summary ${state.verdict.severity}`}>
         <h1 aria-live="polite">
           <Headline state={state} />
         </h1>
-        <p class="soft">
+        <p class="muted">
           {count(state.nodes.length, 'node')}, {count(state.contexts.length, 'context')},{' '}
           {count(connected.length, 'application')} with{' '}
           {count(
@@ -38,9 +38,13 @@ export function Overview({ state }: { state: State }) {
       ))}
       <AdminNodes state={state} />
       <div class="tiles">
-        <Curve label="Events stored per second" figure="events" without={briefly(unmeasured, 'context')} />
-        <Curve label="Commands and queries per second" figure="messages" without={briefly(silent, 'node')} />
-        <Curve label="Handler errors per second" figure="errors" without={briefly(silent, 'node')} />
+        <RateTile label="Events stored per second" metric="events" without={briefly(unmeasured, 'context')} />
+        <RateTile
+          label="Commands and queries per second"
+          metric="messages"
+          without={briefly(silent, 'node')}
+        />
+        <RateTile label="Handler errors per second" metric="errors" without={briefly(silent, 'node')} />
       </div>
       <Topology state={state} />
       <NodeTable state={state} />
@@ -54,22 +58,22 @@ function briefly(all: readonly string[], noun: string): string | undefined {
   return all.length > 1 ? count(all.length, noun) : all[0]
 }
 
-interface CurveProps {
+interface RateTileProps {
   readonly label: string
-  readonly figure: Exclude<keyof Sample, 'atMs'>
+  readonly metric: Exclude<keyof Sample, 'atMs'>
   /** The nodes or contexts that are missing from the total, if any. */
   readonly without: string | undefined
 }
 
 /** Shows a rate, with a sparkline of its recent history. */
-function Curve({ label, figure, without }: CurveProps) {
+function RateTile({ label, metric, without }: RateTileProps) {
   const all = samples.value
   const newest = all.at(-1)!
   const spanMs = Math.max(1, newest.atMs - all[0]!.atMs)
-  const top = Math.max(1, ...all.map(sample => sample[figure]))
+  const top = Math.max(1, ...all.map(sample => sample[metric]))
   const points = all
     .map(
-      sample => `${100 - (100 * (newest.atMs - sample.atMs)) / spanMs},${29 - (26 * sample[figure]) / top}`
+      sample => `${100 - (100 * (newest.atMs - sample.atMs)) / spanMs},${29 - (26 * sample[metric]) / top}`
     )
     .join(' ')
   const isPartial = without !== undefined
@@ -77,11 +81,11 @@ function Curve({ label, figure, without }: CurveProps) {
     <Tile
       label={isPartial ? `${label}, excluding ${without}` : label}
       value={
-        isPartial && newest[figure] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[figure])}`
+        isPartial && newest[metric] === 0 ? MISSING : `${isPartial ? '≥ ' : ''}${number(newest[metric])}`
       }
     >
       <svg
-        class={figure === 'errors' && newest.errors > 0 ? 'curve broken' : 'curve works'}
+        class={metric === 'errors' && newest.errors > 0 ? 'sparkline broken' : 'sparkline works'}
         viewBox="0 0 100 30"
         preserveAspectRatio="none"
         aria-hidden="true"

@@ -1,4 +1,4 @@
-import type { Values } from '../parts/form.js'
+import type { FormValues } from '../components/form.js'
 
 /** The checkbox for preserving the event store when a context or member is removed. */
 export function PreserveField({ noun }: { noun: string }) {
@@ -11,6 +11,6 @@ export function PreserveField({ noun }: { noun: string }) {
 }
 
 /** Returns the query string for a removal whose form has a `PreserveField`. */
-export function preserveQuery(values: Values): string {
+export function preserveQuery(values: FormValues): string {
   return 'preserve' in values ? '?preserveEventStore=true' : ''
 }

@@ -1,7 +1,7 @@
 import type { Processor } from '../../state.js'
+import { Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { count, duration, MISSING, names } from '../format.js'
-import { Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { link } from '../route.js'
 
 export function ProcessorTable({ processors }: { processors: readonly Processor[] }) {
@@ -32,8 +32,8 @@ export function ProcessorTable({ processors }: { processors: readonly Processor[
         },
         { title: 'State', cell: processorStatus },
         { title: 'Segments', cell: row => (row.isStreaming ? <SegmentBar processor={row} /> : MISSING) },
-        { title: 'Events behind', figure: row => row.behindEvents },
-        { title: 'Time behind', figure: row => row.behindMs, format: duration }
+        { title: 'Events behind', value: row => row.behindEvents },
+        { title: 'Time behind', value: row => row.behindMs, format: duration }
       ]}
     />
   )

@@ -1,10 +1,10 @@
 import type { Processor, ProcessorWarning, Segment, State } from '../../state.js'
+import { ActionButton } from '../components/action.js'
+import { DialogButton } from '../components/dialog.js'
+import { Select } from '../components/form.js'
+import { Heading, NotFound, SilentNodesWarning, Status, Tile } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { duration, names, number } from '../format.js'
-import { Action } from '../parts/action.js'
-import { Ask } from '../parts/dialog.js'
-import { Choice } from '../parts/form.js'
-import { Heading, Missing, SilentNodes, Status, Tile } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { type Parameters, queryText, route } from '../route.js'
 import { change, url } from '../server.js'
 import { ProcessorTable, processorStatus, SegmentBar } from './processor-table.js'
@@ -19,7 +19,7 @@ export function Processors({ state }: { state: State }) {
           title="Event processors"
           note="The progress of projections and sagas, as reported by their applications."
         />
-        <SilentNodes state={state} />
+        <SilentNodesWarning state={state} />
         <ProcessorTable processors={state.processors} />
       </>
     )
@@ -28,21 +28,21 @@ export function Processors({ state }: { state: State }) {
   )
   if (found === undefined)
     return (
-      <Missing
+      <NotFound
         what={`Processor ${name}`}
         why="No connected application reports this processor. It will appear here when one does."
         back="processors"
       />
     )
   return (
-    <OneProcessor
+    <ProcessorDetails
       processor={found}
       maySteer={found.isStreaming && state.contexts.some(row => row.name === context && row.maySteer)}
     />
   )
 }
 
-function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
+function ProcessorDetails({ processor, maySteer }: { processor: Processor; maySteer: boolean }) {
   const { name, context, tokenStoreIdentifier, canPause, isKeptBalanced, warnings } = processor
   const balance = (method: string, path: string, strategy: string) =>
     change(
@@ -57,24 +57,28 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
       >
         {maySteer && (
           <>
-            <Action label="Start" isPossible={processor.canPlay} run={() => instruct(processor, 'start')} />
-            <Action label="Pause" isPossible={canPause} run={() => instruct(processor, 'pause')} />
-            <Action
+            <ActionButton
+              label="Start"
+              isPossible={processor.canPlay}
+              run={() => instruct(processor, 'start')}
+            />
+            <ActionButton label="Pause" isPossible={canPause} run={() => instruct(processor, 'pause')} />
+            <ActionButton
               label="Split"
               isPossible={processor.canSplit}
               run={() => instruct(processor, 'segments/split')}
             />
-            <Action
+            <ActionButton
               label="Merge"
               isPossible={processor.canMerge}
               run={() => instruct(processor, 'segments/merge')}
             />
-            <Action
+            <ActionButton
               label="Balance"
               isPossible={canPause}
               run={() => balance('PATCH', 'loadbalance', 'threadNumber')}
             />
-            <Action
+            <ActionButton
               label="Auto-balance"
               isOn={isKeptBalanced}
               run={() => balance('PUT', 'autoloadbalance', isKeptBalanced ? 'disabled' : 'threadNumber')}
@@ -117,8 +121,8 @@ function OneProcessor({ processor, maySteer }: { processor: Processor; maySteer:
               </Status>
             )
           },
-          { title: 'Token', kind: 'figure', cell: row => row.tokenPosition },
-          { title: 'Events behind', kind: 'figure', cell: row => number(row.behindEvents) },
+          { title: 'Token', kind: 'numeric', cell: row => row.tokenPosition },
+          { title: 'Events behind', kind: 'numeric', cell: row => number(row.behindEvents) },
           maySteer && {
             title: 'Actions',
             kind: 'actions',
@@ -134,14 +138,14 @@ function Move({ processor, segment: { segmentId, clientId } }: { processor: Proc
   const targets = processor.freeThreadInstances.filter(id => id !== clientId)
   if (targets.length === 0) return <small>No other instance has a free thread</small>
   return (
-    <Ask
+    <DialogButton
       label="Move"
       title={`Move segment ${segmentId}`}
       submit="Move"
       run={({ target }) => instruct(processor, `segments/${segmentId}/move`, { target })}
     >
-      <Choice label="Target instance" name="target" options={targets} />
-    </Ask>
+      <Select label="Target instance" name="target" options={targets} />
+    </DialogButton>
   )
 }
 

@@ -1,19 +1,19 @@
 import { useState } from 'preact/hooks'
 import type { EnvironmentJson, LocalNodeJson, LoggersJson } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
-import { Ask } from '../parts/dialog.js'
-import { Choice, type Values } from '../parts/form.js'
-import { Facts, Heading, Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
-import { Time } from '../parts/time.js'
-import { change, url, useAnswer } from '../server.js'
+import { DialogButton } from '../components/dialog.js'
+import { type FormValues, Select } from '../components/form.js'
+import { DescriptionList, Heading, Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
+import { Time } from '../components/time.js'
+import { change, url, useJson } from '../server.js'
 import { mayChange } from './context-forms.js'
 import { NodeTable } from './node-table.js'
 
 /** Shows the configuration of the node that serves the dashboard. */
 export function Settings({ state }: { state: State }) {
   const process = state.nodes.find(({ name }) => name === state.node)?.process
-  const me = useAnswer<LocalNodeJson>('v1/public/me').value
+  const me = useJson<LocalNodeJson>('v1/public/me').value
   const protection = (isOn: boolean) => (
     <Status is={isOn ? 'works' : 'degraded'}>{isOn ? 'On' : 'Off'}</Status>
   )
@@ -29,8 +29,8 @@ export function Settings({ state }: { state: State }) {
           REST API
         </a>
       </Heading>
-      <Facts
-        facts={[
+      <DescriptionList
+        items={[
           ['Version', process?.version],
           ['Started', process && <Time key="started" ms={process.startedAtMs} />],
           ['Access control', me && protection(me.authentication)],
@@ -50,7 +50,7 @@ export function Settings({ state }: { state: State }) {
 }
 
 function Properties() {
-  const { value, error } = useAnswer<EnvironmentJson>('actuator/env')
+  const { value, error } = useJson<EnvironmentJson>('actuator/env')
   return (
     <Table
       title="Properties"
@@ -66,7 +66,7 @@ function Properties() {
         },
         {
           title: 'Source',
-          cell: ([, { origin }]) => <span class={origin === 'default' ? 'soft' : ''}>{origin}</span>
+          cell: ([, { origin }]) => <span class={origin === 'default' ? 'muted' : ''}>{origin}</span>
         }
       ]}
     />
@@ -75,8 +75,8 @@ function Properties() {
 
 function LogLevels() {
   const [changes, setChanges] = useState(0)
-  const { value, error } = useAnswer<LoggersJson>('actuator/loggers', changes)
-  const setLevel = async (name: string, { level }: Values) => {
+  const { value, error } = useJson<LoggersJson>('actuator/loggers', changes)
+  const setLevel = async (name: string, { level }: FormValues) => {
     await change('POST', url`actuator/loggers/${name}`, { configuredLevel: level || null })
     setChanges(count => count + 1)
     return `The log level of ${name} is ${level || 'inherited'} until the node restarts`
@@ -92,26 +92,26 @@ function LogLevels() {
         {
           title: 'Level',
           cell: ([, level]) =>
-            level.configuredLevel ?? <span class="soft">{level.effectiveLevel}, inherited</span>
+            level.configuredLevel ?? <span class="muted">{level.effectiveLevel}, inherited</span>
         },
         {
           title: 'Actions',
           kind: 'actions',
           cell: ([name, level]) => (
-            <Ask
+            <DialogButton
               label="Change"
               title={`Log level of ${name}`}
               submit="Save"
               run={values => setLevel(name, values)}
             >
-              <Choice
+              <Select
                 label="Level"
                 name="level"
                 options={['', ...value!.levels]}
                 initial={level.configuredLevel ?? ''}
                 textOf={option => option || 'Inherited'}
               />
-            </Ask>
+            </DialogButton>
           )
         }
       ]}

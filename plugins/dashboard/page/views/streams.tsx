@@ -1,8 +1,8 @@
 import type { PersistentStream, State } from '../../state.js'
+import { DialogButton } from '../components/dialog.js'
+import { DescriptionList, Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
+import { Table } from '../components/table.js'
 import { MISSING, number } from '../format.js'
-import { Ask } from '../parts/dialog.js'
-import { Facts, Heading, Missing, SilentNodes, Status } from '../parts/layout.js'
-import { Table } from '../parts/table.js'
 import { link, queryText, route } from '../route.js'
 import { change, url } from '../server.js'
 
@@ -14,14 +14,14 @@ export function Streams({ state }: { state: State }) {
     return (
       <>
         <Heading title="Persistent streams" note="Event streams whose progress is tracked by the server." />
-        <SilentNodes state={state} />
+        <SilentNodesWarning state={state} />
         <StreamTable streams={streams} />
       </>
     )
   const stream = streams.find(row => row.id === name && row.context === context)
   if (stream === undefined)
     return (
-      <Missing
+      <NotFound
         what={`Persistent stream ${name}`}
         why="It was deleted, or its context currently has no leader."
         back="streams"
@@ -34,8 +34,8 @@ export function Streams({ state }: { state: State }) {
           <StreamActions stream={stream} />
         )}
       </Heading>
-      <Facts
-        facts={[
+      <DescriptionList
+        items={[
           ['State', statusOf(stream)],
           ['Sequencing policy', stream.policy || MISSING],
           ['Filter', stream.filter || 'All events']
@@ -49,8 +49,8 @@ export function Streams({ state }: { state: State }) {
         columns={[
           { title: 'Segment', cell: row => row.segment },
           { title: 'Client', cell: row => row.clientId || MISSING },
-          { title: 'Position', kind: 'figure', cell: row => number(row.position) },
-          { title: 'Events behind', figure: row => row.lag },
+          { title: 'Position', kind: 'numeric', cell: row => number(row.position) },
+          { title: 'Events behind', value: row => row.lag },
           stream.isInError && { title: 'Error', cell: row => row.error }
         ]}
       />
@@ -72,9 +72,9 @@ function StreamTable({ streams }: { streams: readonly PersistentStream[] | undef
         },
         { title: 'Context', cell: row => row.context },
         { title: 'State', cell: statusOf },
-        { title: 'Clients', kind: 'figure', cell: row => number(row.clients) },
-        { title: 'Segments', kind: 'figure', cell: row => number(row.segmentCount) },
-        { title: 'Events behind', figure: row => row.lag }
+        { title: 'Clients', kind: 'numeric', cell: row => number(row.clients) },
+        { title: 'Segments', kind: 'numeric', cell: row => number(row.segmentCount) },
+        { title: 'Events behind', value: row => row.lag }
       ]}
     />
   )
@@ -84,7 +84,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
   const path = url`v1/persistent-streams/${id}`
   return (
     <>
-      <Ask
+      <DialogButton
         label="Change segments"
         title={`Segments of ${id}`}
         submit="Save"
@@ -94,8 +94,8 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
           Number of segments
           <input name="segments" type="number" min="1" required defaultValue={String(segmentCount)} />
         </label>
-      </Ask>
-      <Ask
+      </DialogButton>
+      <DialogButton
         label="Reset"
         title={`Reset ${id}`}
         submit="Reset stream"
@@ -107,8 +107,8 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
           Reset to tail (the first event), head, a token, or a time such as 2026-01-31T12:00:00Z
           <input name="to" required defaultValue="tail" />
         </label>
-      </Ask>
-      <Ask
+      </DialogButton>
+      <DialogButton
         label="Delete"
         title={`Delete ${id}`}
         submit="Delete stream"
@@ -119,7 +119,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
           Its positions will be lost, and its clients will receive no more events. An application recreates
           the stream when it starts.
         </p>
-      </Ask>
+      </DialogButton>
     </>
   )
 }

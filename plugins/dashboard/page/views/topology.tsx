@@ -1,8 +1,8 @@
 import type { State } from '../../state.js'
+import { ScrollPanel } from '../components/table.js'
 import { number, shorten } from '../format.js'
-import { applications } from '../memory.js'
-import { Scroller } from '../parts/table.js'
-import { type Edge, graphOf } from './graph.js'
+import { applications } from '../history.js'
+import { buildGraph, type Edge } from './graph.js'
 
 const TITLES = ['Applications', 'Nodes', 'Contexts']
 const BOX = { width: 250, height: 54 }
@@ -14,7 +14,7 @@ const INDENT_ROWS_MAX = 3
 
 /** Draws which applications are connected to which nodes, and which nodes hold which contexts. */
 export function Topology({ state }: { state: State }) {
-  const { columns, edges } = graphOf(state, applications.value)
+  const { columns, edges } = buildGraph(state, applications.value)
   const rows = Math.max(...columns.map(boxes => boxes.length))
   const middleOf = (column: number, row: number) =>
     TOP + BOX.height / 2 + (row + Math.min(INDENT_ROWS_MAX, (rows - columns[column]!.length) / 2)) * ROW_STEP
@@ -24,7 +24,7 @@ export function Topology({ state }: { state: State }) {
     return `M${left} ${start}C${(left + right) / 2} ${start} ${(left + right) / 2} ${end} ${right} ${end}`
   }
   return (
-    <Scroller label="Topology">
+    <ScrollPanel label="Topology">
       <svg
         class="topology"
         viewBox={`-2 0 ${2 * COLUMN_STEP + BOX.width + 4} ${TOP + rows * ROW_STEP}`}
@@ -73,6 +73,6 @@ export function Topology({ state }: { state: State }) {
         <span>connection or member</span>
         <span class="broken">failing or down</span>Thicker lines carry more traffic.
       </p>
-    </Scroller>
+    </ScrollPanel>
   )
 }

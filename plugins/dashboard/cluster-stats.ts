@@ -1,13 +1,13 @@
 import { type ProcessorStatus, processorOverview, processorWarnings } from '../../src/messaging/index.js'
-import type { EventPosition, NodeFigures } from './node-figures.js'
-import type { Client, Connection, Handler, Processor, Store } from './state.js'
+import type { EventPosition, NodeStats } from './node-stats.js'
+import type { Client, Connection, Handler, Processor, StoreStats } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
 
 /** The combined stats of all nodes that responded, before they are filtered by a user's permissions. */
-export interface ClusterFigures {
-  readonly byNode: ReadonlyMap<string, NodeFigures>
+export interface ClusterStats {
+  readonly byNode: ReadonlyMap<string, NodeStats>
   /** For each context, the replica with the most events. */
-  readonly stores: ReadonlyMap<string, Store>
+  readonly stores: ReadonlyMap<string, StoreStats>
   readonly clients: readonly Client[]
   readonly connections: readonly Connection[]
   readonly handlers: readonly Handler[]
@@ -18,19 +18,23 @@ export interface ClusterFigures {
 export type ListedProcessor = ProcessorStatus & Pick<Processor, 'isKeptBalanced'>
 
 /** Combines the stats of all nodes, and computes the lag of each event processor. */
-export function clusterFigures(
-  byNode: ReadonlyMap<string, NodeFigures>,
+export function combineStats(
+  byNode: ReadonlyMap<string, NodeStats>,
   statuses: readonly ListedProcessor[],
   nowMs: number
-): ClusterFigures {
+): ClusterStats {
   const nodes = [...byNode.values()]
-  const copies = nodes.flatMap(node => node.stores).sort((one, other) => one.lastToken - other.lastToken)
-  const stores = new Map(copies.map(store => [store.context, store]))
+  const replicas = nodes.flatMap(node => node.stores).sort((one, other) => one.lastToken - other.lastToken)
+  const stores = new Map(replicas.map(store => [store.context, store]))
   const timestamps = nodes.flatMap(node => node.timestamps)
   const processors = statuses.map(status => {
     const next = nextPosition(status)
     const found = timestamps.find(({ context, token }) => context === next?.context && token === next.token)
-    return processorOf(status, stores.get(status.context), found && Math.max(0, nowMs - found.timestampMs))
+    return describeProcessor(
+      status,
+      stores.get(status.context),
+      found && Math.max(0, nowMs - found.timestampMs)
+    )
   })
   return {
     byNode,
@@ -53,9 +57,9 @@ export function nextPosition({ context, instances }: ProcessorStatus): EventPosi
   return { context, token: Math.max(0, tokens.reduce((one, other) => Math.min(one, other)) + 1) }
 }
 
-function processorOf(
+function describeProcessor(
   status: ListedProcessor,
-  store: Store | undefined,
+  store: StoreStats | undefined,
   behindMs: number | undefined
 ): Processor {
   const { name, context, tokenStoreIdentifier, mode, isStreaming, instances } = status

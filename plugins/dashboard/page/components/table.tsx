@@ -1,6 +1,6 @@
 import type { ComponentChildren } from 'preact'
 import { number } from '../format.js'
-import { amend, route } from '../route.js'
+import { route, updateParameters } from '../route.js'
 
 const ROWS_PER_PAGE = 25
 /** Tables with fewer rows do not show a filter. */
@@ -9,14 +9,14 @@ const FILTER_ROWS_MIN = 6
 export interface Column<T> {
   readonly title: string
   readonly cell: (row: T) => ComponentChildren
-  readonly kind?: 'figure' | 'actions' | 'code'
+  readonly kind?: 'numeric' | 'actions' | 'code'
 }
 
 /** A numeric column. Clicking its title sorts the table by it, in descending order. */
-interface FigureColumn<T> {
+interface NumericColumn<T> {
   readonly title: string
-  readonly figure: (row: T) => number | undefined
-  readonly format?: (figure: number | undefined) => ComponentChildren
+  readonly value: (row: T) => number | undefined
+  readonly format?: (value: number | undefined) => ComponentChildren
 }
 
 interface TableProps<T> {
@@ -24,7 +24,7 @@ interface TableProps<T> {
   readonly title: string
   readonly rows: readonly T[]
   /** `false` entries are skipped, which allows conditional columns. */
-  readonly columns: readonly (Column<T> | FigureColumn<T> | false)[]
+  readonly columns: readonly (Column<T> | NumericColumn<T> | false)[]
   /** Returns the text that identifies a row, and that the filter searches. */
   readonly textOf: (row: T) => string
   readonly empty?: string
@@ -52,38 +52,46 @@ export function Table<T>({
   const {
     [filterName]: filter = '',
     [orderName]: order,
-    [pageName]: wantedPage = ''
+    [pageName]: requestedPage = ''
   } = route.value.parameters
   const found =
     filter === '' ? rows : rows.filter(row => textOf(row).toLowerCase().includes(filter.toLowerCase()))
   const pages = Math.ceil(found.length / ROWS_PER_PAGE)
-  const page = Math.max(1, Math.min(pages, Number.parseInt(wantedPage, 10) || 1))
+  const page = Math.max(1, Math.min(pages, Number.parseInt(requestedPage, 10) || 1))
   const shown = columns.filter(column => column !== false).map(withCell)
-  const rank = shown.find(column => column.title === order)?.figure
+  const rank = shown.find(column => column.title === order)?.value
   const sorted = rank ? found.toSorted((one, other) => (rank(other) ?? -1) - (rank(one) ?? -1)) : found
   const sortBy = (title: string) =>
-    amend({ [orderName]: title === order ? undefined : title, [pageName]: undefined })
+    updateParameters({ [orderName]: title === order ? undefined : title, [pageName]: undefined })
   return (
     <div class="block">
       <div class="heading">
         <h2>
-          {title} {!isExcerpt && <span class="soft">{number(found.length)}</span>}
+          {title} {!isExcerpt && <span class="muted">{number(found.length)}</span>}
         </h2>
         {status && (
-          <span class="soft" role="status">
+          <span class="muted" role="status">
             {status}
           </span>
         )}
         <div class="row">
           {pages > 1 && (
             <>
-              <span class="soft">
+              <span class="muted">
                 Page {page} of {pages}
               </span>
-              <button type="button" disabled={page === 1} onClick={() => amend({ [pageName]: page - 1 })}>
+              <button
+                type="button"
+                disabled={page === 1}
+                onClick={() => updateParameters({ [pageName]: page - 1 })}
+              >
                 Previous
               </button>
-              <button type="button" disabled={page === pages} onClick={() => amend({ [pageName]: page + 1 })}>
+              <button
+                type="button"
+                disabled={page === pages}
+                onClick={() => updateParameters({ [pageName]: page + 1 })}
+              >
                 Next
               </button>
             </>
@@ -95,28 +103,31 @@ export function Table<T>({
               aria-label={`Filter ${title}`}
               value={filter}
               onInput={event =>
-                amend({ [filterName]: event.currentTarget.value || undefined, [pageName]: undefined })
+                updateParameters({
+                  [filterName]: event.currentTarget.value || undefined,
+                  [pageName]: undefined
+                })
               }
             />
           )}
           {children}
         </div>
       </div>
-      <Scroller label={title}>
+      <ScrollPanel label={title}>
         {found.length === 0 ? (
           <p class="empty">{rows.length === 0 ? (empty ?? 'None.') : 'Nothing matches the filter.'}</p>
         ) : (
           <table>
             <thead>
               <tr>
-                {shown.map(({ title, kind, figure }) => (
+                {shown.map(({ title, kind, value }) => (
                   <th
                     key={title}
                     scope="col"
                     class={kind}
                     aria-sort={title === order ? 'descending' : undefined}
                   >
-                    {figure ? (
+                    {value ? (
                       <button type="button" title="Sort by this column" onClick={() => sortBy(title)}>
                         {title}
                       </button>
@@ -140,22 +151,22 @@ export function Table<T>({
             </tbody>
           </table>
         )}
-      </Scroller>
+      </ScrollPanel>
     </div>
   )
 }
 
-function withCell<T>(column: Column<T> | FigureColumn<T>): Column<T> & Partial<FigureColumn<T>> {
+function withCell<T>(column: Column<T> | NumericColumn<T>): Column<T> & Partial<NumericColumn<T>> {
   if ('cell' in column) return column
-  const { figure, format = number } = column
-  return { ...column, kind: 'figure', cell: row => format(figure(row)) }
+  const { value, format = number } = column
+  return { ...column, kind: 'numeric', cell: row => format(value(row)) }
 }
 
 /** A scrollable panel for content that may be wider than the window. */
-export function Scroller({ label, children }: { label: string; children: ComponentChildren }) {
+export function ScrollPanel({ label, children }: { label: string; children: ComponentChildren }) {
   return (
     // biome-ignore lint/a11y/noNoninteractiveTabindex: Only a focused element can be scrolled with the keyboard.
-    <section class="sheet scroller" aria-label={label} tabIndex={0}>
+    <section class="panel scroller" aria-label={label} tabIndex={0}>
       {children}
     </section>
   )

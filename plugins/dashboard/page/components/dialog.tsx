@@ -2,21 +2,21 @@ import { signal } from '@preact/signals'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { Form, type FormProps } from './form.js'
 
-interface Question extends FormProps {
+interface DialogProps extends FormProps {
   readonly title: string
 }
 
 /** The open dialog. It lives outside the views, so that cluster state updates do not reset its form. */
-const open = signal<Question | undefined>(undefined)
+const open = signal<DialogProps | undefined>(undefined)
 
 /** A button that opens a form in a dialog. The children are the form's fields. */
-export function Ask({ label, ...question }: Question & { label: string }) {
+export function DialogButton({ label, ...props }: DialogProps & { label: string }) {
   return (
     <button
       type="button"
-      class={question.confirm === undefined ? '' : 'danger'}
+      class={props.confirm === undefined ? '' : 'danger'}
       onClick={() => {
-        open.value = question
+        open.value = props
       }}
     >
       {label}
@@ -27,21 +27,21 @@ export function Ask({ label, ...question }: Question & { label: string }) {
 /** Renders the open dialog, if any. */
 export function Dialog() {
   const element = useRef<HTMLDialogElement>(null)
-  const question = open.value
-  useLayoutEffect(() => element.current?.showModal(), [question])
-  if (question === undefined) return null
+  const props = open.value
+  useLayoutEffect(() => element.current?.showModal(), [props])
+  if (props === undefined) return null
   // A slow change may complete after the user has opened another dialog.
-  const close = () => open.value === question && element.current?.close()
+  const close = () => open.value === props && element.current?.close()
   return (
     <dialog
       ref={element}
-      aria-label={question.title}
+      aria-label={props.title}
       onClose={() => {
         open.value = undefined
       }}
     >
-      <h2>{question.title}</h2>
-      <Form {...question} close={close} />
+      <h2>{props.title}</h2>
+      <Form {...props} close={close} />
     </dialog>
   )
 }

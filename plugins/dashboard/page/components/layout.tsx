@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import type { Severity, State } from '../../state.js'
 import { names } from '../format.js'
-import { silentNodes } from '../memory.js'
+import { silentNodes } from '../history.js'
 import { link } from '../route.js'
 
 /** The title of a view. The children are its buttons. */
@@ -18,7 +18,7 @@ export function Heading({
     <div class="heading">
       <div>
         <h1>{title}</h1>
-        {note && <p class="soft">{note}</p>}
+        {note && <p class="muted">{note}</p>}
       </div>
       <div class="row">{children}</div>
     </div>
@@ -40,7 +40,7 @@ export function Tile({
   children?: ComponentChildren
 }) {
   return (
-    <div class="sheet tile">
+    <div class="panel tile">
       <small>{label}</small>
       <strong>{value}</strong>
       {children}
@@ -49,10 +49,10 @@ export function Tile({
 }
 
 /** A list of name-value pairs. */
-export function Facts({ facts }: { facts: readonly (readonly [string, ComponentChildren])[] }) {
+export function DescriptionList({ items }: { items: readonly (readonly [string, ComponentChildren])[] }) {
   return (
-    <dl class="sheet">
-      {facts.map(([name, value]) => (
+    <dl class="panel">
+      {items.map(([name, value]) => (
         <div key={name}>
           <dt>{name}</dt>
           <dd>{value}</dd>
@@ -63,16 +63,16 @@ export function Facts({ facts }: { facts: readonly (readonly [string, ComponentC
 }
 
 /** Shows an error message, or nothing if it is undefined or empty. */
-export function Refusal({ words }: { words: string | undefined }) {
-  return words ? (
-    <p class="callout broken words" role="alert">
-      {words}
+export function ErrorMessage({ message }: { message: string | undefined }) {
+  return message ? (
+    <p class="callout broken multiline" role="alert">
+      {message}
     </p>
   ) : null
 }
 
 /** The view for a link whose target does not exist. */
-export function Missing({ what, why, back }: { what: string; why: string; back: string }) {
+export function NotFound({ what, why, back }: { what: string; why: string; back: string }) {
   return (
     <>
       <Heading title={`${what} not found`} note={why} />
@@ -82,7 +82,7 @@ export function Missing({ what, why, back }: { what: string; why: string; back: 
 }
 
 /** Warns that some nodes are not reporting stats. */
-export function SilentNodes({ state }: { state: State }) {
+export function SilentNodesWarning({ state }: { state: State }) {
   const silent = silentNodes(state)
   return silent.length === 0 ? null : (
     <p class="callout degraded">No stats from {names(silent)}. Applications connected there are not shown.</p>

@@ -3,18 +3,18 @@ import { useEffect } from 'preact/hooks'
 
 const NOTICE_MS = 6000
 
-export const notice = signal<{ words: string; isRefusal?: boolean } | undefined>(undefined)
+export const notice = signal<{ message: string; isError?: boolean } | undefined>(undefined)
 
 /** Shows the result or error of a change as a notice. */
-export async function report(outcome: Promise<string>): Promise<void> {
+export async function showOutcome(outcome: Promise<string>): Promise<void> {
   notice.value = await outcome.then(
-    words => ({ words }),
-    (error: Error) => ({ words: error.message, isRefusal: true })
+    message => ({ message }),
+    (error: Error) => ({ message: error.message, isError: true })
   )
 }
 
 /** A button that applies a change immediately. It ignores double clicks, and clicks while the change is in progress. */
-export function Action({
+export function ActionButton({
   label,
   run,
   isPossible = true,
@@ -30,7 +30,7 @@ export function Action({
   const act = async ({ detail: clicks }: MouseEvent) => {
     if (isBusy.value || clicks > 1) return
     isBusy.value = true
-    await report(run())
+    await showOutcome(run())
     isBusy.value = false
   }
   return (
@@ -53,14 +53,14 @@ export function Notice() {
     notice.value = undefined
   }
   useEffect(() => {
-    const timer = shown?.isRefusal ? undefined : setTimeout(dismiss, NOTICE_MS)
+    const timer = shown?.isError ? undefined : setTimeout(dismiss, NOTICE_MS)
     return () => clearTimeout(timer)
   }, [shown])
   return (
     <div class="notice" role="status">
       {shown && (
-        <p class={`callout row ${shown.isRefusal ? 'broken' : 'works'}`}>
-          {shown.words || 'Done'}
+        <p class={`callout row ${shown.isError ? 'broken' : 'works'}`}>
+          {shown.message || 'Done'}
           <button type="button" onClick={dismiss}>
             Dismiss
           </button>

@@ -1,24 +1,24 @@
 import type { JoinClusterBody } from '../../../../src/api/index.js'
 import type { State } from '../../state.js'
-import { Form, type Values } from '../parts/form.js'
+import { Form, type FormValues } from '../components/form.js'
 import { change, url } from '../server.js'
 import { DcbField } from './context-forms.js'
 
 /** The overview of a node that is not in a cluster yet. */
-export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { state: State }) {
+export function ClusterSetup({ state: { node, notJoined, mayAdminister } }: { state: State }) {
   const server = location.origin + location.pathname.replace(/\/$/, '')
-  const initialise = ({ context, dcb }: Values) =>
+  const initialise = ({ context, dcb }: FormValues) =>
     change('POST', url`v2/cluster/init?context=${context!}&dcb=${String(dcb !== undefined)}`)
-  const join = ({ host, port }: Values) =>
+  const join = ({ host, port }: FormValues) =>
     change<JoinClusterBody>('POST', 'v1/cluster', { internalHostName: host!, internalGrpcPort: Number(port) })
   return (
     <>
-      <div class="verdict degraded">
+      <div class="health-summary degraded">
         <h1>{node} is not in a cluster yet.</h1>
-        <p class="soft">It has no contexts, so applications cannot use it.</p>
+        <p class="muted">It has no contexts, so applications cannot use it.</p>
       </div>
       {notJoined !== undefined ? (
-        <div class="sheet padded">
+        <div class="panel padded">
           <p>
             This node joins its cluster automatically, because{' '}
             <code>axoniq.axonserver.autocluster.first</code> is set. No command is needed, and the node keeps
@@ -27,10 +27,10 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
           <pre>{notJoined}</pre>
         </div>
       ) : (
-        <div class="halves">
-          <div class="sheet padded">
+        <div class="two-columns">
+          <div class="panel padded">
             <h2>Create a new cluster</h2>
-            <p class="soft">Do this on the first node only. A single node is enough to get started.</p>
+            <p class="muted">Do this on the first node only. A single node is enough to get started.</p>
             {mayAdminister && (
               <Form submit="Initialise" run={initialise}>
                 <label>
@@ -42,9 +42,9 @@ export function FirstSteps({ state: { node, notJoined, mayAdminister } }: { stat
             )}
             <pre class="command">myelin init-cluster -S {server}</pre>
           </div>
-          <div class="sheet padded">
+          <div class="panel padded">
             <h2>Join a cluster</h2>
-            <p class="soft">This node becomes a primary in every context of the cluster.</p>
+            <p class="muted">This node becomes a primary in every context of the cluster.</p>
             {mayAdminister && (
               <Form submit="Join" run={join}>
                 <div class="row">

@@ -1,9 +1,9 @@
 import { type Clock, DurationWindow } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { Rates } from './rates.js'
-import type { Client, Connection, Handler, Place } from './state.js'
+import type { Client, ClientLocation, Connection, Handler } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
-import { waitingMessages } from './waiting-messages.js'
+import { countWaitingMessages } from './waiting-messages.js'
 
 const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errorsPerSecond: 0 }
 const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
@@ -12,7 +12,7 @@ const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, to
  * Computes this node's share of the application stats. An instance is counted by the node it is connected to, and a message by the node of
  * its sender, so the shares of all nodes can be summed.
  */
-export class MessageFigures {
+export class MessageStats {
   readonly #rates: Rates
   readonly #errorRates: Rates
 
@@ -29,16 +29,16 @@ export class MessageFigures {
     const clients = this.#clients()
     const connections: Connection[] = []
     const handlers: Handler[] = []
-    const places = new Map<string, Place>()
-    const waitingFor = waitingMessages(this.messaging)
+    const locations = new Map<string, ClientLocation>()
+    const waitingFor = countWaitingMessages(this.messaging)
 
     for (const { id, application, context, node } of clients) {
-      places.set(`${context}\n${id}`, { application, context, node })
+      locations.set(`${context}\n${id}`, { application, context, node })
       connections.push({ application, context, node, ...NO_TRAFFIC, instances: 1 })
     }
     for (const { kind, name, stream } of this.#registrations()) {
       const { componentName: application, context, clientId, node = self.name } = stream
-      places.set(`${context}\n${clientId}`, { application, context, node })
+      locations.set(`${context}\n${clientId}`, { application, context, node })
       const share = { instances: node === self.name ? 1 : 0, waiting: waitingFor(stream, name) }
       if (share.instances + share.waiting > 0)
         handlers.push({ kind, name, application, context, ...UNUSED, ...share })
@@ -51,8 +51,8 @@ export class MessageFigures {
         const { context, request: name, count, errors, totalMs } = timer
         const perSecond = this.#rates.perSecond(timer, count)
         const errorsPerSecond = this.#errorRates.perSecond(timer, errors)
-        const source = places.get(`${context}\n${timer.source}`)
-        const target = places.get(`${context}\n${timer.target}`)
+        const source = locations.get(`${context}\n${timer.source}`)
+        const target = locations.get(`${context}\n${timer.target}`)
         if (source !== undefined) connections.push({ ...source, ...NO_TRAFFIC, sentPerSecond: perSecond })
         if (target === undefined) continue
         connections.push({ ...target, ...NO_TRAFFIC, handledPerSecond: perSecond, errorsPerSecond })

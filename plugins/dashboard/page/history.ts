@@ -1,9 +1,9 @@
 import { signal } from '@preact/signals'
 import type { Connection, State } from '../state.js'
 
-const GONE_MS_MAX = 15 * 60_000
-const GONE_MAX = 100
-const CURVE_MS = 120_000
+const DISCONNECTED_MS_MAX = 15 * 60_000
+const DISCONNECTED_MAX = 100
+const HISTORY_MS = 120_000
 
 export interface Application {
   readonly name: string
@@ -27,7 +27,7 @@ export const applications = signal<readonly Application[]>([])
 export const samples = signal<readonly Sample[]>([])
 
 /** Adds a state to the history that the dashboard shows. The server keeps no history, so it does no work while no dashboard is open. */
-export function remember(state: State): void {
+export function recordHistory(state: State): void {
   const { connections, contexts, nowMs } = state
   const silent = silentNodes(state)
   const present = new Map<string, Application>()
@@ -36,16 +36,18 @@ export function remember(state: State): void {
     if (!present.has(name)) present.set(name, { name, connections: [], seenMs: nowMs })
     present.get(name)!.connections.push(connection)
   }
-  const gone = applications.value
-    .filter(({ name, seenMs }) => !present.has(name) && nowMs - seenMs < GONE_MS_MAX)
-    .slice(0, GONE_MAX)
+  const disconnected = applications.value
+    .filter(({ name, seenMs }) => !present.has(name) && nowMs - seenMs < DISCONNECTED_MS_MAX)
+    .slice(0, DISCONNECTED_MAX)
     .map(application => {
       const nodes = application.silentNodes ?? application.connections.map(({ node }) => node)
       return { ...application, connections: [], silentNodes: silent.filter(node => nodes.includes(node)) }
     })
-  applications.value = [...present.values(), ...gone].sort((one, other) => (one.name < other.name ? -1 : 1))
+  applications.value = [...present.values(), ...disconnected].sort((one, other) =>
+    one.name < other.name ? -1 : 1
+  )
   samples.value = [
-    ...samples.value.filter(({ atMs }) => nowMs - atMs < CURVE_MS),
+    ...samples.value.filter(({ atMs }) => nowMs - atMs < HISTORY_MS),
     {
       atMs: nowMs,
       events: sum(contexts, ({ store }) => store?.eventsPerSecond ?? 0),
@@ -61,10 +63,10 @@ export function silentNodes({ nodes }: State): string[] {
 }
 
 /** Returns the status text for an application that has no connections. */
-export function absence({ silentNodes = [] }: Application): string {
+export function disconnectedStatus({ silentNodes = [] }: Application): string {
   return silentNodes.length > 0 ? 'Node not reporting' : 'Disconnected'
 }
 
-export function sum<T>(rows: readonly T[], figure: (row: T) => number): number {
-  return rows.reduce((total, row) => total + figure(row), 0)
+export function sum<T>(rows: readonly T[], select: (row: T) => number): number {
+  return rows.reduce((total, row) => total + select(row), 0)
 }

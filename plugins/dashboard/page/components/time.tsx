@@ -22,7 +22,7 @@ export function Time({ ms, isAbsolute }: { ms: number; isAbsolute?: boolean }) {
   )
 }
 
-export function TimeChoice() {
+export function TimeFormatSelect() {
   const choose = (value: string) => {
     style.value = value
     localStorage.setItem(KEY, value)

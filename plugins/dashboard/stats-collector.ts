@@ -1,6 +1,6 @@
 import { type Clock, SingleFlight, withTimeout } from '../../src/kernel/index.js'
-import { type ClusterFigures, clusterFigures, type ListedProcessor, nextPosition } from './cluster-figures.js'
-import type { EventPosition, NodeFigures } from './node-figures.js'
+import { type ClusterStats, combineStats, type ListedProcessor, nextPosition } from './cluster-stats.js'
+import type { EventPosition, NodeStats } from './node-stats.js'
 
 /** Minimum interval between two collection rounds, regardless of how many dashboards are open. */
 export const ROUND_MS = 1000
@@ -8,26 +8,26 @@ const PROCESSORS_WAIT_MS = 300
 /** Each position costs its leader one read per round. For processors beyond this limit, the lag is reported in events but not in time. */
 const POSITIONS_MAX = 200
 
-export interface GathererPorts {
-  readonly figures: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeFigures>>
+export interface StatsCollectorPorts {
+  readonly stats: (positions: readonly EventPosition[]) => Promise<ReadonlyMap<string, NodeStats>>
   readonly processors: () => Promise<readonly ListedProcessor[]>
   readonly clock: Clock
 }
 
 /** Collects the stats of all nodes on demand, and shares each result between all open dashboards. It does no background work. */
-export class Gatherer {
+export class StatsCollector {
   rounds = 0
-  #round: Promise<ClusterFigures> | undefined
-  #roundOver = Promise.resolve()
+  #round: Promise<ClusterStats> | undefined
+  #roundExpired = Promise.resolve()
   #processors: readonly ListedProcessor[] = []
   readonly #listing = new SingleFlight()
 
-  constructor(private readonly ports: GathererPorts) {}
+  constructor(private readonly ports: StatsCollectorPorts) {}
 
   /** Returns the stats of the current round, starting a new round if the previous one has expired. */
-  newest(): Promise<ClusterFigures> {
-    this.#round ??= this.#gather().finally(() => {
-      this.#roundOver = new Promise(resolve =>
+  latest(): Promise<ClusterStats> {
+    this.#round ??= this.#collect().finally(() => {
+      this.#roundExpired = new Promise(resolve =>
         this.ports.clock.after(ROUND_MS, () => {
           this.#round = undefined
           resolve()
@@ -38,15 +38,15 @@ export class Gatherer {
   }
 
   /** Resolves when the current round expires. A stream that used its own timer instead would get stats that are up to a round older. */
-  roundOver(): Promise<void> {
-    return this.#roundOver
+  roundExpired(): Promise<void> {
+    return this.#roundExpired
   }
 
-  async #gather(): Promise<ClusterFigures> {
+  async #collect(): Promise<ClusterStats> {
     this.rounds++
     const processors = await this.#newestProcessors()
     const positions = processors.flatMap(processor => nextPosition(processor) ?? []).slice(0, POSITIONS_MAX)
-    return clusterFigures(await this.ports.figures(positions), processors, this.ports.clock.now())
+    return combineStats(await this.ports.stats(positions), processors, this.ports.clock.now())
   }
 
   /**

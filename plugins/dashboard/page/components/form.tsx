@@ -1,15 +1,15 @@
 import { useSignal } from '@preact/signals'
 import type { ComponentChildren } from 'preact'
 import { notice } from './action.js'
-import { Refusal } from './layout.js'
+import { ErrorMessage } from './layout.js'
 
-export type Values = Readonly<Record<string, string>>
+export type FormValues = Readonly<Record<string, string>>
 
 export interface FormProps {
   /** Label of the submit button. */
   readonly submit: string
   /** Applies the change with the field values, and resolves with the server's message. */
-  readonly run: (values: Values) => Promise<string>
+  readonly run: (values: FormValues) => Promise<string>
   /** For irreversible changes, the name that the user must type to enable the submit button. */
   readonly confirm?: string
   readonly close?: () => void
@@ -19,18 +19,18 @@ export interface FormProps {
 /** A form for one change. If the server rejects the change, the fields keep their values and the error appears below them. */
 export function Form({ submit, run, confirm, close, children }: FormProps) {
   const isBusy = useSignal(false)
-  const refusal = useSignal('')
+  const rejection = useSignal('')
   const typed = useSignal('')
   const send = async (event: Event) => {
-    const values = submitted(event)
+    const values = submittedValues(event)
     if (isBusy.value) return
     isBusy.value = true
     try {
-      notice.value = { words: await run(values) }
-      refusal.value = ''
+      notice.value = { message: await run(values) }
+      rejection.value = ''
       close?.()
     } catch (error) {
-      refusal.value = (error as Error).message
+      rejection.value = (error as Error).message
     }
     isBusy.value = false
   }
@@ -48,7 +48,7 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
           />
         </label>
       )}
-      <Refusal words={refusal.value} />
+      <ErrorMessage message={rejection.value} />
       <div class="row">
         <button
           type="submit"
@@ -70,30 +70,30 @@ export function Form({ submit, run, confirm, close, children }: FormProps) {
 }
 
 /** Prevents the default submission of a form, and returns its field values. */
-export function submitted(event: Event): Values {
+export function submittedValues(event: Event): FormValues {
   event.preventDefault()
-  return Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement)) as Values
+  return Object.fromEntries(new FormData(event.currentTarget as HTMLFormElement)) as FormValues
 }
 
-interface ChoiceProps {
+interface SelectProps {
   readonly label: string
   readonly name: string
   readonly options: readonly string[]
   readonly initial?: string | undefined
   readonly textOf?: (option: string) => string
-  readonly onChoice?: (option: string) => void
+  readonly onSelect?: (option: string) => void
 }
 
-export function Choice({ label, name, options, initial, textOf = String, onChoice }: ChoiceProps) {
-  const chosen = useSignal(initial ?? options[0])
+export function Select({ label, name, options, initial, textOf = String, onSelect }: SelectProps) {
+  const selected = useSignal(initial ?? options[0])
   const choose = (option: string) => {
-    chosen.value = option
-    onChoice?.(option)
+    selected.value = option
+    onSelect?.(option)
   }
   return (
     <label>
       {label}
-      <select name={name} value={chosen.value} onChange={event => choose(event.currentTarget.value)}>
+      <select name={name} value={selected.value} onChange={event => choose(event.currentTarget.value)}>
         {options.map(option => (
           <option key={option} value={option}>
             {textOf(option)}

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { clusterFigures, type ListedProcessor } from '../../../plugins/dashboard/cluster-figures.js'
-import { Gatherer, ROUND_MS } from '../../../plugins/dashboard/gatherer.js'
-import { MessageFigures } from '../../../plugins/dashboard/message-figures.js'
+import { combineStats, type ListedProcessor } from '../../../plugins/dashboard/cluster-stats.js'
+import { MessageStats } from '../../../plugins/dashboard/message-stats.js'
 import { Rates } from '../../../plugins/dashboard/rates.js'
+import { ROUND_MS, StatsCollector } from '../../../plugins/dashboard/stats-collector.js'
 import { sumHandlers } from '../../../plugins/dashboard/sums.js'
 import { ManualClock } from '../../../src/kernel/index.js'
 import { handler } from '../../messaging/command-fixtures.js'
@@ -10,7 +10,7 @@ import { command } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connect } from '../../messaging/platform-fixtures.js'
 import { Caller, Handler, queryRequest } from '../../messaging/query/fixtures.js'
-import { figuresOf } from './fixtures.js'
+import { nodeStats } from './fixtures.js'
 
 function processorAt(...tokens: number[]): ListedProcessor {
   const context = 'default'
@@ -59,29 +59,29 @@ t.test(
   async t => {
     const clock = new ManualClock()
     const requested: number[] = []
-    const gatherer = new Gatherer({
+    const collector = new StatsCollector({
       clock,
       processors: async () => Array.from({ length: 300 }, (_, token) => processorAt(token)),
-      figures: async positions => {
+      stats: async positions => {
         requested.push(positions.length)
         return new Map()
       }
     })
-    for (let page = 0; page < 10; page++) await gatherer.newest()
+    for (let page = 0; page < 10; page++) await collector.latest()
     clock.advance(100 * ROUND_MS)
-    t.equal(gatherer.rounds, 1)
-    await gatherer.newest()
+    t.equal(collector.rounds, 1)
+    await collector.latest()
     t.same(requested, [200, 200])
   }
 )
 
 t.test('a hung processor listing does not delay a round', async t => {
   const clock = new ManualClock()
-  const round = new Gatherer({
+  const round = new StatsCollector({
     clock,
     processors: () => new Promise(() => {}),
-    figures: async () => new Map()
-  }).newest()
+    stats: async () => new Map()
+  }).latest()
   clock.advance(ROUND_MS)
   t.same((await round).processors, [])
 })
@@ -91,12 +91,12 @@ t.test('the lag of a processor is that of its slowest segment, or undefined if i
   const nodes = new Map([
     [
       'leader',
-      figuresOf({ stores: [store], timestamps: [{ context: 'default', token: 41, timestampMs: 2000 }] })
+      nodeStats({ stores: [store], timestamps: [{ context: 'default', token: 41, timestampMs: 2000 }] })
     ],
-    ['late', figuresOf({ stores: [{ ...store, lastToken: 50 }] })]
+    ['late', nodeStats({ stores: [{ ...store, lastToken: 50 }] })]
   ])
   const lagOf = (status: ListedProcessor, byNode = nodes) => {
-    const { behindEvents, behindMs } = clusterFigures(byNode, [status], 9000).processors[0]!
+    const { behindEvents, behindMs } = combineStats(byNode, [status], 9000).processors[0]!
     return [behindEvents, behindMs]
   }
   t.strictSame(lagOf(processorAt(90, 40)), [60, 7000])
@@ -119,15 +119,15 @@ t.test('a rate follows its counter, and falls to 0 when the counter stops increa
 
 t.test('all dashboards resume when the round expires, regardless of when they joined it', async t => {
   const clock = new ManualClock()
-  const gatherer = new Gatherer({ clock, processors: async () => [], figures: async () => new Map() })
-  await gatherer.newest()
+  const collector = new StatsCollector({ clock, processors: async () => [], stats: async () => new Map() })
+  await collector.latest()
   clock.advance(ROUND_MS - 1)
-  await gatherer.newest()
-  const late = gatherer.roundOver().then(() => gatherer.newest())
+  await collector.latest()
+  const late = collector.roundExpired().then(() => collector.latest())
   await new Promise(setImmediate)
   clock.advance(1)
   await late
-  t.equal(gatherer.rounds, 2)
+  t.equal(collector.rounds, 2)
 })
 
 t.test('counts waiting messages and errors per name, regardless of the node of the sender', async t => {
@@ -146,7 +146,7 @@ t.test('counts waiting messages and errors per name, regardless of the node of t
   responder.fail('find')
   responder.complete('find')
   cluster.network.settle()
-  const rows = sumHandlers([a, b].flatMap(node => new MessageFigures(node, cluster.clock).read().handlers))
+  const rows = sumHandlers([a, b].flatMap(node => new MessageStats(node, cluster.clock).read().handlers))
   t.same(
     rows.map(({ name, instances, waiting, errors }) => [name, instances, waiting, errors]),
     [

@@ -1,11 +1,11 @@
 import { useMemo, useState } from 'preact/hooks'
 import type { EventPage, StoredEvent } from '../../state.js'
+import { DescriptionList, ErrorMessage, Heading } from '../components/layout.js'
+import { ScrollPanel, Table } from '../components/table.js'
+import { Time } from '../components/time.js'
 import { bytes, MISSING } from '../format.js'
-import { Facts, Heading, Refusal } from '../parts/layout.js'
-import { Scroller, Table } from '../parts/table.js'
-import { Time } from '../parts/time.js'
-import { amend, go, link, queryText, route } from '../route.js'
-import { useAnswer } from '../server.js'
+import { link, navigate, queryText, route, updateParameters } from '../route.js'
+import { useJson } from '../server.js'
 import { decodeBase64, FORMATS, guessFormat, payloadText } from './payload-text.js'
 import { quote } from './query-text.js'
 
@@ -13,7 +13,7 @@ import { quote } from './query-text.js'
 const FIRST_BYTES = 32 * 1024
 
 /** Shows a single event. `at` is its token, or its sequence number if `aggregate` is set. */
-export function OneEvent({
+export function EventDetails({
   context,
   aggregate,
   at
@@ -22,12 +22,12 @@ export function OneEvent({
   aggregate: string | undefined
   at: string
 }) {
-  const { value: page, error } = useAnswer<EventPage>(
+  const { value: page, error } = useJson<EventPage>(
     `internal/dashboard/events?${queryText({ context, aggregate, from: at, count: 1 })}`
   )
   const event = page?.events[0]
   const position = Number(at)
-  const show = (next: number) => go('events', { ...route.value.parameters, at: next })
+  const show = (next: number) => navigate('events', { ...route.value.parameters, at: next })
   return (
     <>
       <Heading
@@ -55,16 +55,16 @@ export function OneEvent({
           Next
         </button>
       </Heading>
-      <Refusal
-        words={
+      <ErrorMessage
+        message={
           error ??
           (page && !event ? 'Event not found. It has not been stored yet, or it was deleted.' : undefined)
         }
       />
       {event && (
         <>
-          <Facts
-            facts={[
+          <DescriptionList
+            items={[
               ['Type', event.revision ? `${event.type}, revision ${event.revision}` : event.type],
               ['Time', <Time key="time" ms={event.timestampMs} />],
               [event.tags.length > 0 ? 'Tags' : 'Aggregate', relatedLinks(context, event)],
@@ -121,7 +121,7 @@ function Payload({ event }: { event: StoredEvent }) {
       <div class="heading">
         <h2>
           Payload{' '}
-          <span class="soft">
+          <span class="muted">
             {shown.length < event.payloadBytes && `first ${bytes(shown.length)} of `}
             {bytes(event.payloadBytes)}
           </span>
@@ -137,16 +137,16 @@ function Payload({ event }: { event: StoredEvent }) {
               key={name}
               type="button"
               aria-pressed={name === format}
-              onClick={() => amend({ as: name })}
+              onClick={() => updateParameters({ as: name })}
             >
               {name}
             </button>
           ))}
         </div>
       </div>
-      <Scroller label="Payload">
+      <ScrollPanel label="Payload">
         <pre class={format === 'Hex' ? 'payload hex' : 'payload'}>{text}</pre>
-      </Scroller>
+      </ScrollPanel>
     </div>
   )
 }

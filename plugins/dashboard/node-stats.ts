@@ -3,9 +3,9 @@ import type { EventStore, TransformationSummary } from '../../src/eventstore/ind
 import type { Clock, Health, KernelInfo } from '../../src/kernel/index.js'
 import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
-import { MessageFigures } from './message-figures.js'
+import { MessageStats } from './message-stats.js'
 import { Rates } from './rates.js'
-import type { Client, Connection, Handler, NodeProcess, PersistentStream, Store } from './state.js'
+import type { Client, Connection, Handler, NodeProcess, PersistentStream, StoreStats } from './state.js'
 
 export interface EventPosition {
   readonly context: string
@@ -13,12 +13,12 @@ export interface EventPosition {
 }
 
 /** The stats that one node reports about itself. Nodes of different versions exchange them as JSON, so new members must be optional. */
-export interface NodeFigures {
+export interface NodeStats {
   readonly process: NodeProcess
   readonly clients: readonly Client[]
   readonly connections: readonly Connection[]
   readonly handlers: readonly Handler[]
-  readonly stores: readonly Store[]
+  readonly stores: readonly StoreStats[]
   readonly streams?: readonly PersistentStream[]
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
@@ -28,7 +28,7 @@ export interface NodeFigures {
 }
 
 /** The services that the stats of a node are read from. */
-export interface FigureSources {
+export interface StatsSources {
   readonly administration: Administration
   readonly messaging: Messaging
   readonly eventStore: EventStore
@@ -41,7 +41,7 @@ export interface FigureSources {
 }
 
 /** Returns a function that reads the stats of this node, including the timestamps of the events at `positions`. */
-export function nodeFigures({
+export function createNodeStatsReader({
   administration,
   messaging,
   eventStore,
@@ -50,10 +50,10 @@ export function nodeFigures({
   info,
   clock,
   backupHealth
-}: FigureSources) {
-  const messages = new MessageFigures(messaging, clock)
+}: StatsSources) {
+  const messages = new MessageStats(messaging, clock)
   const rates = new Rates(clock)
-  return async (positions: readonly EventPosition[]): Promise<NodeFigures> => {
+  return async (positions: readonly EventPosition[]): Promise<NodeStats> => {
     const led = administration.replicas().filter(({ state }) => state === 'leader')
     const timestamps = []
     for (const store of eventStore
