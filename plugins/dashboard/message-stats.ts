@@ -3,7 +3,6 @@ import type { Messaging } from '../../src/messaging/index.js'
 import { Rates } from './rates.js'
 import type { Client, ClientLocation, Connection, Handler } from './state.js'
 import { sumConnections, sumHandlers } from './sums.js'
-import { countWaitingMessages } from './waiting-messages.js'
 
 const NO_TRAFFIC = { instances: 0, sentPerSecond: 0, handledPerSecond: 0, errorsPerSecond: 0 }
 const UNUSED = { instances: 0, waiting: 0, count: 0, errors: 0, perSecond: 0, totalMs: 0, p99Ms: 0 }
@@ -98,4 +97,19 @@ export class MessageStats {
     for (const { query, stream } of queries.handledQueries())
       yield { kind: 'query' as const, name: query, stream }
   }
+}
+
+/** Returns a function that counts the messages of one name queued on this node for a handler stream, which may be local or remote. */
+function countWaitingMessages({ commands, queries }: Messaging): (stream: object, name: string) => number {
+  const counts = new Map<object | undefined, Map<string, number>>()
+  const count = (stream: object | undefined, name: string) => {
+    const byName = counts.get(stream) ?? new Map<string, number>()
+    counts.set(stream, byName.set(name, (byName.get(name) ?? 0) + 1))
+  }
+  // All handlers on a remote node share one queue.
+  for (const queue of new Set(Array.from(commands.allHandlers(), ({ queue }) => queue)))
+    for (const { handler, head } of queue.waitingItems()) count(handler, head.name)
+  for (const stream of new Set(Array.from(queries.handledQueries(), ({ stream }) => stream)))
+    for (const { isWaiting, registration } of stream.tasks) if (isWaiting) count(stream, registration.query)
+  return (stream, name) => counts.get(stream)?.get(name) ?? 0
 }
