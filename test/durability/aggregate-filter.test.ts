@@ -6,14 +6,14 @@ import { EventClient } from '../support/event-client.js'
 import { repository } from '../support/repository.js'
 import { ServerProcess } from '../support/server-process.js'
 
-/** Has the aggregates `a` and `b`, in segments of 4 kB. */
+/** Contains the aggregates `a` and `b`, in 4 KB segments. */
 const EARLIER_DATA = join(repository, 'test/durability/earlier-data/16d989d-stopped.tar.gz')
 const PROPERTIES = { 'axoniq.axonserver.event.segment-size': '16KB', 'myelin.checkpoint.interval': '1s' }
-/** More than a context needs to build its filter, and more than one slice of the build. */
+/** Enough to make a context build its aggregate filter, and to make the build take more than one slice. */
 const NEW_AGGREGATES = 700
 
 t.test(
-  'the filter knows the aggregates of an earlier version, also after a stop and a kill',
+  'the aggregate filter covers aggregates written by an earlier version, including after a shutdown and a kill',
   { timeout: 300_000 },
   async t => {
     const directory = t.testdir()
@@ -33,7 +33,7 @@ t.test(
         t.same(
           answers.filter(answer => !answer.includes('Invalid sequence number')),
           [],
-          `life ${life}`
+          `run ${life}`
         )
         stored.push(...added)
       } finally {

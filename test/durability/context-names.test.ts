@@ -17,7 +17,7 @@ const cases = {
     names: ['state', 'identity', 'lock', 'reserve', 'spare-0', 'State'],
     state: 'data/state'
   },
-  'events within the state store': {
+  'events inside the state store directory': {
     properties: { 'axoniq.axonserver.event.storage': './data/state' },
     names: ['db', 'DB', 'probe-rocksdb'],
     state: 'data/state'
@@ -25,7 +25,7 @@ const cases = {
 }
 
 for (const [title, { properties, names, state }] of Object.entries(cases)) {
-  t.test(`no context name collides with files of the server: ${title}`, async t => {
+  t.test(`context names never collide with the server's own files: ${title}`, async t => {
     let server = await ServerProcess.start({ properties })
     const { directory } = server
     t.teardown(() => server.remove())
@@ -38,7 +38,7 @@ for (const [title, { properties, names, state }] of Object.entries(cases)) {
     const events = properties['axoniq.axonserver.event.storage' as keyof typeof properties] ?? './data'
     t.ok(
       readdirSync(join(directory, events, 'default')).length > 0,
-      'a context without a collision has a directory of its own name'
+      'a context whose name does not collide uses that name for its directory'
     )
     await server.stop()
     server = await ServerProcess.start({ directory, properties })

@@ -30,7 +30,7 @@ const damages: Readonly<Record<string, Damage>> = {
     edit(file, bytes => void bytes.fill(0, position, Math.min(bytes.length, position + PAGE_BYTES)))
 }
 
-t.test('damage in the middle of the journal stops the context that lost an entry there', async t => {
+t.test('corruption in the middle of the journal stops only the context whose entry was lost', async t => {
   const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
   for (const [name, damage] of Object.entries(damages)) {
     await t.test(name, async t => {
@@ -46,7 +46,7 @@ t.test('damage in the middle of the journal stops the context that lost an entry
 })
 
 t.test(
-  'a torn end of the journal is cut, and its confirmed events are recovered from the event files',
+  'a torn journal tail is truncated, and its acknowledged events are recovered from the event files',
   async t => {
     const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
     const node = copyOf(t, made)
@@ -62,12 +62,12 @@ t.test(
     await server.stop('SIGKILL')
     server = await restart(t, node)
     const client = new EventClient(server.address, HIT)
-    t.equal(await client.lastToken(), EVENTS, 'recovered and later events are there after another restart')
+    t.equal(await client.lastToken(), EVENTS, 'recovered events and later appends survive another restart')
     client.close()
   }
 )
 
-t.test('damage in a full segment fails only the reads that need it', async t => {
+t.test('corruption in a sealed segment fails only the reads that reach it', async t => {
   const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
   for (const [name, damage] of Object.entries(damages)) {
     await t.test(name, async t => {
@@ -86,7 +86,7 @@ t.test('damage in a full segment fails only the reads that need it', async t => 
   }
 })
 
-t.test('damage in the active segment below the checkpoint stops its context', async t => {
+t.test('corruption in the active segment before the checkpoint stops its context', async t => {
   const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
   for (const [name, damage] of Object.entries(damages)) {
     await t.test(name, async t => {
@@ -101,26 +101,26 @@ t.test('damage in the active segment below the checkpoint stops its context', as
   }
 })
 
-t.test('a damaged state store never leads to answers with missing events', async t => {
+t.test('a corrupt write-ahead log in the state store never causes responses with missing events', async t => {
   const made = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
   const [logName] = stateFiles(made, '.log')
   const size = statSync(join(made, 'data/state/db', logName!)).size
   for (const part of [0.01, 0.5, 0.98]) {
     for (const [name, damage] of Object.entries(damages)) {
-      await t.test(`${name} at ${part * 100} % of its log`, t =>
+      await t.test(`${name} at ${part * 100}% of the log`, t =>
         wholeOrRefused(t, made, node =>
           damage(join(node, 'data/state/db', logName!), Math.floor(size * part))
         )
       )
     }
   }
-  await t.test('the end of its log is missing', t =>
+  await t.test('the log is truncated', t =>
     wholeOrRefused(t, made, node => {
       const file = join(node, 'data/state/db', logName!)
       writeFileSync(file, readFileSync(file).subarray(0, size - 20))
     })
   )
-  await t.test('its log is missing', t =>
+  await t.test('the log is missing', t =>
     wholeOrRefused(t, made, node => rmSync(join(node, 'data/state/db', logName!)))
   )
   await t.test('the whole state store is missing', t =>
@@ -128,15 +128,15 @@ t.test('a damaged state store never leads to answers with missing events', async
   )
 })
 
-t.test('a damaged table of the state store never leads to answers with missing events', async t => {
+t.test('a corrupt table file in the state store never causes responses with missing events', async t => {
   const made = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
   const folded = await ServerProcess.start({ directory: made, properties: properties(NEVER) })
   await folded.stop()
   const [table] = stateFiles(made, '.sst', '.ldb')
-  if (table === undefined) return t.fail('a restart folds the log into a table')
+  if (table === undefined) return t.fail('the restart did not flush the log to a table file')
   const size = statSync(join(made, 'data/state/db', table)).size
   for (const part of [0.05, 0.5, 0.95]) {
-    await t.test(`one flipped bit at ${part * 100} %`, t =>
+    await t.test(`one flipped bit at ${part * 100}%`, t =>
       wholeOrRefused(t, made, node =>
         damages['one flipped bit']!(join(node, 'data/state/db', table), Math.floor(size * part))
       )
@@ -144,7 +144,7 @@ t.test('a damaged table of the state store never leads to answers with missing e
   }
 })
 
-t.test('a journal that is lost after a crash costs no event that is in the event files', async t => {
+t.test('losing the journal after a crash loses no event that had reached the event files', async t => {
   const node = copyOf(t, await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' }))
   rmSync(join(node, JOURNAL), { recursive: true })
   const server = await restart(t, node)
@@ -154,7 +154,7 @@ t.test('a journal that is lost after a crash costs no event that is in the event
 })
 
 t.test(
-  'when state store and journal are both lost, the context refuses calls and keeps its event files',
+  'if both the state store and the journal are lost, the context rejects calls and keeps its event files',
   async t => {
     const node = copyOf(t, await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' }))
     const before = sizes(join(node, 'data', NEIGHBOUR))
@@ -172,7 +172,7 @@ t.test(
   }
 )
 
-/** Makes two contexts with the same events. Only the names of their aggregates differ: `<context>-<transaction>`. */
+/** Creates a node with two contexts whose events differ only in their aggregate ids, `<context>-<transaction>`. Returns its directory. */
 async function makeNode(
   t: Test,
   options: { readonly checkpointInterval: string; readonly end: NodeJS.Signals }
@@ -190,7 +190,7 @@ async function makeNode(
     context,
     client: new EventClient(server.address, context)
   }))
-  // The context that will be damaged writes last, so that a torn end of the journal is its own.
+  // The context that will be corrupted writes last, so that a torn journal tail affects only its entries.
   for (let i = 0; i < TRANSACTIONS; i++) {
     for (const { context, client } of clients.reverse()) {
       await client.append(`${context}-${i}`, 0, 10, 1000)
@@ -220,7 +220,9 @@ async function restart(t: Test, directory: string): Promise<ServerProcess> {
   return server
 }
 
-/** Checks that each context serves all confirmed events, or refuses calls with a reason. The whole node may refuse to start instead. */
+/**
+ * Checks that each context either serves all acknowledged events or rejects calls with a clear error. The node may also refuse to start.
+ */
 async function wholeOrRefused(t: Test, made: string, damage: (node: string) => void): Promise<void> {
   const node = copyOf(t, made)
   damage(node)
@@ -233,8 +235,8 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
   )
   if (!started) {
     const code = await server.exited
-    // The storage engine may abort the process over a damaged table. Then no client gets a wrong answer.
-    if (code === null) t.comment(`the engine ended the process:\n${server.output.slice(-300)}`)
+    // The storage engine may abort the process on a corrupt table file. That is acceptable, because no client gets wrong data.
+    if (code === null) t.comment(`the storage engine aborted the process:\n${server.output.slice(-300)}`)
     else {
       t.equal(code, 1, 'the node does not start')
       t.match(server.output, /damaged|[Cc]orrupt/)
@@ -243,7 +245,7 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
     t.same(
       [HIT, NEIGHBOUR].map(context => sizes(join(node, 'data', context))),
       events,
-      'no event is touched'
+      'the event files are unchanged'
     )
     return
   }
@@ -252,11 +254,15 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
   for (const context of [HIT, NEIGHBOUR]) {
     const client = new EventClient(address, context)
     try {
-      t.equal(await client.lastToken(), EVENTS - 1, `${context} is whole`)
+      t.equal(await client.lastToken(), EVENTS - 1, `${context} has all its events`)
       t.equal((await client.read(EVENTS)).length, EVENTS)
     } catch (error) {
       const { details } = error as { details?: string }
-      t.match(details, /\[AXONIQ-9000\] .*(damaged|corrupt).*[Rr]estore/, `${context} refuses: ${details}`)
+      t.match(
+        details,
+        /\[AXONIQ-9000\] .*(damaged|corrupt).*[Rr]estore/,
+        `${context} rejects calls: ${details}`
+      )
       await isWarned(t, server, 'localEventStore', `${context}.damage`)
     } finally {
       client.close()
@@ -298,14 +304,14 @@ async function isWarned(t: Test, server: ServerProcess, component: string, detai
     status: string
     components: Record<string, { status: string; details: Record<string, string> }>
   }
-  // If the damage affects `_admin` as well, no context may be left that works.
+  // If `_admin` is corrupt too, there may be no working context left.
   const isAdminDamaged = health.components.raft?.details['_admin.damage'] !== undefined
   t.match(health.status, isAdminDamaged ? /^(WARN|DOWN)$/ : /^WARN$/, JSON.stringify(health.components.raft))
   t.equal(health.components[component]?.status, 'WARN')
   t.ok(health.components[component]?.details[detail], detail)
 }
 
-/** The place of an event in the files of a directory. */
+/** Finds the file and byte offset of an event by its message id. */
 function placeOf(
   node: string,
   directory: string,
@@ -318,7 +324,7 @@ function placeOf(
     const position = readFileSync(file).indexOf(messageId)
     if (position >= 0) return { file, position }
   }
-  throw new Error(`${messageId} is in no ${suffix} of ${directory}`)
+  throw new Error(`${messageId} was not found in any ${suffix} file in ${directory}`)
 }
 
 function stateFiles(node: string, ...suffixes: string[]): string[] {

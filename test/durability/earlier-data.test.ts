@@ -6,12 +6,12 @@ import { repository } from '../support/repository.js'
 import { aggregates } from '../upgrade/content/aggregates.js'
 import { clockOneDayAfter } from '../upgrade/saved-clock.js'
 
-/** Data of the last build before clusters. Its node had no name and knew no other node. */
+/** The last commit before clustering was added. A node of that version had no name and no peers. */
 const LONE_NODE = '16d989d'
 
 for (const ending of ['stopped', 'killed']) {
   t.test(
-    `data of a lone node that was ${ending} opens unchanged, and the node can grow to a cluster`,
+    `data from a ${ending} standalone node opens unchanged, and the node can grow into a cluster`,
     { timeout: 300_000 },
     async t => {
       const directory = t.testdir()
@@ -27,7 +27,7 @@ for (const ending of ['stopped', 'killed']) {
       await Promise.all(['node-2', 'node-3'].map(name => nodes.start(name, { env })))
       for (const name of ['node-2', 'node-3']) {
         const { errors } = await nodes.run(name, 'register-node', '-h', 'localhost', '-p', port)
-        t.equal(errors, '', `${name} joins it`)
+        t.equal(errors, '', `${name} joins the cluster`)
       }
       await nodes.settled('node-1')
       await nodes.kill('node-1')

@@ -14,7 +14,7 @@ const properties = {
 }
 
 t.test(
-  'EIO from the fsync of an event file stops only its context, and loses nothing',
+  'an EIO from the fsync of an event file stops only that context and loses no events',
   { skip: missingProgram('strace') ?? false, timeout: 180_000 },
   async t => {
     let server = await ServerProcess.start({ properties })

@@ -5,11 +5,13 @@ import { missingProgram } from '../support/client-checks.js'
 import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 
-/** System calls that SMB, exFAT and others refuse: hard links, and setting the times of a file that another user owns. */
+/**
+ * System calls that fail on SMB, exFAT and similar file systems: creating hard links, and setting the timestamps of another user's file.
+ */
 const CALLS = 'link,linkat,utimensat'
 
 t.test(
-  'a node runs on a file system without hard links and without changes of file times',
+  'a node runs on a file system that supports neither hard links nor setting file timestamps',
   { skip: missingProgram('strace') ?? false, timeout: 120_000 },
   async t => {
     const prefix = ['strace', '-f', '-qq', '-e', `trace=${CALLS}`, '-e', `inject=${CALLS}:error=EPERM`]
@@ -26,7 +28,7 @@ t.test(
       return Number(/"renewals":"(\d+)"/.exec(text)?.[1])
     }
     for (const endMs = Date.now() + 30_000; renewals() < 2; ) {
-      if (Date.now() > endMs) throw new Error('the lock is not renewed')
+      if (Date.now() > endMs) throw new Error('the lock was not renewed')
       await new Promise(resolve => setTimeout(resolve, 50))
     }
     const second = ServerProcess.launch({ directory: server.directory, properties })

@@ -9,8 +9,8 @@ import { fillDisk, mountSmallDisk, unmount } from '../support/small-disk.js'
 const disk = mountSmallDisk(96)
 
 t.test(
-  'a full disk refuses appends with a reason, serves reads, and accepts appends when there is space again',
-  { skip: disk === undefined ? 'not run: mounting a small disk needs root' : false, timeout: 180_000 },
+  'on a full disk, a node rejects appends with a clear error, serves reads, and accepts appends again once there is space',
+  { skip: disk === undefined ? 'mounting a small disk requires root' : false, timeout: 180_000 },
   async t => {
     t.teardown(() => unmount(disk!))
     const properties = {
@@ -24,22 +24,22 @@ t.test(
     const client = new EventClient(server.address)
     t.teardown(() => client.close())
 
-    // A checkpoint may free space in between. Then the disk is filled again.
+    // A checkpoint may free some space in the meantime, in which case the disk is filled again.
     let stored = 0
     let status = 'UP'
     for (const endMs = Date.now() + 20_000; status !== 'WARN' && Date.now() < endMs; ) {
       const filled = await fillDisk(client, stored)
-      t.match(filled.refusal, /AXONIQ-9100.*(full|free)/s, 'the refusal says what is wrong')
-      t.notMatch(filled.refusal, /outcome unknown/, 'and that nothing was stored')
+      t.match(filled.refusal, /AXONIQ-9100.*(full|free)/s, 'the error says what is wrong')
+      t.notMatch(filled.refusal, /outcome unknown/, 'the error does not leave the outcome in doubt')
       stored = filled.stored
       const health = await fetch(`${server.url}/actuator/health/localEventStore`)
       status = ((await health.json()) as { status: string }).status
     }
     t.equal(status, 'WARN', 'health reports the full disk')
-    t.ok(stored > 20, `${stored} transactions fitted`)
-    t.equal((await client.read(stored * 10)).length, stored * 10, 'reads go on')
+    t.ok(stored > 20, `${stored} transactions fit on the disk`)
+    t.equal((await client.read(stored * 10)).length, stored * 10, 'reads still work')
 
-    await t.test('reads go on when another program fills the rest of the disk', async t => {
+    await t.test('reads still work when another program fills the rest of the disk', async t => {
       const ballast = join(disk!, 'ballast')
       takeAll(ballast)
       await t.rejects(client.append('more', 0, 1))

@@ -6,7 +6,7 @@ const ROUNDS = process.env.CI_FULL === '1' ? 100 : 20
 const CONTEXTS = ['default', 'second', 'third']
 const WRITERS = 4
 
-/** Small files and frequent checkpoints, so that kills happen at every step of both. */
+/** Small files and frequent checkpoints, so that kills hit every step of a file rollover and of a checkpoint. */
 const PROPERTIES = {
   'axoniq.axonserver.event.segment-size': '16KB',
   'myelin.journal.segment-size': '64KB',
@@ -14,7 +14,7 @@ const PROPERTIES = {
 }
 
 t.test(
-  `confirmed events survive ${ROUNDS} kills under load, once and in order`,
+  `acknowledged events survive ${ROUNDS} kills under load, exactly once and in order`,
   { timeout: 1_200_000 },
   async t => {
     const loads = CONTEXTS.map(context => new KillLoad(context, WRITERS))
@@ -23,7 +23,7 @@ t.test(
     t.teardown(() => server.stop('SIGKILL'))
     for (const context of CONTEXTS.slice(1)) await createContext(server, context)
     const stored = () => loads.reduce((sum, load) => sum + load.stored, 0)
-    // A busy machine needs more rounds to store enough.
+    // A busy machine needs more rounds to store enough events.
     for (let round = 1; round <= (stored() > ROUNDS * 20 ? ROUNDS : 3 * ROUNDS); round++) {
       const running = loads.map(load => load.run(server.address))
       await new Promise(resolve => setTimeout(resolve, 50 + Math.random() * 400))

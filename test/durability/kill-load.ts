@@ -7,20 +7,20 @@ const SCHEDULER = '/io.axoniq.axonserver.grpc.event.EventScheduler'
 const SCHEDULED = 'scheduled-'
 const PUBLISHED_WITHIN_MS = 10_000
 
-/** One aggregate, whose events and snapshots are written one after the other. */
+/** Writes the events and snapshots of one aggregate, one request at a time. */
 interface Writer {
   readonly aggregate: string
-  /** Number of confirmed events, and of events in a transaction without an answer. */
+  /** Number of acknowledged events, and number of events in the transaction that is in flight. */
   confirmed: number
   unanswered: number
-  /** Sequence numbers of the snapshots that were confirmed. */
+  /** Sequence numbers of the acknowledged snapshots. */
   readonly snapshots: Set<number>
 }
 
-/** Load on one context until its server is killed, and checks of the data afterwards. */
+/** Writes to one context until the server is killed, and verifies the data after the restart. */
 export class KillLoad {
   readonly #writers: readonly Writer[]
-  /** Events that were scheduled and confirmed. */
+  /** Names of the scheduled events that were acknowledged. */
   readonly #scheduled = new Set<string>()
   #schedules = 0
 
@@ -40,7 +40,7 @@ export class KillLoad {
     return this.#writers.reduce((sum, writer) => sum + writer.confirmed, this.#scheduled.size)
   }
 
-  /** Resolves when the server is gone. Requests without an answer may be stored or not. */
+  /** Runs the load until the server dies. Requests in flight at that point may or may not have been stored. */
   async run(address: string): Promise<void> {
     const client = new EventClient(address, this.context)
     const tasks = [() => this.#schedule(client), ...this.#writers.map(writer => () => write(client, writer))]
@@ -48,13 +48,13 @@ export class KillLoad {
     client.close()
   }
 
-  /** Describes data that is missing, duplicated or out of order; undefined when all is right. */
+  /** Returns a description of any missing, duplicated or reordered data, or undefined if there is none. */
   async verify(address: string): Promise<string | undefined> {
     const client = new EventClient(address, this.context)
     try {
       const stored = await this.#readPublished(client)
       const gap = stored.findIndex((event, i) => event.token !== i)
-      if (gap >= 0) return `token ${stored[gap]!.token} stands where ${gap} should`
+      if (gap >= 0) return `expected token ${gap}, found ${stored[gap]!.token}`
       const scheduled = stored.filter(isScheduled).map(({ aggregate }) => aggregate)
       if (new Set(scheduled).size !== scheduled.length) return 'a scheduled event was published twice'
       const lost = [...this.#scheduled].find(name => !scheduled.includes(name))
@@ -109,7 +109,7 @@ async function write(client: EventClient, writer: Writer): Promise<void> {
   writer.snapshots.add(sequence)
 }
 
-/** An event without an aggregate, so that only the scheduler can prevent a second publication. */
+/** Builds an event without an aggregate type. It is exempt from sequence checks, so only the scheduler can prevent a duplicate. */
 function scheduledEvent(name: string): Event {
   return {
     messageIdentifier: name,
@@ -131,10 +131,11 @@ function checkEvents(writer: Writer, stored: readonly StoredEvent[]): string | u
   const sequences = stored
     .filter(({ aggregate }) => aggregate === writer.aggregate)
     .map(({ sequence }) => sequence)
-  if (sequences.some((sequence, i) => sequence !== i)) return `${writer.aggregate} has ${sequences}`
+  if (sequences.some((sequence, i) => sequence !== i))
+    return `${writer.aggregate} has the sequence numbers ${sequences}`
   const { length } = sequences
   if (length !== writer.confirmed && length !== writer.confirmed + writer.unanswered) {
-    return `${writer.aggregate}: ${writer.confirmed} confirmed, ${writer.unanswered} unanswered, ${length} stored`
+    return `${writer.aggregate}: ${writer.confirmed} acknowledged, ${writer.unanswered} in flight, ${length} stored`
   }
   writer.confirmed = length
   writer.unanswered = 0
@@ -144,5 +145,5 @@ function checkEvents(writer: Writer, stored: readonly StoredEvent[]): string | u
 async function checkSnapshots(writer: Writer, client: EventClient): Promise<string | undefined> {
   const stored = new Set(await client.snapshots(writer.aggregate))
   const lost = [...writer.snapshots].find(sequence => !stored.has(sequence))
-  return lost === undefined ? undefined : `${writer.aggregate}: its snapshot ${lost} is gone`
+  return lost === undefined ? undefined : `${writer.aggregate}: snapshot ${lost} is missing`
 }

@@ -7,7 +7,7 @@ const EVENTS_PER_TRANSACTION = 1000
 const CONTEXTS = 24
 
 t.test(
-  `${EVENTS} events and ${CONTEXTS} contexts survive kill -9 and a stop`,
+  `${EVENTS} events and ${CONTEXTS} contexts survive kill -9 and a graceful shutdown`,
   { timeout: 600_000 },
   async t => {
     let server = await ServerProcess.start()
@@ -18,12 +18,12 @@ t.test(
     await server.stop('SIGKILL')
 
     server = await ServerProcess.start({ directory: server.directory })
-    t.comment(`start after kill -9: ${startSeconds(server)} s`)
+    t.comment(`startup after kill -9: ${startSeconds(server)} s`)
     await check(server)
     t.equal(await server.stop(), 0)
 
     server = await ServerProcess.start({ directory: server.directory })
-    t.comment(`start after a stop: ${startSeconds(server)} s`)
+    t.comment(`startup after a graceful shutdown: ${startSeconds(server)} s`)
     await check(server)
 
     async function check(server: ServerProcess): Promise<void> {
@@ -39,7 +39,7 @@ t.test(
       for (const context of contexts) {
         const other = new EventClient(server.address, context)
         const last = await other.lastToken()
-        if (last !== 9) t.fail(`${context} ends at ${last}`)
+        if (last !== 9) t.fail(`the last token of ${context} is ${last}`)
         other.close()
       }
     }

@@ -10,34 +10,37 @@ for (const [first, second, exitCode] of [
   ['SIGTERM', 'SIGINT', 130],
   ['SIGINT', 'SIGTERM', 143]
 ] as const) {
-  t.test(`${second} during a stop ends the process at once, without losing confirmed events`, async t => {
-    // This plugin stops first and never finishes, so the event store is still at work when the second signal comes.
-    const slow = join(repository, 'test/kernel/fixtures/process')
-    const properties = { 'myelin.plugins': `${BUILT_IN},${slow}`, 'test.mode': 'stops-forever' }
-    const server = await ServerProcess.start({ properties })
-    t.teardown(() => server.remove())
-    t.teardown(() => server.stop('SIGKILL'))
-    const client = new EventClient(server.address)
-    let confirmed = 0
-    const appending = (async () => {
-      for (;;) {
-        await client.append('aggregate', confirmed, 1)
-        confirmed++
-      }
-    })().catch(() => {})
-    while (confirmed < 20) await new Promise(resolve => setImmediate(resolve))
-    const stopping = server.stop(first)
-    await server.waitFor(/: stopping/, 10_000)
-    t.equal(await server.stop(second), exitCode)
-    await Promise.all([stopping, appending])
-    client.close()
+  t.test(
+    `${second} during shutdown terminates the process immediately without losing acknowledged events`,
+    async t => {
+      // This plugin is stopped first and hangs, so the event store is still running when the second signal arrives.
+      const slow = join(repository, 'test/kernel/fixtures/process')
+      const properties = { 'myelin.plugins': `${BUILT_IN},${slow}`, 'test.mode': 'stops-forever' }
+      const server = await ServerProcess.start({ properties })
+      t.teardown(() => server.remove())
+      t.teardown(() => server.stop('SIGKILL'))
+      const client = new EventClient(server.address)
+      let confirmed = 0
+      const appending = (async () => {
+        for (;;) {
+          await client.append('aggregate', confirmed, 1)
+          confirmed++
+        }
+      })().catch(() => {})
+      while (confirmed < 20) await new Promise(resolve => setImmediate(resolve))
+      const stopping = server.stop(first)
+      await server.waitFor(/: stopping/, 10_000)
+      t.equal(await server.stop(second), exitCode)
+      await Promise.all([stopping, appending])
+      client.close()
 
-    const again = await ServerProcess.start({ directory: server.directory })
-    t.teardown(() => again.stop('SIGKILL'))
-    const reader = new EventClient(again.address)
-    const last = await reader.lastToken()
-    t.ok(last === confirmed - 1 || last === confirmed, `${confirmed} confirmed, ${last + 1} there`)
-    reader.close()
-    t.equal(await again.stop(), 0)
-  })
+      const again = await ServerProcess.start({ directory: server.directory })
+      t.teardown(() => again.stop('SIGKILL'))
+      const reader = new EventClient(again.address)
+      const last = await reader.lastToken()
+      t.ok(last === confirmed - 1 || last === confirmed, `${confirmed} acknowledged, ${last + 1} stored`)
+      reader.close()
+      t.equal(await again.stop(), 0)
+    }
+  )
 }

@@ -6,7 +6,7 @@ import { EventClient } from '../support/event-client.js'
 import { ServerProcess } from '../support/server-process.js'
 
 t.test(
-  'the journal is synced before each confirmation, and parallel appends share a sync',
+  'the journal is fsynced before each acknowledgement, and concurrent appends share an fsync',
   { skip: missingProgram('strace') ?? false, timeout: 120_000 },
   async t => {
     const prefix = ['strace', '-f', '-qq', '-e', 'trace=fdatasync,fsync', '-o', 'syncs.txt']
@@ -25,11 +25,11 @@ t.test(
     for (let i = 1; i <= 50; i++) {
       const before = syncs()
       await client.append('one', i, 1)
-      if (syncs() <= before) return t.fail(`append ${i} was confirmed without a sync`)
+      if (syncs() <= before) return t.fail(`append ${i} was acknowledged without an fsync`)
     }
     const before = syncs()
     await Promise.all(Array.from({ length: 400 }, (_, i) => client.append(`many-${i}`, 0, 1)))
     const shared = syncs() - before
-    t.ok(shared < 300, `${shared} syncs for 400 appends at once`)
+    t.ok(shared < 300, `${shared} fsyncs for 400 concurrent appends`)
   }
 )
