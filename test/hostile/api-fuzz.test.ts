@@ -11,7 +11,7 @@ const programs = join(repository, 'test', 'hostile', 'api-fuzz')
 const [cases, seed] = process.env.CI_FULL === '1' ? [50, Date.now()] : [4, 1]
 
 t.test(
-  `every path answers fuzzed requests as it describes, never with 500 (seed ${seed})`,
+  `every operation responds to fuzzed requests as documented, and never with 500 (seed ${seed})`,
   { skip: missingProgram('python3') ?? false, timeout: 850_000 },
   async t => {
     const python = await pythonFor(programs)
@@ -29,7 +29,7 @@ t.test(
       deadlineMs: 800_000
     })
     reportChecks(t, finished, Object.values(paths).flatMap(Object.keys).length)
-    await t.resolves(events.append('kept', 3, 1, 10), 'the aggregate goes on where it was')
+    await t.resolves(events.append('kept', 3, 1, 10), 'the aggregate continues at its next sequence number')
     t.equal((await call(`${server.url}/actuator/health`)).status, 200)
     t.same(server.output.match(/^.* ERROR .*$/gm), null)
   }

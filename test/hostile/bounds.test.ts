@@ -35,19 +35,19 @@ t.test('idle connections use little memory', async t => {
   await siege.othersAreServed(8_000)
   t.notOk(
     connections.some(({ isClosed }) => isClosed),
-    'clients that answer pings stay connected'
+    'clients that respond to pings stay connected'
   )
   t.ok((siege.residentBytes - before) / count < 100 * 1024, 'each connection uses less than 100 KiB')
   for (const connection of connections) connection.close()
   await siege.isOver()
 })
 
-t.test('connections above the limit are refused, and the others continue', async t => {
+t.test('connections over the limit are refused, and existing ones keep working', async t => {
   const siege = await Siege.lay(t, { 'myelin.grpc.max-connections': '50' })
   const connections = Array.from({ length: 100 }, () => new RawConnection(siege.server.grpcPort))
   await Promise.all(connections.map(({ ready }) => ready))
   await pause(200)
-  t.equal(connections.filter(({ isClosed }) => isClosed).length, 52, 'connections above 50 are closed')
+  t.equal(connections.filter(({ isClosed }) => isClosed).length, 52, 'all but 50 connections are closed')
   t.equal(
     await siege.watch.metric('grpc_server_connections_refused_total'),
     52,
@@ -58,7 +58,7 @@ t.test('connections above the limit are refused, and the others continue', async
   await siege.isOver()
 })
 
-t.test('a client that does not read uses no more memory than its stream may buffer', async t => {
+t.test('a client that does not read uses no more memory than its stream buffer allows', async t => {
   const count = 1_000
   // Long enough for all clients to be connected at the same time, even on a slow machine.
   const siege = await Siege.lay(t, { 'axoniq.axonserver.keep-alive-timeout': '30000' })
@@ -74,15 +74,15 @@ t.test('a client that does not read uses no more memory than its stream may buff
     most.push(siege.residentBytes - before)
     t.comment(`round ${round}: ${count} slow readers, ${(most.at(-1)! / count / 1024).toFixed(1)} KiB each`)
     const left = await siege.watch.settled('myelin_event_trackers', count / 2, 60_000)
-    t.equal(left, count / 2, 'clients that answer no ping are disconnected, the others stay')
+    t.equal(left, count / 2, 'only the clients that ignore pings are disconnected')
     for (const connection of connections) connection.close()
     await siege.isOver(['myelin_event_trackers'])
   }
   t.ok(most[0]! / count < 1024 * 1024, 'each client uses less than 1 MiB')
-  t.ok(most[1]! - most[0]! < 200 * mebibyte, 'the memory of the first round is used again')
+  t.ok(most[1]! - most[0]! < 200 * mebibyte, 'the second round reuses the memory of the first')
 })
 
-/** Does not accept the data that it requested: either with a full HTTP/2 window, or without reading the TCP socket. */
+/** Opens an event stream and does not consume it: the client either lets its HTTP/2 window fill up or stops reading from the socket. */
 function slowReader(siege: Siege, answersPings: boolean): RawConnection {
   const connection = new RawConnection(siege.server.grpcPort, { isReading: false })
   const request: GetEventsRequest = {
@@ -116,11 +116,11 @@ t.test('unfinished transactions share a memory limit', async t => {
   )
   const heldBytes = await siege.watch.metric('myelin_event_receiving_bytes')
   t.comment(
-    `${streams} appenders sent ${mebibytes(streams * eventsOfStream * event.length)}, hold ${mebibytes(heldBytes)}, ` +
-      `${ended} were refused, ${mebibytes(siege.residentBytes - before)} more`
+    `${streams} appenders sent ${mebibytes(streams * eventsOfStream * event.length)}, ${mebibytes(heldBytes)} buffered, ` +
+      `${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
-  t.ok(ended > 0, 'events above the limit are refused')
-  t.ok(heldBytes <= 256 * mebibyte, 'the stored events are below their limit')
+  t.ok(ended > 0, 'transactions over the limit are rejected')
+  t.ok(heldBytes <= 256 * mebibyte, 'the buffered events stay within the limit')
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   for (const connection of connections) connection.close()
   await siege.isOver(['myelin_event_receiving_bytes'])
@@ -134,7 +134,7 @@ t.test('unfinished messages share a memory limit', async t => {
   let ended = 0
   const connections = await holdOpen(siege, streams, `${commandService}/Dispatch`, () => ended++, message, 1)
   t.comment(
-    `${streams} callers sent ${mebibytes(streams * sentBytes)}, ${ended} were refused, ${mebibytes(siege.residentBytes - before)} more`
+    `${streams} callers sent ${mebibytes(streams * sentBytes)}, ${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   await siege.othersAreServed(1_000)
@@ -142,7 +142,7 @@ t.test('unfinished messages share a memory limit', async t => {
   await siege.isOver()
 })
 
-/** Opens calls that send data but no half-close, ten calls on each connection. */
+/** Opens calls that send data and never half-close, ten per connection. */
 async function holdOpen(
   siege: Siege,
   streams: number,
@@ -167,7 +167,7 @@ async function holdOpen(
   return connections
 }
 
-t.test('a handler that never answers fills its queue, and then its callers get errors', async t => {
+t.test('once the queue of an unresponsive handler is full, further commands are rejected', async t => {
   const [commandCount, permits, queueMax] = [30_000, 5_000, 10_000]
   const siege = await Siege.lay(t)
   const before = siege.residentBytes
@@ -206,21 +206,32 @@ t.test('a handler that never answers fills its queue, and then its callers get e
   )
     await pause(100)
   const refused = answers.get('AXONIQ-1900') ?? 0
-  // While the transport is behind, the handler gets no commands in spite of its permits, so more than expected may be refused.
-  t.ok(refused >= commandCount - permits - queueMax, 'commands above the permits and the queue are refused')
-  t.equal(refused, answered(), 'the only answers are AXONIQ-1900')
-  t.ok(commandCount - refused > queueMax, 'the other commands wait')
+  // Under transport backpressure the handler gets no commands even though it has permits, so more commands may be rejected.
+  t.ok(
+    refused >= commandCount - permits - queueMax,
+    'commands that exceed the permits and the queue are rejected'
+  )
+  t.equal(refused, answered(), 'every response so far is AXONIQ-1900')
+  t.ok(commandCount - refused > queueMax, 'the remaining commands are pending')
   t.comment(
-    `${commandCount} commands in ${Date.now() - startMs} ms, ${mebibytes(siege.residentBytes - before)} more`
+    `${commandCount} commands in ${Date.now() - startMs} ms, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   await siege.othersAreServed(1_000)
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
 
   stream.cancel()
   for (const endMs = Date.now() + 30_000; answered() < commandCount && Date.now() < endMs; ) await pause(50)
-  t.equal(answers.get('AXONIQ-4001'), permits, 'commands that the handler received fail with it')
-  t.equal(answers.get('AXONIQ-4000'), commandCount - refused - permits, 'waiting commands find no handler')
-  t.equal(failed, 0, 'every caller gets an answer')
+  t.equal(
+    answers.get('AXONIQ-4001'),
+    permits,
+    'commands already sent to the handler fail when it disconnects'
+  )
+  t.equal(
+    answers.get('AXONIQ-4000'),
+    commandCount - refused - permits,
+    'queued commands fail for lack of a handler'
+  )
+  t.equal(failed, 0, 'every caller gets a response')
   handler.close()
   for (const caller of callers) caller.close()
   await siege.isOver(['axon_commands_active'])
@@ -236,7 +247,7 @@ t.test('a subscriber that does not read is disconnected', async t => {
     await pause(50)
   }
   t.ok(flood.isCutOff(), 'the subscriber is disconnected')
-  t.comment(`after ${flood.updates()} updates of 10 KB, at most ${mebibytes(most)} more`)
+  t.comment(`after ${flood.updates()} updates of 10 KB, memory grew by at most ${mebibytes(most)}`)
   t.ok(most < 256 * mebibyte, 'memory stays bounded')
   await siege.othersAreServed(1_000)
   flood.close()

@@ -24,7 +24,7 @@ async function start(properties: Readonly<Record<string, string>> = {}) {
 }
 
 t.test(
-  'every request on the HTTP port gets an answer in a documented form, and none causes an internal error',
+  'every request to the HTTP port gets a response in a documented format, and none causes an internal error',
   async t => {
     const random = Random.seeded()
     t.comment(`HOSTILE_SEED=${random.seed}`)
@@ -37,11 +37,11 @@ t.test(
       const answers = await attackFor(roundMs, server, random)
       const perSecond = Math.round((answers.length * 1000) / (Date.now() - startMs))
       t.equal(server.exitCode, null, 'the process is still running')
-      t.same(answers.filter(isFailure).slice(0, 5), [], 'no answer is an internal error')
+      t.same(answers.filter(isFailure).slice(0, 5), [], 'no response is an internal error')
       t.same(
         answers.filter(answer => !hasKnownForm(answer)).slice(0, 5),
         [],
-        'all errors have a documented form'
+        'all errors have a documented format'
       )
       await t.resolves(good.check(), 'clients on the gRPC port are still served')
       await pause(500)
@@ -53,7 +53,7 @@ t.test(
     watch.read()
     t.same(watch.findings, [], 'the log reports no internal error')
     const growth = residents[2]! - residents[1]!
-    t.ok(growth < growthBytesMax, `between two equal rounds the memory grew by ${mebibytes(growth)}`)
+    t.ok(growth < growthBytesMax, `memory grew by ${mebibytes(growth)} between two equal rounds`)
   }
 )
 
@@ -74,10 +74,13 @@ function isFailure({ status, request }: HttpAnswer): boolean {
   return status >= 500 && !(status === 503 && request.includes('/actuator/health'))
 }
 
-/** Input that never becomes a request to a route: invalid HTTP, too long headers, a slow client, an unknown `Expect`. */
+/** Statuses for input that never reaches a route: invalid HTTP, a slow client, an unknown `Expect` header, oversized headers. */
 const belowRoutes = [400, 408, 417, 431]
 
-/** An error has one of three documented forms, or is a page for browsers. The answer to HEAD has no body. */
+/**
+ * Returns whether a response is a success, an error in one of the three documented formats, or an HTML error page. Responses to HEAD have
+ * no body to check.
+ */
 function hasKnownForm({ request, status, headers, body }: HttpAnswer): boolean {
   if (status < 400 || request.startsWith('HEAD ')) return true
   if (
@@ -126,20 +129,20 @@ t.test('clients that send slowly or never finish do not delay others, and are di
   await pause(1_500)
   const startMs = performance.now()
   const response = await fetch(`${server.url}/actuator/health`)
-  t.equal(response.status, 200, 'another client is answered')
+  t.equal(response.status, 200, 'another client is served')
   t.comment(
-    `in ${Math.round(performance.now() - startMs)} ms, beside ${slow.length} slow callers, ${mebibytes(watch.residentBytes - before)} more`
+    `served in ${Math.round(performance.now() - startMs)} ms alongside ${slow.length} slow clients, memory grew by ${mebibytes(watch.residentBytes - before)}`
   )
   t.ok(watch.residentBytes - before < 64 * 1024 * 1024, 'slow clients use little memory')
   if (!isFullRun) return
   await pause(95_000)
   t.ok(
     slow.every(socket => socket.destroyed),
-    'after a minute and a half all slow clients are disconnected'
+    'all slow clients are disconnected after 95 s'
   )
 })
 
-/** Half of the clients never finish their headers, and half never finish their body. */
+/** Starts a request and stalls in either its headers or its body. */
 function slowCaller(port: number, inBody: boolean): Socket {
   const socket = connect(port, '127.0.0.1')
   socket.on('error', () => {})

@@ -55,7 +55,7 @@ async function ask(
   }
 }
 
-/** Waits until the metric has a wanted value. */
+/** Waits until a metric satisfies the predicate, and asserts that it does. */
 async function reaches(t: Test, name: string, isWanted: (value: number) => boolean): Promise<void> {
   const read = async (): Promise<number> =>
     JSON.parse((await ask('GET', `/actuator/metrics/${name}`)).text).measurements[0].value
@@ -72,22 +72,25 @@ async function dial(t: Test, port: number): Promise<Socket> {
   return socket.resume()
 }
 
-t.test('strangers that fill the ports leave descriptors for files, and keep nobody out', async t => {
-  const lastToken = (session = connect(t, server.grpcPort)) =>
-    exchange(session, `${EVENTS}/GetLastToken`, [Buffer.alloc(0)], APPLICATION)
-  const earlier = connect(t, server.grpcPort)
-  await lastToken(earlier)
-  for (const port of [server.grpcPort, server.httpPort])
-    for (let i = 0; i < DESCRIPTORS; i++) await dial(t, port)
-  t.equal((await ask('GET', '/actuator/health/liveness')).status, 200)
-  t.match(await lastToken(), { status: '0' }, 'a new client gets in')
-  t.match(await lastToken(earlier), { status: '0' }, 'a known client keeps its connection')
-  await client.append('first', 0, 20, 100_000)
-  await reaches(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
-  t.match(server.output, /WARN.*limit of open files/)
-})
+t.test(
+  'unauthenticated connections can neither exhaust the file descriptors nor lock out other clients',
+  async t => {
+    const lastToken = (session = connect(t, server.grpcPort)) =>
+      exchange(session, `${EVENTS}/GetLastToken`, [Buffer.alloc(0)], APPLICATION)
+    const earlier = connect(t, server.grpcPort)
+    await lastToken(earlier)
+    for (const port of [server.grpcPort, server.httpPort])
+      for (let i = 0; i < DESCRIPTORS; i++) await dial(t, port)
+    t.equal((await ask('GET', '/actuator/health/liveness')).status, 200)
+    t.match(await lastToken(), { status: '0' }, 'a new client can connect')
+    t.match(await lastToken(earlier), { status: '0' }, 'an authenticated client keeps its connection')
+    await client.append('first', 0, 20, 100_000)
+    await reaches(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
+    t.match(server.output, /WARN.*limit of open files/)
+  }
+)
 
-t.test('a flood of calls without a token is read slowly', async t => {
+t.test('a flood of calls without a token is throttled', async t => {
   const head = encodeLiteralFields([
     [':method', 'POST'],
     [':scheme', 'http'],
@@ -101,7 +104,7 @@ t.test('a flood of calls without a token is read slowly', async t => {
   t.equal(await client.lastToken(), 19)
 })
 
-t.test('a reader that takes nothing holds only a few large events', async t => {
+t.test('a stalled reader keeps only a few large events in memory', async t => {
   const sizes = [600_000, 10, 300_000, 300_000, 3_000_000, 10, 3_000_000]
   for (const [sequence, bytes] of sizes.entries()) await client.append('large', sequence, 1, bytes)
   const [path, wanted] = [`${EVENTS}/ListAggregateEvents`, wrapMessage(1, Buffer.from('large'))]
@@ -113,13 +116,13 @@ t.test('a reader that takes nothing holds only a few large events', async t => {
   t.same(
     messages.map(({ length }) => Math.floor(length / 1000)),
     sizes.map(bytes => Math.floor(bytes / 1000)),
-    'another reader gets all'
+    'another reader gets all the events'
   )
   deaf.destroy()
   await reaches(t, 'myelin.event.reads.waiting', count => count === 0)
 })
 
-t.test('what a client registers on its streams is counted until they end', async t => {
+t.test('registrations on a stream count against the memory budget until the stream ends', async t => {
   const session = connect(t, server.grpcPort)
   const named = wrapMessage(1, Buffer.alloc(100_000, 'x'))
   const methods = ['command.CommandService', 'query.QueryService', 'control.PlatformService']
@@ -135,7 +138,7 @@ t.test('what a client registers on its streams is counted until they end', async
   await reaches(t, 'myelin.event.blacklists', bytes => bytes === 0)
 })
 
-t.test('a stranger can send neither a large body nor many requests ahead of their answers', async t => {
+t.test('an unauthenticated client can neither send a large body nor pipeline many requests', async t => {
   const sender = await dial(t, server.httpPort)
   sender.write(
     `POST /login HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\na\r\n'.repeat(50_000)}`
@@ -150,16 +153,19 @@ t.test('a stranger can send neither a large body nor many requests ahead of thei
   await reaches(t, 'myelin.http.limited?tag=limit:pipelining', count => count > 0)
 })
 
-t.test('refusals of a known application are logged a few times, and briefly', async t => {
-  for (let i = 0; i < 30; i++) await ask('DELETE', `/v1/users/${'y'.repeat(1900)}`, APPLICATION)
-  await ask('DELETE', '/v1/users/nobody', ADMINISTRATOR)
-  await server.waitFor(/users\/nobody/, 10_000)
-  const lines = server.output.split('\n').filter(line => line.includes('/v1/users/y'))
-  t.ok(lines.length >= 10 && lines.length <= 20, 'ten in each of at most two periods')
-  t.ok(lines.every(({ length }) => length < 500))
-})
+t.test(
+  'denied requests from an authenticated application are logged with limits on rate and length',
+  async t => {
+    for (let i = 0; i < 30; i++) await ask('DELETE', `/v1/users/${'y'.repeat(1900)}`, APPLICATION)
+    await ask('DELETE', '/v1/users/nobody', ADMINISTRATOR)
+    await server.waitFor(/users\/nobody/, 10_000)
+    const lines = server.output.split('\n').filter(line => line.includes('/v1/users/y'))
+    t.ok(lines.length >= 10 && lines.length <= 20, 'ten lines per period, for at most two periods')
+    t.ok(lines.every(({ length }) => length < 500))
+  }
+)
 
-t.test('the last administrator stays, and stays logged in', async t => {
+t.test('the last administrator cannot be removed, or be logged out by another user', async t => {
   const asTool = { 'axoniq-access-token': 'token-of-the-tool-0123456789' }
   const tool = {
     name: 'tool',
@@ -197,13 +203,13 @@ t.test('the last administrator stays, and stays logged in', async t => {
   t.equal(
     (await ask('GET', '/v1/public/user', guest)).status,
     401,
-    'logins end only sessions of the same user'
+    'a login evicts only sessions of the same user'
   )
   await reaches(t, 'myelin.http.sessions', count => count === 101)
   await reaches(t, 'myelin.http.sessions.replaced', count => count === 1)
 })
 
-t.test('other users of the machine can read nothing that the node has written', async t => {
+t.test('other users on the machine cannot read any file that the node writes', async t => {
   const data = join(server.directory, 'data')
   const names = readdirSync(data, { recursive: true, encoding: 'utf8' })
   t.ok(names.length > 5)
@@ -217,5 +223,5 @@ t.test('other users of the machine can read nothing that the node has written', 
   t.equal(warnings, 0)
   for (const path of [data, join(data, 'state')]) chmodSync(path, 0o755)
   warnOfReadableData(data, log)
-  t.equal(warnings, 1, 'data that was left open is reported')
+  t.equal(warnings, 1, 'world-readable data causes a warning')
 })

@@ -11,13 +11,13 @@ import { isFullRun, mebibytes, pause, ServerWatch } from './support/server-watch
 const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 200_000 : 6_000))
 const growthBytesMax = 96 * 1024 * 1024
 const attackersPerRound = 48
-/** A valid call of these methods would remove the context that all other calls use. */
+/** These methods are not fuzzed, because a valid call could remove the context that all other calls use. */
 const removing =
   /(DeleteContext|DeleteReplicationGroup|AddNodeToReplicationGroup|RemoveNodeFromReplicationGroup)$/
 
 t.setTimeout(roundMs * 3 + 60_000)
 
-t.test('random bytes on the gRPC port do not stop the server, and leave no calls open', async t => {
+t.test('random input on the gRPC port neither crashes the server nor leaks calls', async t => {
   const random = Random.seeded()
   t.comment(`HOSTILE_SEED=${random.seed}`)
   const server = await ServerProcess.start()
@@ -44,7 +44,7 @@ t.test('random bytes on the gRPC port do not stop the server, and leave no calls
   watch.read()
   t.same(watch.findings, [], 'the log reports no internal error')
   const growth = residents[2]! - residents[1]!
-  t.ok(growth < growthBytesMax, `between two equal rounds the memory grew by ${mebibytes(growth)}`)
+  t.ok(growth < growthBytesMax, `memory grew by ${mebibytes(growth)} between two equal rounds`)
 })
 
 async function servedRpcs(server: ServerProcess): Promise<ServedRpc[]> {
@@ -77,7 +77,7 @@ async function attackFor(
   const keepAttacking = async (attacker: RpcAttacker) => {
     while (Date.now() < endMs && server.exitCode === null) {
       await attacker.attack()
-      // An attack may end immediately. Timers and sockets need a turn of the event loop as well.
+      // An attack may complete without any I/O, so yield to the event loop to let timers and sockets run.
       await new Promise(resolve => setImmediate(resolve))
     }
     attacker.close()
@@ -89,16 +89,16 @@ async function attackFor(
   const perSecond = Math.round((calls * 1000) / (Date.now() - startMs))
   return (
     `${calls} calls (${perSecond}/s) on ${sum(attacker => attacker.connects)} connections, ` +
-    `${sum(({ figures }) => figures.answered)} answered, ${sum(({ figures }) => figures.resets)} reset by the server, ` +
-    `${garbageCount} connections of garbage`
+    `${sum(({ figures }) => figures.answered)} completed, ${sum(({ figures }) => figures.resets)} reset by the server, ` +
+    `${garbageCount} connections that sent garbage`
   )
 }
 
-/** Checks that all calls and connections of the attackers have ended. The good client has one open stream and two connections. */
+/** Checks that all of the attackers' calls and connections are closed. The well-behaved client has one stream and two connections. */
 async function settle(t: Test, watch: ServerWatch): Promise<void> {
   const startMs = Date.now()
-  t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no call of an attacker is left open')
-  t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no connection of an attacker is left open')
+  t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no attacker call is left open')
+  t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no attacker connection is left open')
   t.comment(`everything was released after ${Date.now() - startMs} ms`)
   for (const gauge of [
     'myelin_event_trackers',

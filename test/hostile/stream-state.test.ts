@@ -13,7 +13,7 @@ const listEvents = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'
 
 t.setTimeout(300_000)
 
-t.test('a stream may register ten thousand commands, and more are refused', async t => {
+t.test('a stream can register at most 10,000 commands', async t => {
   const siege = await Siege.lay(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
@@ -32,22 +32,22 @@ t.test('a stream may register ten thousand commands, and more are refused', asyn
   for (const endMs = Date.now() + 30_000; !answers.has('again') && Date.now() < endMs; ) await pause(20)
   const refused = [...answers].filter(([, isSuccess]) => !isSuccess).map(([instructionId]) => instructionId)
   const beyond = Array.from({ length: 20 }, (_, number) => `${10_000 + number}`)
-  t.equal(answers.size, 10_021, 'every registration is answered')
+  t.equal(answers.size, 10_021, 'every registration gets a response')
   t.same(
     refused,
     beyond,
-    'registrations above ten thousand are refused, but repeating an existing one is not'
+    'new registrations over the limit are rejected, but repeating an existing one succeeds'
   )
   await siege.server.waitFor(/suppressing further message errors/, 5_000)
   const complaints = siege.server.output.match(/failed to process a message/g)?.length
-  t.equal(complaints, 10, 'the log reports it ten times, and then that it will not report it again')
+  t.equal(complaints, 10, 'only the first ten errors are logged')
   await siege.othersAreServed(500)
   stream.cancel()
   client.close()
   await siege.isOver()
 })
 
-t.test('invalid messages on a handler stream do not fill the log', async t => {
+t.test('invalid messages on a handler stream do not flood the log', async t => {
   const siege = await Siege.lay(t)
   const connection = new RawConnection(siege.server.grpcPort)
   await connection.ready
@@ -56,28 +56,24 @@ t.test('invalid messages on a handler stream do not fill the log', async t => {
   const lengthBefore = siege.server.output.length
   for (let batch = 0; batch < 20; batch++) await connection.writeAll(id, nonsense)
   await siege.othersAreServed(500)
-  t.ok(siege.server.output.length - lengthBefore < 10_000, 'twenty thousand messages cause only a few lines')
+  t.ok(siege.server.output.length - lengthBefore < 10_000, '20,000 messages produce only a few log lines')
   connection.close()
   await siege.isOver()
 })
 
-t.test('a stream may exclude ten thousand event types; events of further types are sent', async t => {
+t.test('a stream can exclude at most 10,000 payload types, and further exclusions are ignored', async t => {
   const siege = await Siege.lay(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
   const others = Array.from({ length: 10_000 }, (_, number) => ({ type: `Other${number}`, revision: '' }))
   const happened = { type: 'Happened', revision: '' }
-  t.equal(
-    await receives(client, [...others.slice(1), happened]),
-    false,
-    'the ten thousandth type is excluded'
-  )
+  t.equal(await receives(client, [...others.slice(1), happened]), false, 'the 10,000th type is excluded')
   t.equal(await receives(client, [...others, happened]), true, 'the next type is not excluded')
   client.close()
   await siege.isOver(['myelin_event_trackers'])
 })
 
-/** Returns whether the events of the other client arrive within half a second. */
+/** Returns whether a stream with these exclusions receives any event within 500 ms. */
 async function receives(client: BytesClient, blacklist: GetEventsRequest['blacklist']): Promise<boolean> {
   const call = client.duplex(listEvents)
   let isReceived = false

@@ -1,4 +1,4 @@
-"""Fuzzes every operation of a server from its own OpenAPI document: fuzz.py URL CASES SEED. Prints `ok -` or `not ok -` for each."""
+"""Fuzzes every operation in a server's OpenAPI document, and prints `ok -` or `not ok -` for each. Usage: fuzz.py URL CASES SEED"""
 import sys
 
 import requests
@@ -17,34 +17,34 @@ validate(document)
 
 
 def send(case):
-    # The server would call any host that the body names.
+    # Otherwise the server would connect to whatever host the fuzzed body names.
     if isinstance(case.body, dict) and isinstance(case.body.get("internalHostName"), str):
         case.body.update(internalHostName="127.0.0.1", internalGrpcPort=1)
     request = case.as_transport_kwargs(base_url=url)
     try:
-        answer = session.request(**request, stream=True, allow_redirects=False, timeout=60)
+        response = session.request(**request, stream=True, allow_redirects=False, timeout=60)
     except (requests.exceptions.InvalidHeader, requests.exceptions.InvalidJSONError, UnicodeError):
         return
-    with answer:
-        status, media_type = answer.status_code, answer.headers.get("Content-Type", "")
-        text = "" if "event-stream" in media_type else answer.text
-        seen = f"{answer.url} {str(case.body)[:200]}: {status} {text[:300]}"
+    with response:
+        status, media_type = response.status_code, response.headers.get("Content-Type", "")
+        text = "" if "event-stream" in media_type else response.text
+        seen = f"{response.url} {str(case.body)[:200]}: {status} {text[:300]}"
         assert status != 500, seen
-        # A fuzzed path may be that of another method.
-        assert status == 405 or str(status) in case.operation.definition.raw["responses"], f"undescribed status: {seen}"
+        # A fuzzed path may match a route that has a different method.
+        assert status == 405 or str(status) in case.operation.definition.raw["responses"], f"undocumented status: {seen}"
         if "json" in media_type and status < 300:
-            case.validate_response(answer, checks=[response_schema_conformance])
+            case.validate_response(response, checks=[response_schema_conformance])
 
 
 def example_of(operation):
     described = operation.definition.raw
-    parts = {
-        part: {one["name"]: one["example"] for one in described["parameters"] if one["in"] == place and "example" in one}
-        for part, place in [("path_parameters", "path"), ("query", "query")]
+    fields = {
+        field: {one["name"]: one["example"] for one in described["parameters"] if one["in"] == location and "example" in one}
+        for field, location in [("path_parameters", "path"), ("query", "query")]
     }
     for media_type, content in described.get("requestBody", {}).get("content", {}).items():
-        parts.update(media_type=media_type, body=content.get("example"))
-    return operation.Case(**parts)
+        fields.update(media_type=media_type, body=content.get("example"))
+    return operation.Case(**fields)
 
 
 def fuzz(operation, mode):
@@ -57,7 +57,7 @@ def fuzz(operation, mode):
     try:
         run()
     except (Unsatisfiable, SkipTest):
-        # An operation that takes any text has no wrong input.
+        # An operation that accepts any string has no invalid input.
         if mode == schemathesis.GenerationMode.POSITIVE:
             raise
 
@@ -70,5 +70,5 @@ for result in schemathesis.openapi.from_dict(document).get_all_operations():
             for mode in schemathesis.GenerationMode:
                 fuzz(operation, mode)
         print(f"ok - {operation.label}", flush=True)
-    except BaseException as failure:  # Schemathesis reports with a BaseExceptionGroup.
+    except BaseException as failure:  # Schemathesis reports failures as a BaseExceptionGroup.
         print(f"not ok - {operation.label}: {ascii(failure)[:900]}", flush=True)

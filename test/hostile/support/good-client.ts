@@ -10,7 +10,7 @@ import { EventClient } from '../../support/event-client.js'
 
 const service = '/io.axoniq.axonserver.grpc.command.CommandService'
 
-/** A client that makes only valid calls. Its latencies show whether others disturb it. */
+/** A well-behaved client. Its latencies show whether an attack affects other clients. */
 export class GoodClient {
   readonly events: EventClient
   readonly #commands: BytesClient
@@ -31,14 +31,14 @@ export class GoodClient {
     return client
   }
 
-  /** The duration of an append in milliseconds. */
+  /** Appends an event and returns the latency in milliseconds. */
   async append(): Promise<number> {
     const startMs = performance.now()
     await this.events.append(this.#name, this.#sequence++, 1)
     return performance.now() - startMs
   }
 
-  /** The duration of a command and its answer in milliseconds. Throws if our handler does not answer. */
+  /** Sends a command to this client's own handler and returns the latency in milliseconds. Throws if the command fails. */
   async command(): Promise<number> {
     const startMs = performance.now()
     const command = commandBytes(`${this.#name}/${this.#commandNumber++}`, this.#name)
@@ -50,7 +50,7 @@ export class GoodClient {
     return performance.now() - startMs
   }
 
-  /** Appends an event, sends a command and reads the event back. */
+  /** Appends an event, sends a command and reads the last token. Throws if any of them fails. */
   async check(): Promise<void> {
     await this.append()
     await this.command()

@@ -3,7 +3,7 @@ import type { Random } from './random.js'
 
 export interface HttpAnswer {
   readonly request: string
-  /** The HTTP status; 0 if the connection ended without an answer. */
+  /** The HTTP status, or 0 if the connection closed without a response. */
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
   readonly body: string
@@ -110,7 +110,7 @@ const contentTypes = [
   'multipart/form-data'
 ]
 
-/** Sends one request, slightly or completely invalid, and returns the answer. */
+/** Sends one random request, ranging from almost valid to garbage, and returns the response. */
 export function attackHttp(port: number, random: Random): Promise<HttpAnswer> {
   const request = randomRequest(random)
   return new Promise(resolve => {
@@ -118,7 +118,7 @@ export function attackHttp(port: number, random: Random): Promise<HttpAnswer> {
     const chunks: Buffer[] = []
     socket.on('error', () => {})
     socket.on('data', chunk => chunks.push(chunk))
-    // A request that announces more data than it sends gets no answer.
+    // A request that declares more data than it sends never gets a response.
     const timer = setTimeout(() => socket.destroy(), 400)
     socket.on('close', () => {
       clearTimeout(timer)
@@ -160,7 +160,7 @@ function randomQuery(random: Random): string {
 
 function randomBody(random: Random): Buffer {
   const depth = 1 + random.below(20_000)
-  // No existing name, because the other clients of the server need their context.
+  // Never name an existing context, because the server's other clients depend on it.
   const values = [
     'null',
     '1',
@@ -204,6 +204,6 @@ function parse(request: string, text: string): HttpAnswer {
   )
   const body = text.slice(end + 4)
   const length = headers['content-length']
-  // An answer without Content-Length has no body.
+  // A response without Content-Length is treated as having no body.
   return { request, status, headers, body: length === undefined ? '' : body.slice(0, Number(length)) }
 }

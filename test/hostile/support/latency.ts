@@ -12,7 +12,7 @@ export interface Latencies {
   readonly command: Latency
 }
 
-/** Measures the latencies of a good client for a while. */
+/** Measures append and command latency for `durationMs`. */
 export async function measureLatencies(client: GoodClient, durationMs: number): Promise<Latencies> {
   const appends: number[] = []
   const commands: number[] = []
@@ -30,7 +30,7 @@ export function describeLatencies({ append, command }: Latencies): string {
 }
 
 function describe({ medianMs, maxMs }: Latency): string {
-  return `${medianMs.toFixed(1)} ms (at most ${maxMs.toFixed(1)})`
+  return `${medianMs.toFixed(1)} ms (max ${maxMs.toFixed(1)})`
 }
 
 function summarise(values: readonly number[]): Latency {

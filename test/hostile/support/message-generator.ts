@@ -2,7 +2,7 @@ import { type DescField, type DescMessage, ScalarType } from '@bufbuild/protobuf
 import { BinaryWriter, WireType } from '@bufbuild/protobuf/wire'
 import type { Random } from './random.js'
 
-/** Only a few values, so that messages often refer to each other's registrations. */
+/** The set is small, so that messages often refer to names that other messages have registered. */
 const texts = [
   'a',
   'b',
@@ -29,7 +29,7 @@ export function randomMessage(random: Random, type: DescMessage): Buffer {
 }
 
 function writeFields(writer: BinaryWriter, random: Random, type: DescMessage, depth: number): void {
-  // Each member of a oneof may occur, sometimes several at once.
+  // Any member of a oneof may be written, and occasionally several are.
   const chosen = new Map(type.oneofs.map(oneof => [oneof.name, random.pick(oneof.fields)]))
   for (const field of type.fields) {
     const isChosen = field.oneof !== undefined && chosen.get(field.oneof.name) === field

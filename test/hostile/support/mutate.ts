@@ -37,12 +37,12 @@ const mutations: readonly Mutation[] = [
   }
 ]
 
-/** A message with small errors. */
+/** Returns a copy of the message with one random mutation applied. */
 export function mutated(bytes: Buffer, random: Random): Buffer {
   return bytes.length === 0 ? random.bytes(random.below(40)) : random.pick(mutations)(bytes, random)
 }
 
-/** A deeply nested message. */
+/** Builds a message that is nested `depth` levels deep. */
 function nest(field: number, depth: number): Buffer {
   const tag = (field << 3) | 2
   const parts: Buffer[] = []

@@ -1,4 +1,4 @@
-/** Random numbers that are the same for the same seed (mulberry32). */
+/** A seeded pseudorandom number generator (mulberry32). */
 export class Random {
   #state: number
 
@@ -6,13 +6,13 @@ export class Random {
     this.#state = seed >>> 0
   }
 
-  /** The seed from `HOSTILE_SEED`, or otherwise a new one each time. */
+  /** Creates a generator from `HOSTILE_SEED`, or from a fresh seed if that is not set. */
   static seeded(): Random {
     const given = process.env.HOSTILE_SEED
     return new Random(given === undefined ? (Date.now() ^ (process.pid << 16)) >>> 0 : Number(given))
   }
 
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   next(): number {
     this.#state = (this.#state + 0x6d2b79f5) >>> 0
     let mixed = Math.imul(this.#state ^ (this.#state >>> 15), this.#state | 1)
@@ -20,7 +20,7 @@ export class Random {
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
   }
 
-  /** In [0, end). */
+  /** Returns an integer in [0, end). */
   below(end: number): number {
     return Math.floor(this.next() * end)
   }
@@ -40,7 +40,7 @@ export class Random {
     return bytes
   }
 
-  /** A random length that is mostly small and sometimes large. */
+  /** Returns a length below `max` that is usually small and occasionally large. */
   length(max: number): number {
     return this.chance(0.9) ? this.below(Math.min(64, max)) : this.below(max)
   }

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net'
 
 export const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
 
-/** RFC 9113 6. */
+/** HTTP/2 frame types (RFC 9113 6). */
 export const frameTypes = {
   data: 0,
   headers: 1,
@@ -23,18 +23,18 @@ const headBytes = 9
 const frameBytesMax = 16_384
 
 export interface RawConnectionOptions {
-  /** Flow-control window of each stream for data from the server. HTTP/2 begins with 65,535. */
+  /** Flow-control window of each stream for data from the server. The HTTP/2 default is 65,535. */
   readonly streamWindowBytes?: number
-  /** If false, the client never returns any flow-control window. */
+  /** Whether the client replenishes its flow-control windows. Defaults to true. */
   readonly isReading?: boolean
 }
 
 /**
- * A minimal HTTP/2 client for gRPC. It can break every rule of the protocol, and ten thousand connections use little memory.
- * It does not decode the answers of the server, and only notices that there is one.
+ * A minimal HTTP/2 client for gRPC that can violate any rule of the protocol, and is light enough to open 10,000 connections. It detects
+ * responses but does not decode them.
  */
 export class RawConnection {
-  /** Number of streams that the server has ended normally, and number of streams that it has reset. */
+  /** Number of streams that the server completed normally, and number that it reset. */
   answered = 0
   resets = 0
   isClosed = false
@@ -44,7 +44,7 @@ export class RawConnection {
   #nextStreamId = 1
   #windowBytes = 65_535
   #streamWindowBytes = 65_535
-  /** Send windows of the streams that `writeAll` uses, beyond the initial window of the server. */
+  /** For each stream that `writeAll` uses, its send window relative to the server's initial window size. */
   readonly #extraBytes = new Map<number, number>()
   #received: Buffer = Buffer.alloc(0)
 
@@ -65,7 +65,7 @@ export class RawConnection {
     this.#socket.write(Buffer.concat([preface, frame(frameTypes.settings, 0, 0, this.#settings())]))
   }
 
-  /** Begins a call. `ended` runs once, when the call or the connection has ended. */
+  /** Starts a call and returns its stream id. `ended` is called once, when the call ends or the connection closes. */
   call(path: string, headers: Readonly<Record<string, string>>, ended: () => void): number {
     const id = this.#nextStreamId
     this.#nextStreamId += 2
@@ -76,7 +76,7 @@ export class RawConnection {
     return id
   }
 
-  /** Sends as many of the bytes as the window of the server allows. */
+  /** Sends as many of the bytes as the connection's flow-control window allows, and discards the rest. */
   write(id: number, bytes: Buffer): void {
     const length = Math.min(bytes.length, this.#windowBytes)
     this.#windowBytes -= length
@@ -205,7 +205,7 @@ export function headerBlock(headers: Readonly<Record<string, string>>): Buffer {
   return Buffer.concat(parts)
 }
 
-/** RFC 7541 5.2, without Huffman coding. */
+/** Encodes a string literal without Huffman coding (RFC 7541 5.2). */
 function literal(text: string): Buffer {
   const bytes = Buffer.from(text, 'latin1')
   if (bytes.length < 127) return Buffer.concat([Buffer.from([bytes.length]), bytes])
@@ -215,7 +215,7 @@ function literal(text: string): Buffer {
   return Buffer.concat([Buffer.from([...length, rest]), bytes])
 }
 
-/** A message as gRPC frames it. */
+/** Adds the gRPC length prefix to a message. */
 export function grpcMessage(message: Buffer): Buffer {
   const head = Buffer.alloc(5)
   head.writeUInt32BE(message.length, 1)

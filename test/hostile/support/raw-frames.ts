@@ -5,7 +5,7 @@ import { pause } from './server-watch.js'
 
 const settingsFrame = frame(frameTypes.settings, 0, 0, Buffer.alloc(0))
 
-/** Random frames that are partly valid HTTP/2. */
+/** Generates input for one connection: random bytes, or malformed or abusive HTTP/2 frames. */
 export function garbage(random: Random): Buffer {
   switch (random.below(11)) {
     case 0:
@@ -47,7 +47,7 @@ function randomFrames(random: Random): Buffer[] {
   )
 }
 
-/** Streams that depend on each other and on themselves. */
+/** Generates streams that depend on each other and on themselves. */
 function priorities(random: Random): Buffer {
   const block = headerBlock({
     ':method': 'POST',
@@ -73,7 +73,7 @@ function flood(bytes: Buffer, count: number): Buffer {
   return Buffer.concat([preface, settingsFrame, ...Array<Buffer>(count).fill(bytes)])
 }
 
-/** Sends the bytes, sometimes in pieces, with or without reading, and disconnects. */
+/** Connects, sends the bytes in two chunks, and disconnects. Some connections never read from the socket. */
 export async function throwAt(port: number, bytes: Buffer, random: Random): Promise<void> {
   const socket = connect(port, 'localhost')
   socket.on('error', () => {})

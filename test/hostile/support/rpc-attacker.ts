@@ -5,7 +5,7 @@ import type { Random } from './random.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './raw-connection.js'
 import type { ServedRpc } from './rpc-catalogue.js'
 
-/** A small limit, so that the attackers stay faster than the server. */
+/** Small, so that the attackers can generate calls faster than the server handles them. */
 const bodyBytesMax = 64 * 1024
 
 const oddHeaders: readonly Readonly<Record<string, string>>[] = [
@@ -44,13 +44,13 @@ export class RpcAttacker {
     private readonly random: Random
   ) {}
 
-  /** Number of calls that the server has ended with trailers, and number of calls that it has reset. */
+  /** Number of calls that the server completed with trailers, and number that it reset. */
   get figures(): { readonly answered: number; readonly resets: number } {
     const { answered = 0, resets = 0 } = this.#connection ?? {}
     return { answered: this.#answered + answered, resets: this.#resets + resets }
   }
 
-  /** Makes one call and waits for its end. */
+  /** Makes one call and waits for it to end. */
   attack(): Promise<void> {
     const { random } = this
     this.calls++
@@ -89,14 +89,14 @@ export class RpcAttacker {
     return this.#connection
   }
 
-  /** Most calls have one message, some have none or many. */
+  /** Builds the request body. Most calls have one message; some have none or many. */
   #body(valid: Buffer): Buffer[] {
     const { random } = this
     const wanted = random.chance(0.6) ? 1 : random.below(random.chance(0.9) ? 5 : 200)
     const count = Math.min(wanted, 1 + Math.floor(bodyBytesMax / (valid.length + 1)))
     const parts = Array.from({ length: count }, () => this.#framed(this.#message(valid)))
     if (random.chance(0.3)) return parts
-    // Splits the data at other places than message boundaries.
+    // Split the data at a random offset rather than at a message boundary.
     const all = Buffer.concat(parts)
     const at = random.below(all.length + 1)
     return [all.subarray(0, at), random.chance(0.9) ? all.subarray(at) : Buffer.alloc(0)]

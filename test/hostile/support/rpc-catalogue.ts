@@ -24,10 +24,10 @@ export interface ServedRpc {
   readonly method: DescMethod
 }
 
-/** All methods that the server lists by reflection, with their message types. */
+/** Returns all methods that the server lists through gRPC reflection, with their message types. */
 export async function readRpcs(client: BytesClient): Promise<ServedRpc[]> {
   const services = await ask(client, { $case: 'listServices', value: '' })
-  if (services?.$case !== 'listServicesResponse') throw new Error('The server does not list its services')
+  if (services?.$case !== 'listServicesResponse') throw new Error('The server did not list its services')
   const rpcs: ServedRpc[] = []
   for (const { name } of services.value.service) {
     const registry = await describe(client, name)
@@ -39,13 +39,14 @@ export async function readRpcs(client: BytesClient): Promise<ServedRpc[]> {
 
 async function describe(client: BytesClient, service: string): Promise<FileRegistry> {
   const answer = await ask(client, { $case: 'fileContainingSymbol', value: service })
-  if (answer?.$case !== 'fileDescriptorResponse') throw new Error(`The server does not describe ${service}`)
+  if (answer?.$case !== 'fileDescriptorResponse')
+    throw new Error(`The server did not return a descriptor for ${service}`)
   const [own, ...imports] = answer.value.fileDescriptorProto.map(bytes =>
     fromBinary(FileDescriptorProtoSchema, bytes)
   )
   const pending = [own!, ...imports]
   const file: FileDescriptorSet['file'] = []
-  // A registry needs the imports of a file before the file itself.
+  // The registry requires each file to come after the files that it imports.
   while (pending.length > 0) {
     const ready = pending.findIndex(({ dependency }) =>
       dependency.every(name => !pending.some(other => other.name === name))

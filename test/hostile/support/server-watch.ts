@@ -1,11 +1,11 @@
 import { readFileSync } from 'node:fs'
 import type { ServerProcess } from '../../support/server-process.js'
 
-/** Log entries that are always a bug, whatever clients send. */
+/** Matches log entries that indicate a bug, no matter what clients send. */
 const bugs =
   /uncaughtException|unhandledRejection|unexpected error|failed unexpectedly|HTTP request failed|AssertionError|TypeError|RangeError|ReferenceError|Maximum call stack|MaxListenersExceeded|ERR_[A-Z_]+|out of memory/
 
-/** Observes a server from outside: its log, memory and metrics. */
+/** Monitors a server process from the outside: its log, memory and metrics. */
 export class ServerWatch {
   readonly findings: string[] = []
   #seen = ''
@@ -39,7 +39,7 @@ export class ServerWatch {
     return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024
   }
 
-  /** The sum of all values of one metric. */
+  /** Returns the sum of a metric over all its labels. */
   async metric(name: string): Promise<number> {
     const response = await fetch(`${this.server.url}/actuator/prometheus`)
     const lines = (await response.text()).split('\n')
@@ -48,12 +48,12 @@ export class ServerWatch {
       .reduce((sum, line) => sum + Number(line.slice(line.lastIndexOf(' ') + 1)), 0)
   }
 
-  /** Waits until a metric has fallen to `value`, or until the deadline, and returns it. */
+  /** Waits until a metric has fallen to `value` or the timeout expires, and returns the last reading. */
   settled(name: string, value: number, deadlineMs?: number): Promise<number> {
     return this.#until(name, seen => seen <= value, deadlineMs)
   }
 
-  /** Waits until a metric has risen to `value`, or until the deadline, and returns it. */
+  /** Waits until a metric has risen to `value` or the timeout expires, and returns the last reading. */
   reached(name: string, value: number, deadlineMs?: number): Promise<number> {
     return this.#until(name, seen => seen >= value, deadlineMs)
   }

@@ -6,7 +6,7 @@ import { mebibytes, pause, ServerWatch } from './server-watch.js'
 
 const PATIENCE_MS = 10_000
 
-/** A server with a good client, and measurements of both before, during and after an attack. */
+/** A server and a well-behaved client, with measurements of memory and latency before, during and after an attack. */
 export class Siege {
   readonly #startBytes: number
 
@@ -41,8 +41,8 @@ export class Siege {
   }
 
   /**
-   * Other clients may wait longer than on an idle server, but only up to a limit. The measurement is repeated if it fails, because
-   * the machine itself may have been busy for a moment.
+   * Asserts that the well-behaved client's median latencies stay below `medianMsMax`. A failed measurement is retried, because the machine
+   * itself may have been busy for a moment.
    */
   async othersAreServed(durationMs: number, medianMsMax = 250): Promise<void> {
     const { t, watch } = this
@@ -52,16 +52,16 @@ export class Siege {
     let latencies = await measureLatencies(this.good, durationMs)
     while (!isServed(latencies) && Date.now() < endMs)
       latencies = await measureLatencies(this.good, durationMs)
-    t.comment(`meanwhile: ${mebibytes(watch.residentBytes)}, ${describeLatencies(latencies)}`)
+    t.comment(`during: ${mebibytes(watch.residentBytes)}, ${describeLatencies(latencies)}`)
     t.ok(latencies.append.medianMs < medianMsMax, 'other clients can append')
     t.ok(latencies.command.medianMs < medianMsMax, 'other clients can send commands')
   }
 
-  /** Checks after the attack that all resources are released and the log reports no bug. */
+  /** Asserts that all resources were released after the attack, and that the log reports no bug. */
   async isOver(gauges: readonly string[] = []): Promise<void> {
     const { t, watch, server } = this
-    t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no call of an attacker is left')
-    t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no connection of an attacker is left')
+    t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no attacker call is left open')
+    t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no attacker connection is left open')
     for (const gauge of gauges) t.equal(await watch.settled(gauge, 0), 0, `${gauge} is 0`)
     await pause(1_000)
     watch.read()

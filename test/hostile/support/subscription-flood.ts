@@ -12,7 +12,7 @@ import { grpcHeaders, grpcMessage, RawConnection } from './raw-connection.js'
 const service = '/io.axoniq.axonserver.grpc.query.QueryService'
 const id = 'flooded'
 
-/** A handler that sends updates as fast as it can to a subscriber that does not read them. */
+/** Starts a query handler that sends updates as fast as it can, and a subscriber that does not read them. */
 export async function floodSubscriber(server: ServerProcess) {
   const client = new BytesClient(server.address)
   const handler = client.duplex(`${service}/OpenStream`)
@@ -67,7 +67,7 @@ export async function floodSubscriber(server: ServerProcess) {
   subscriber.write(stream, grpcMessage(subscribe()))
   return {
     updates: () => updates,
-    /** True when the server has told the handler or ended the call of the subscriber. */
+    /** Whether the server has unsubscribed the handler or ended the subscriber's call. */
     isCutOff: () => isOver || isCutOff,
     close: () => {
       isOver = true
