@@ -4,20 +4,23 @@ import { call, createContext, EVENT_API, rest } from './content/feature.js'
 import { expireOnlyEvent } from './content/retention.js'
 
 /**
- * An operation that earlier versions cannot apply. While a node of an earlier release is in the cluster, it must be refused with the
- * reason. Otherwise it must work, also between different versions. Add one with each feature that raises a feature version.
+ * An operation that earlier versions cannot apply. It must be rejected with a clear error while any node runs a release that lacks it, and
+ * must work otherwise, even in a mixed-version cluster. Add one for each feature that raises a feature version.
  */
 export interface GatedFeature {
   readonly name: string
-  /** The first release that has it. */
+  /** The first release that supports the operation. */
   readonly since: string
-  /** Resolves with the answer, or the error. It is repeated until the answer is as expected. `round` is new in each stage of an upgrade. */
+  /**
+   * Attempts the operation and returns the response or the error. It is retried until the result is as expected. `round` is unique to each
+   * stage of the upgrade.
+   */
   attempt(server: ServerProcess, round: string): Promise<string>
   readonly accepted: RegExp
   readonly refused: RegExp
 }
 
-/** If an election hides the answer to the first attempt, the next one finds the context. */
+/** If the response to the first attempt is lost in an election, the retry finds that the context already exists. */
 const CREATED = /"success":true|^$|exists already|already exists/
 
 export const GATED_FEATURES: readonly GatedFeature[] = [
@@ -49,7 +52,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /Nothing was changed.*convertContext.*upgrade .*node-3/
   },
   {
-    name: 'the role SECONDARY',
+    name: 'the SECONDARY role',
     since: '0.3.0',
     attempt(server, round) {
       const roles = [
@@ -80,7 +83,7 @@ export const GATED_FEATURES: readonly GatedFeature[] = [
     refused: /Transformations cannot be used.*older version/
   },
   {
-    name: 'deleting the events of a quiet context',
+    name: 'deleting the events of an idle context',
     since: '0.4.0',
     attempt: server => expireOnlyEvent(server, 'quiet'),
     accepted: /^deleted$/,

@@ -5,22 +5,22 @@ import { join } from 'node:path'
 import { type ClusterProcesses, until } from '../support/cluster-processes.js'
 import { repository } from '../support/repository.js'
 
-/** The release with which this version runs in one cluster. */
+/** The release that this version must be able to share a cluster with. */
 export const LAST_RELEASE = '0.3.0'
 
 const RELEASES = join(repository, 'test/upgrade/releases')
 
-/** The releases whose data this version opens. */
+/** The releases whose data this version must be able to open. */
 export const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(name))
 
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 
-/** Where `save-release.ts` keeps a part of a release. */
+/** Returns the path of one of the archives that `save-release.ts` writes for a release. */
 export function archiveOf(name: string, release: string): string {
   return join(RELEASES, release, `${name}.tar.gz`)
 }
 
-/** Unpacks a part of a release into a directory that is removed when this process ends. */
+/** Unpacks an archive of a release into a temporary directory, which is removed when this process exits. */
 export function unpack(name: string, release: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-release-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
@@ -28,7 +28,7 @@ export function unpack(name: string, release: string): string {
   return directory
 }
 
-/** The server of the last release, for the option `checkout` of `ServerProcess`. It uses the storage engines of this checkout. */
+/** Unpacks the server of the last release, for the `checkout` option of `ServerProcess`. It uses this checkout's storage engines. */
 export function lastReleaseServer(): string {
   const directory = unpack('server', LAST_RELEASE)
   for (const path of ['node_modules', 'dist/engines'])
@@ -36,12 +36,15 @@ export function lastReleaseServer(): string {
   return directory
 }
 
-/** The data of a cluster contains the internal ports, so these are fixed. They lie below those of `freePorts`. */
+/**
+ * Returns the internal port property of a saved node. The ports are fixed because the cluster's data contains them, and are below the range
+ * of `freePorts`.
+ */
 export function savedAddress(node: string): Record<string, string> {
   return { 'axoniq.axonserver.internal-port': `971${node.at(-1)}` }
 }
 
-/** Properties with which the nodes form a cluster by themselves. */
+/** Returns the properties that make the nodes form a cluster automatically. */
 export function autocluster(firstPort: number | string): Record<string, string> {
   return {
     'axoniq.axonserver.autocluster.first': `localhost:${firstPort}`,

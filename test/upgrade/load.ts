@@ -9,16 +9,16 @@ import { STREAM_SERVICE, StreamClient, streamProperties } from '../support/strea
 import { appendUnique, sourced } from './content/dcb.js'
 import { createContext, withEvents } from './content/feature.js'
 
-/** A client that keeps working through an upgrade. Each node has its own, which goes on trying while the node is down. */
+/** A client workload that runs throughout an upgrade. There is one client per node, and it keeps retrying while its node is down. */
 export interface Workload {
   readonly name: string
-  /** The first release that can serve it. */
+  /** The first release that supports the workload. */
   readonly since: string
-  /** Creates its context in the replication group `default`. */
+  /** Creates the workload's context in the `default` replication group. */
   prepare?(server: ServerProcess): Promise<void>
-  /** One operation. `id` is unique. It rejects unless the server has acknowledged it. */
+  /** Performs one operation with a unique `id`. Rejects unless the server acknowledges it. */
   step(server: ServerProcess, id: string): Promise<unknown>
-  /** Rejects unless this node has exactly what was acknowledged, and possibly operations with an unknown outcome. */
+  /** Rejects unless this node has every acknowledged operation. It may also have operations whose outcome was unknown. */
   verify(server: ServerProcess, acknowledged: readonly string[]): Promise<void>
 }
 
@@ -27,7 +27,7 @@ const DCB_CONTEXT = 'dcb-load'
 const EVENTS_PER_APPEND = 3
 const PAUSE_MS = 50
 
-/** The workloads of one test run, in the order in which they are prepared. */
+/** Creates the workloads for one test run, in the order in which they must be prepared. */
 export function workloads(): Workload[] {
   return [aggregateAppends(), conditionalAppends(), streamProcessing()]
 }
@@ -49,7 +49,7 @@ function aggregateAppends(): Workload {
       assert.deepEqual(
         [...new Set(stored.values())],
         ['012'],
-        'each append is stored whole, once and in order'
+        'each append is stored atomically, exactly once and in order'
       )
       assertNoneMissing(acknowledged, stored)
     }
@@ -70,14 +70,14 @@ function conditionalAppends(): Workload {
     },
     async verify(server, acknowledged) {
       const stored = await sourced(server, DCB_CONTEXT)
-      assert.equal(new Set(stored).size, stored.length, 'no event was stored against its condition')
+      assert.equal(new Set(stored).size, stored.length, 'no event was stored in violation of its condition')
       assert.equal(Math.max(...successes.values()), 1, 'only one of the competing appends succeeded')
       assertNoneMissing(acknowledged.map(numberOf), new Set(stored))
     }
   }
 }
 
-/** Reads what `aggregateAppends` writes. Each node's client has a stream of its own, and reconnects for each batch. */
+/** Reads what `aggregateAppends` writes. Each node's client has its own stream, and reconnects for each batch. */
 function streamProcessing(): Workload {
   const received = new Map<number, Set<number>>()
   const processBatch = async (server: ServerProcess) => {
@@ -105,7 +105,7 @@ function streamProcessing(): Workload {
   }
 }
 
-/** Repeats the step of a workload until it is stopped. `server` returns the current process of a node. */
+/** Starts a client that repeats a workload's step until it is stopped. `server` returns the node's current process. */
 export function startClient(workload: Workload, node: string, server: () => ServerProcess) {
   const acknowledged: string[] = []
   let isStopped = false

@@ -9,7 +9,7 @@ import { GATED_FEATURES } from './gated-features.js'
 import { autocluster, formed, LAST_RELEASE, lastReleaseServer, NODES } from './last-release.js'
 import { startClient, workloads } from './load.js'
 
-/** How many operations of each client must succeed in each stage, with each leader. */
+/** Number of operations that each client must complete in each stage, under each leader. */
 const STEPS_MIN = 10
 
 const isReleased = ({ since }: { readonly since: string }) => semver.lte(since, LAST_RELEASE)
@@ -36,7 +36,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
     t.equal(await nodes.server(upgraded).stop(), 0, `${upgraded} stops`)
     await nodes.start(upgraded)
     await formed(nodes)
-    // The last node has the old version until the end, and the first one has the new version.
+    // The last node runs the old version until the final stage, while the first node runs the new version from the first stage on.
     for (const leader of [NODES[2], NODES[0]]) {
       await lead(nodes, leader)
       const wanted = clients.map(({ acknowledged }) => acknowledged.length + STEPS_MIN)
@@ -44,7 +44,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
         clients
           .filter(({ acknowledged }, i) => acknowledged.length < wanted[i]!)
           .map(({ workload, node }) => `${workload.name} on ${node}`)
-      await becomes(`no client stalls while ${leader} leads`, stalled, [])
+      await becomes(`no client stalls while ${leader} is leader`, stalled, [])
       await checkGatedFeatures(t, nodes, upgraded, leader)
     }
     await checkCommands(t, nodes, upgraded)
@@ -65,20 +65,22 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
 
 /** Makes this node the leader of all contexts in the replication group `default`. */
 async function lead(nodes: ClusterProcesses, name: string): Promise<void> {
-  await until(`${name} leads`, async () => {
+  await until(`${name} is leader`, async () => {
     const { exitCode } = await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
     const contexts = await nodes.contexts(name)
     return exitCode === 0 && contexts.some(({ context, leader }) => context === 'default' && leader === name)
   })
 }
 
-/** What the last release has works between the versions. What it lacks is refused until the last node is upgraded. */
+/**
+ * Checks that features of the last release work in a mixed-version cluster, and that newer ones are rejected until all nodes are upgraded.
+ */
 async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: string, leader: string) {
   for (const feature of GATED_FEATURES) {
     const works = isReleased(feature) || upgraded === NODES[2]
-    // Only a leader of the new version can say why it refuses.
+    // Only a leader on the new version can explain the rejection.
     if (!works && leader !== NODES[0]) continue
-    const what = `${feature.name} ${works ? 'works' : 'is refused'} after ${upgraded}, while ${leader} leads`
+    const what = `${feature.name} ${works ? 'works' : 'is rejected'} after upgrading ${upgraded}, with ${leader} as leader`
     const attempt = async () => {
       if (!works) await lead(nodes, leader)
       return feature.attempt(nodes.server(upgraded), `${upgraded}-${leader}`)
@@ -87,7 +89,7 @@ async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: st
   }
 }
 
-/** Three applications, which the cluster spreads over its nodes, send commands to each other. */
+/** Checks that three applications, which the cluster spreads across its nodes, can send commands to each other. */
 async function checkCommands(t: Test, nodes: ClusterProcesses, round: string): Promise<void> {
   const applications: Application[] = []
   t.teardown(() => Promise.all(applications.map(application => application.close())))

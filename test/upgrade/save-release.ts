@@ -7,12 +7,12 @@ import { myelin } from './content/feature.js'
 import { featuresOf, SMALL_FILES, writeToCluster } from './content/index.js'
 import { archiveOf, autocluster, formed, NODES, savedAddress } from './last-release.js'
 
-// Saves the server of a release and data that it wrote: see README.md.
+// Saves the server of a release together with data written by it. See README.md.
 if (process.argv[2] === undefined) throw new Error('usage: save-release.js BUILT_CHECKOUT')
 const checkout = resolve(process.argv[2])
 const { version } = JSON.parse(readFileSync(join(checkout, 'package.json'), 'utf8')) as { version: string }
 
-/** After the nodes have stopped, and before the date on which `saved-data.test.ts` starts them. */
+/** Later than the shutdown of the nodes, and earlier than the clock that `saved-data.test.ts` starts them with. */
 const dueMs = Date.now() + 3_600_000
 
 save('server', checkout, ['package.json', 'bin', 'dist/bundle'])
@@ -33,7 +33,7 @@ async function saveBackup(server: ServerProcess): Promise<void> {
   save('backup', server.directory, ['backup'])
 }
 
-/** The first node is stopped and the others are killed, so the next start has both a checkpoint and journals to read. */
+/** Stops the first node gracefully and kills the others, so that the next start has to read both a checkpoint and journals. */
 async function saveCluster(): Promise<void> {
   const firstPort = savedAddress(NODES[0])['axoniq.axonserver.internal-port']!
   const nodes = new ClusterProcesses({ ...SMALL_FILES, ...autocluster(firstPort) })

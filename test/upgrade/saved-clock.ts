@@ -3,8 +3,8 @@ import { statSync, writeFileSync } from 'node:fs'
 const DAY_MS = 86_400_000
 
 /**
- * The environment of a server whose clock starts one day after this saved directory was last changed. Which scheduled events are due, and
- * which events have expired, then does not depend on the date of the test run.
+ * Returns environment variables that start a server's clock one day after the saved directory was last modified. This makes due scheduled
+ * events and expired events independent of the date of the test run.
  */
 export function clockOneDayAfter(saved: string): Record<string, string> {
   const offsetMs = Math.round(statSync(saved).mtimeMs) + DAY_MS - Date.now()

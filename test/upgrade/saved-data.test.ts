@@ -16,7 +16,7 @@ for (const release of SAVED_RELEASES) {
   const features = featuresOf(release, 'node')
 
   for (const ending of ['stopped', 'killed'])
-    t.test(`data of a single node of ${release} that was ${ending} opens`, async t => {
+    t.test(`opens the data of a ${ending} single node of release ${release}`, async t => {
       const directory = unpack(ending, release)
       const options = { directory, env: clockOneDayAfter(join(directory, 'data')) }
       const server = await ServerProcess.start(options)
@@ -32,7 +32,7 @@ for (const release of SAVED_RELEASES) {
       await checkCredentials(t, secured)
     })
 
-  t.test(`data of a cluster of ${release} opens`, async t => {
+  t.test(`opens the data of a cluster of release ${release}`, async t => {
     const nodes = new ClusterProcesses()
     t.teardown(() => nodes.remove())
     const directories = NODES.map(name => unpack(name, release))
@@ -48,7 +48,7 @@ for (const release of SAVED_RELEASES) {
   })
 
   if (semver.gte(release, FIRST_RELEASE_WITH_BACKUPS))
-    t.test(`a backup of ${release} is verified and restored`, async t => {
+    t.test(`verifies and restores a backup of release ${release}`, async t => {
       const directory = unpack('backup', release)
       const env = clockOneDayAfter(join(directory, 'backup'))
       for (const command of [['verify'], ['restore', '--yes']]) {
@@ -71,14 +71,18 @@ async function checkCredentials(t: Test, server: ServerProcess): Promise<void> {
   }
   await t.resolves(
     becomes('the last token', () => read(token), 120),
-    'the token of an application is accepted'
+    'an application token is accepted'
   )
-  await t.rejects(read(revokedToken), /UNAUTHENTICATED|PERMISSION_DENIED/, 'a revoked token is refused')
+  await t.rejects(read(revokedToken), /UNAUTHENTICATED|PERMISSION_DENIED/, 'a revoked token is rejected')
   const logIn = async (password: string) => {
     const body = new URLSearchParams({ username: user, password })
     const response = await fetch(`${server.url}/login`, { method: 'POST', body, redirect: 'manual' })
     const headers = { cookie: response.headers.get('set-cookie')?.split(';')[0] ?? '' }
     return (await fetch(`${server.url}/v1/public/users`, { headers })).ok
   }
-  t.same([await logIn(password), await logIn('wrong')], [true, false], 'only the right password is accepted')
+  t.same(
+    [await logIn(password), await logIn('wrong')],
+    [true, false],
+    'only the correct password is accepted'
+  )
 }

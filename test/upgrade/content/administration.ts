@@ -62,8 +62,8 @@ export const preservedStore: Feature = {
   async resume(server) {
     await createContext(server, 'preserved')
     await withEvents(server, 'preserved', async client => {
-      await becomes('its events are back', () => client.lastToken(), 4)
-      await becomes('its snapshot is back', () => client.snapshots('kept'), [3])
+      await becomes('the events are restored', () => client.lastToken(), 4)
+      await becomes('the snapshot is restored', () => client.snapshots('kept'), [3])
       await appendOnce(client, 'kept', 5, 1)
     })
   }
@@ -81,7 +81,9 @@ export const deletedContext: Feature = {
   check: server => becomes('the context is deleted', () => membersOf(server, 'deleted'), undefined),
   async resume(server) {
     await createContext(server, 'deleted')
-    await withEvents(server, 'deleted', client => becomes('it starts empty', () => client.lastToken(), -1))
+    await withEvents(server, 'deleted', client =>
+      becomes('the new context is empty', () => client.lastToken(), -1)
+    )
   }
 }
 
@@ -108,7 +110,7 @@ export const roles: Feature = {
     }
   },
   async resume(server) {
-    // Only a member with all events can become the leader.
+    // Only a member that has all the events can become leader, so this proves that the backup has them.
     await myelin(server, 'add-node-to-replication-group -g billing -n node-3 -r PRIMARY')
     await allSettled(server.url)
     await myelin(server, 'transfer-leadership -g billing -n node-3')
@@ -117,7 +119,7 @@ export const roles: Feature = {
 }
 
 export const quorumLossRecovery: Feature = {
-  name: 'a context that was recovered after it had lost its quorum',
+  name: 'a context that went through quorum-loss recovery',
   since: '0.3.0',
   needsCluster: true,
   async write(server, { whileStopped }) {
@@ -128,8 +130,8 @@ export const quorumLossRecovery: Feature = {
   },
   async check(server) {
     await becomes('the only member', () => membersOf(server, 'recovered'), ['node-1 PRIMARY'])
-    await becomes('the record', () => rest(server, 'GET', '/v1/recoveries'), /"recovered"/)
-    await withEvents(server, 'recovered', client => becomes('its events', () => client.lastToken(), 2))
+    await becomes('the recovery record', () => rest(server, 'GET', '/v1/recoveries'), /"recovered"/)
+    await withEvents(server, 'recovered', client => becomes('the last token', () => client.lastToken(), 2))
   },
   resume: server => withEvents(server, 'recovered', client => appendOnce(client, 'survivor', 3, 1))
 }

@@ -48,7 +48,11 @@ export const aggregates: Feature = {
   },
   async resume(server) {
     await withEvents(server, 'orders', async client => {
-      await becomes('a used number is refused', () => client.append('a', 0, 1).catch(String), /expected 60/)
+      await becomes(
+        'a duplicate sequence number is rejected',
+        () => client.append('a', 0, 1).catch(String),
+        /expected 60/
+      )
       await appendOnce(client, 'a', 60, 1)
     })
     await myelin(server, 'convert-context -c orders --yes')
@@ -58,12 +62,12 @@ export const aggregates: Feature = {
 }
 
 export const futureSchedules: Feature = {
-  name: 'scheduled events that were cancelled, or are not due',
+  name: 'scheduled events that were cancelled or are not yet due',
   since: '0.3.0',
   async write(server) {
     await createContext(server, 'reminders')
     await schedule(server, 'reminders', 'distant', YEAR_3000_MS)
-    // Due before the date on which the tests open the data, so it would be published if the cancellation were lost.
+    // This event is due by the time the tests open the data, so it would be published if the cancellation were lost.
     const cancelled = await schedule(server, 'reminders', 'cancelled', Date.now() + 3_600_000)
     await call(server, 'reminders', `${EVENT_API}.EventScheduler/CancelScheduledEvent`, cancelled)
   },
@@ -80,7 +84,11 @@ export const convertedContext: Feature = {
       for (const aggregate of AGGREGATES) await appendOnce(client, aggregate, 0, 30)
       await appendSnapshot(server, 'converted', 'a', 20)
       await myelin(server, 'convert-context -c converted --yes')
-      await becomes('it is converted', async () => (await sourced(server, 'converted', 'Order=b')).length, 30)
+      await becomes(
+        'the context is converted',
+        async () => (await sourced(server, 'converted', 'Order=b')).length,
+        30
+      )
       await appendOnce(client, 'a', 30, 1)
     })
   },
@@ -88,7 +96,7 @@ export const convertedContext: Feature = {
     const ids = Array.from({ length: 31 }, (_, sequence) => `a/${sequence}`)
     await becomes('old and new events are found by tag', () => sourced(server, 'converted', 'Order=a'), ids)
     await withEvents(server, 'converted', client =>
-      becomes('its snapshot', () => client.snapshots('a'), [20])
+      becomes('the snapshot', () => client.snapshots('a'), [20])
     )
   },
   resume: server => withEvents(server, 'converted', client => appendOnce(client, 'b', 30, 1))
@@ -104,7 +112,7 @@ export async function appendSnapshot(
   await call(server, context, `${EVENT_API}.EventStore/AppendSnapshot`, encodeMessage(Event, event))
 }
 
-/** Resolves with the encoded `ScheduleToken`, which is also a valid request to cancel it. */
+/** Schedules an event and returns the encoded `ScheduleToken`, which doubles as the request to cancel it. */
 async function schedule(server: ServerProcess, context: string, aggregate: string, instant: number) {
   const event = decodeMessage(Event, testEvent(aggregate, 0))
   const request = encodeMessage(ScheduleEventRequest, { instant, event })

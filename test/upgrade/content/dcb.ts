@@ -72,15 +72,15 @@ export const dcbContext: Feature = {
     await becomes('the snapshots', snapshots, ['at 10', 'at 20'])
   },
   async resume(server) {
-    await becomes('an old event breaks a condition', () => appendUnique(server, CONTEXT, 'e3'), 'conflict')
+    await becomes('an old event violates a condition', () => appendUnique(server, CONTEXT, 'e3'), 'conflict')
     await becomes('a new event is stored', () => appendUnique(server, CONTEXT, 'new'), /stored|conflict/)
     await withEvents(server, CONTEXT, client =>
-      becomes('it is the last', () => client.lastToken(), EVENTS + 1)
+      becomes('the new event is the last one', () => client.lastToken(), EVENTS + 1)
     )
   }
 }
 
-/** Appends an event on the condition that none with this id exists, so the call can be repeated. */
+/** Appends an event on the condition that no event has this id, which makes the call idempotent. */
 export function appendUnique(
   server: ServerProcess,
   context: string,
@@ -95,7 +95,7 @@ export function appendUnique(
   )
 }
 
-/** The identifiers of the events with this tag, or of all events. */
+/** Returns the ids of the events that have this tag, or of all events if no tag is given. */
 export async function sourced(server: ServerProcess, context: string, tag?: string): Promise<string[]> {
   const request = sourceRequest({ from: 0, criteria: tag === undefined ? [] : [{ tags: [tag] }] })
   return (await callDcb(server, context, 'DcbEventStore/Source', request))

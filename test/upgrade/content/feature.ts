@@ -5,35 +5,35 @@ import { becomes } from '../../support/repeated.js'
 import type { ServerProcess } from '../../support/server-process.js'
 
 /**
- * A feature that stores data. `write` runs against the release that is saved, and the other steps against later versions. So the steps
- * use only the public interfaces, and what `write` stores must not change once a release has been saved with it: add a feature instead.
- * Each step rejects if the server does not behave as expected.
+ * A feature that stores data. `write` runs against the release being saved, and the other steps run against later versions, so all steps
+ * must use public APIs only. Once a release has been saved with a feature, do not change what its `write` stores; add a new feature
+ * instead. Each step rejects if the server does not behave as expected.
  */
 export interface Feature {
   readonly name: string
-  /** The first release whose saved data has it. */
+  /** The first release whose saved data includes this feature. */
   readonly since: string
-  /** Its contexts have only some of the nodes as members, `node-1` always among them. So all its steps go through that node. */
+  /** Set if the feature's contexts live on only some of the nodes. These always include `node-1`, so every step goes through that node. */
   readonly needsCluster?: true
-  /** Backups do not contain it. */
+  /** Set if backups do not contain the feature's data. */
   readonly notInBackups?: true
   write(server: ServerProcess, options: WriteOptions): Promise<void>
-  /** Reads the data through one node, and changes nothing. */
+  /** Verifies the data through one node, without changing anything. */
   check(server: ServerProcess): Promise<void>
-  /** Continues to work with the data. Runs once, after all checks. */
+  /** Keeps working with the data, including writes. Runs once, after all checks. */
   resume?(server: ServerProcess): Promise<void>
 }
 
 export interface WriteOptions {
   /** When the scheduled events that `check` expects are due, in epoch milliseconds. */
   readonly dueMs: number
-  /** Runs the action while that node of the cluster is stopped. */
+  /** Stops a node of the cluster, runs the action, and restarts the node. */
   readonly whileStopped?: (node: string, action: () => Promise<void>) => Promise<void>
 }
 
 export const EVENT_API = '/io.axoniq.axonserver.grpc.event'
 
-/** Runs a command that can be repeated, until it succeeds. Its arguments contain no spaces. */
+/** Runs an idempotent CLI command, retrying until it succeeds. The arguments must not contain spaces. */
 export function myelin(server: ServerProcess, command: string): Promise<void> {
   const run = async () => {
     const { exitCode, errors } = await runMyelin([...command.split(' '), '-S', server.url])
@@ -42,7 +42,7 @@ export function myelin(server: ServerProcess, command: string): Promise<void> {
   return becomes(`myelin ${command}`, run, 'succeeded')
 }
 
-/** Resolves with the body of the response, which is the error message if the request failed. */
+/** Makes a REST request and returns the response body, which is the error message if the request failed. */
 export async function rest(
   server: ServerProcess,
   method: string,
@@ -57,7 +57,7 @@ export async function getJson<T>(server: ServerProcess, path: string): Promise<T
   return JSON.parse(await rest(server, 'GET', path)) as T
 }
 
-/** Creates a context, and waits until it serves reads. `options` are further members of the REST request. */
+/** Creates a context and waits until it serves reads. `options` are additional fields for the REST request. */
 export async function createContext(server: ServerProcess, context: string, options = {}): Promise<void> {
   let answer = ''
   const exists = async () => (await listContexts(server.url)).some(listed => listed.context === context)
@@ -79,7 +79,7 @@ export async function withEvents<T>(
   return use(client).finally(() => client.close())
 }
 
-/** Makes a gRPC call of any kind with one request, and resolves with all responses. */
+/** Makes a gRPC call of any type with a single request, and returns all the responses. */
 export async function call(
   server: ServerProcess,
   context: string,

@@ -18,7 +18,7 @@ import { deletionByAge, secondary } from './retention.js'
 import { persistentStreams } from './streams.js'
 import { transformations } from './transformations.js'
 
-/** Those that wait for a checkpoint come first, so that a killed node has the others only in its journal. */
+/** Features that wait for a checkpoint come first, so that on a killed node the remaining ones exist only in the journal. */
 const FEATURES: readonly Feature[] = [
   quorumLossRecovery,
   secondary,
@@ -36,7 +36,7 @@ const FEATURES: readonly Feature[] = [
   aggregates
 ]
 
-/** Properties of the nodes that write the content: small files, so that the events fill several of them. */
+/** Properties for the nodes that write the data. Files are small, so that the events span several of them. */
 export const SMALL_FILES = {
   'axoniq.axonserver.event.segment-size': '4KB',
   'myelin.journal.reserve-size': '4KB'
@@ -48,7 +48,7 @@ export function featuresOf(release: string, where: 'node' | 'cluster'): Feature[
   )
 }
 
-/** Writes through the first node. `start` starts a node of the release again. */
+/** Writes all features of a release through the first node. `start` restarts a node on that release. */
 export async function writeToCluster(
   nodes: ClusterProcesses,
   release: string,
@@ -71,9 +71,10 @@ export async function checkCluster(t: Test, nodes: ClusterProcesses, release: st
 }
 
 export async function checkFeatures(t: Test, features: readonly Feature[], server: ServerProcess) {
-  await Promise.all(features.map(feature => t.resolves(feature.check(server), `has ${feature.name}`)))
+  await Promise.all(features.map(feature => t.resolves(feature.check(server), `preserves ${feature.name}`)))
 }
 
 export async function resumeFeatures(t: Test, features: readonly Feature[], server: ServerProcess) {
-  for (const { name, resume } of features) if (resume) await t.resolves(resume(server), `continues ${name}`)
+  for (const { name, resume } of features)
+    if (resume) await t.resolves(resume(server), `keeps working with ${name}`)
 }

@@ -4,7 +4,7 @@ import { appendOnce, becomes } from '../../support/repeated.js'
 import type { ServerProcess } from '../../support/server-process.js'
 import { call, createContext, EVENT_API, type Feature, myelin, rest, withEvents } from './feature.js'
 
-/** More than a segment holds, so that each event has its own. */
+/** Larger than a segment, so that each event gets a segment of its own. */
 const PAYLOAD_BYTES = 5000
 
 export const deletionByAge: Feature = {
@@ -15,12 +15,12 @@ export const deletionByAge: Feature = {
     await fill(server, 'expiring', 0, 3)
     const update = 'update-context -c expiring -prop'
     await myelin(server, `${update} event.retention-time=1ms event.retention-deletes-last-copy=true`)
-    await becomes('deletion has begun', async () => (await firstToken(server, 'expiring')) >= 2, true)
-    // Release 0.3.0 never deletes the active segment, so it needs a further event. Later ones would delete that too.
+    await becomes('deletion has started', async () => (await firstToken(server, 'expiring')) >= 2, true)
+    // Release 0.3.0 never deletes the active segment, so it needs one more event. Later releases would delete that event too.
     const count = (await firstToken(server, 'expiring')) === 3 ? 3 : 4
     await fill(server, 'expiring', 3, count)
     await becomes('the sealed segments are deleted', () => firstToken(server, 'expiring'), 3)
-    // The remaining events must still be there whenever the data is opened.
+    // The remaining events must not expire, no matter when the data is opened.
     await myelin(server, `${update} event.retention-time=36500d`)
     await fill(server, 'expiring', count, 6)
   },
@@ -56,7 +56,7 @@ export const secondary: Feature = {
   resume: server => fill(server, 'tiered', 4, 5)
 }
 
-/** Asks for the deletion of a context's only event. Resolves with `deleted`, or else with the health of retention. */
+/** Makes a context's only event expire. Returns `deleted` if it is gone, and otherwise the retention health report. */
 export async function expireOnlyEvent(server: ServerProcess, context: string): Promise<string> {
   const metaData = { 'event.retention-time': '1ms', 'event.retention-deletes-last-copy': 'true' }
   await createContext(server, context, { metaData })

@@ -13,7 +13,7 @@ const PROPERTIES = streamProperties({
   filter: 'aggregateIdentifier != "skipped"',
   sequencingPolicy: { policyName: 'FullConcurrencyPolicy', parameter: [] }
 })
-/** The events up to this token are acknowledged. */
+/** The last acknowledged token. */
 const POSITION = 9
 
 export const persistentStreams: Feature = {
@@ -32,7 +32,7 @@ export const persistentStreams: Feature = {
       await becomes('the progress is stored', isStored, true)
     })
     await becomes(
-      'the client has left',
+      'the client has disconnected',
       async () => (await listStreams(server))[0]!.segments.map(({ clientId }) => clientId),
       ['', '']
     )
@@ -57,7 +57,11 @@ export const persistentStreams: Feature = {
   },
   resume: server =>
     withStream(server, stream =>
-      becomes('it continues after its position', () => stream.outcome ?? stream.tokens, [12, 13, 14])
+      becomes(
+        'the stream resumes after its stored position',
+        () => stream.outcome ?? stream.tokens,
+        [12, 13, 14]
+      )
     )
 }
 

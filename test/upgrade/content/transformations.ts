@@ -20,7 +20,7 @@ const ORIGINAL = 'original'.repeat(200)
 const TEXTS = ['compacted', ORIGINAL, 'applied', ORIGINAL, ORIGINAL, ORIGINAL, ORIGINAL, '']
 
 export const transformations: Feature = {
-  name: 'transformations that were compacted, applied, cancelled, or are pending',
+  name: 'compacted, applied, cancelled and pending transformations',
   since: '0.3.0',
   async write(server) {
     await createContext(server, CONTEXT)
@@ -65,7 +65,7 @@ export const transformations: Feature = {
     })
 }
 
-/** Starts a transformation that replaces the payload of one event with its description. */
+/** Starts a transformation that replaces the payload of one event with the transformation's description. Returns its id. */
 async function start(client: TransformationClient, description: string, token: number): Promise<string> {
   const id = await client.start(description)
   await client.replace(id, [{ sequence: 0, token, event: event('jane', token, 1000, description) }])
@@ -74,7 +74,7 @@ async function start(client: TransformationClient, description: string, token: n
 
 async function apply(client: TransformationClient, id: string, lastSequence: number): Promise<void> {
   await client.apply(id, lastSequence)
-  await becomes('it is applied', async () => (await client.newest())!.state, APPLIED)
+  await becomes('the transformation is applied', async () => (await client.newest())!.state, APPLIED)
 }
 
 async function payloads(client: TransformationClient): Promise<string[]> {
