@@ -9,7 +9,7 @@ const options = { skip: missingProgram(JAVA_21, 'mvn') ?? false, timeout: 540_00
 const NODES = ['one', 'two', 'three']
 
 t.test(
-  'on one node, the DCB calls of the connector, the suite of Axon Framework 5 and an application work',
+  "a single node passes the connector's DCB checks and the Axon Framework 5 storage engine suite, and runs an application",
   options,
   async t => {
     const server = await ServerProcess.start({
@@ -25,27 +25,31 @@ t.test(
   }
 )
 
-t.test('two processes enrol students while each of three nodes is killed', options, async t => {
-  const nodes = new ClusterProcesses()
-  t.teardown(() => nodes.remove())
-  const properties = {
-    'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
-    'axoniq.axonserver.autocluster.contexts': '_admin,default',
-    'axoniq.axonserver.autocluster.dcb': 'true'
-  }
-  await Promise.all(NODES.map(name => nodes.start(name, { properties })))
-  for (const name of NODES) await nodes.settled(name)
-  const servers = NODES.map(name => nodes.server(name).address).join()
-  const application = await enrolling(t, [servers, servers])
-  await application.tell('enrol')
-  for (const name of NODES) {
-    await nodes.kill(name)
+t.test(
+  'two processes keep enrolling students while each of three nodes is killed and restarted',
+  options,
+  async t => {
+    const nodes = new ClusterProcesses()
+    t.teardown(() => nodes.remove())
+    const properties = {
+      'axoniq.axonserver.autocluster.first': `localhost:${(await nodes.ports('one')).internal}`,
+      'axoniq.axonserver.autocluster.contexts': '_admin,default',
+      'axoniq.axonserver.autocluster.dcb': 'true'
+    }
+    await Promise.all(NODES.map(name => nodes.start(name, { properties })))
+    for (const name of NODES) await nodes.settled(name)
+    const servers = NODES.map(name => nodes.server(name).address).join()
+    const application = await enrolling(t, [servers, servers])
     await application.tell('enrol')
-    await nodes.start(name, { properties })
-    await nodes.settled(name)
+    for (const name of NODES) {
+      await nodes.kill(name)
+      await application.tell('enrol')
+      await nodes.start(name, { properties })
+      await nodes.settled(name)
+    }
+    await application.check()
   }
-  await application.check()
-})
+)
 
 async function command(main: string, argument: string): Promise<string[]> {
   return [
@@ -58,7 +62,7 @@ async function command(main: string, argument: string): Promise<string[]> {
   ]
 }
 
-/** Starts one process of the application for each list of servers. */
+/** Starts one application process for each list of servers. */
 async function enrolling(t: Test, serverLists: readonly string[]) {
   const programs: ClientProgram[] = []
   t.teardown(() => {

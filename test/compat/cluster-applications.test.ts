@@ -7,11 +7,11 @@ import { javaProject } from '../support/java-project.js'
 import { pythonPrograms, pythonWithClients } from '../support/python-environment.js'
 import { javaApplication } from './support/cluster-application.js'
 
-/** Each name is the tag of a node, and of the part of the Java application that connects to this node. */
+/** Each name tags both a node and the client in the Java application that connects to that node. */
 const seats = ['aggregates', 'views', 'calling'] as const
 
 t.test(
-  'applications with Axon Framework and Python keep working while every node is stopped and killed',
+  'Axon Framework and Python applications keep working while each node is restarted and killed',
   { skip: missingProgram('java', 'mvn', 'python3') ?? false, timeout: 600_000 },
   async t => {
     const classPath = await javaProject('framework')
@@ -36,7 +36,7 @@ t.test(
       for (const { program } of programs) program.kill()
     })
     await Promise.all(programs.map(({ program }) => program.printed('ready', 1, 60_000)))
-    await until('each client is on its own node', async () => {
+    await until('each client is connected to its preferred node', async () => {
       const clients = await Promise.all(seats.map(name => nodes.clients(name)))
       return clients.every((found, seat) => String(found) === seats[seat])
     })
@@ -73,7 +73,7 @@ async function start(nodes: ClusterProcesses, name: string): Promise<void> {
     'axoniq.axonserver.autocluster.first': `localhost:${internal}`,
     'axoniq.axonserver.autocluster.contexts': '_admin,default',
     'axoniq.axonserver.tags.seat': name,
-    // Short delays, so that clients are moved back to their nodes while they work.
+    // Short delays, so that clients are moved back to their preferred nodes while under load.
     'axoniq.axonserver.cluster.rebalance-delay': '1',
     'axoniq.axonserver.cluster.rebalance-interval': '1',
     'axoniq.axonserver.cluster.balancing-rate': '1000'

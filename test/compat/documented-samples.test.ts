@@ -14,7 +14,7 @@ const PREFIX = 'axoniq.axonserver'
 const TOKEN = 'the-token-of-the-shop'
 const APPENDED = { code: 0, output: 'Opened by Ada\n' }
 
-t.test('the samples of the documentation work with a protected node', async t => {
+t.test('the samples in the documentation work with a secured node', async t => {
   const directory = t.testdir()
   const authority = new TestAuthority(directory)
   const { certificate, key } = authority.write('node')
@@ -46,7 +46,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
       deadlineMs: 30_000
     })
 
-  await t.test('the client of the README uses TLS and sends its token', async t => {
+  await t.test('the client in the README uses TLS and sends its token', async t => {
     t.match(await client(server.grpcPort), APPENDED)
     t.match(await client(server.grpcPort, ''), { code: 1, output: /requires an access token/ })
   })
@@ -72,7 +72,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
   for (const [name, commandOf] of Object.entries(proxies)) {
     const runs = process.env.CI_FULL === '1' && findProgram(name) !== undefined
     await t.test(
-      `${name} passes on logins and clients`,
+      `${name} proxies logins and gRPC clients`,
       { skip: !runs && `needs ${name} and CI_FULL=1` },
       async t => {
         const [https, grpc] = await freePorts(2)
@@ -93,7 +93,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
             })
           ).output
         await myelin(directory, 'register-user', '-S', server.url, '-u', name, '-p', 'secret', '-r', 'ADMIN')
-        await until(`${name} answers`, async () => /Myelin is running/.test(await curl(url)), 30_000)
+        await until(`${name} responds`, async () => /Myelin is running/.test(await curl(url)), 30_000)
         const headers = [`Origin: ${url}`, 'Accept: text/html', 'X-Forwarded-For: 203.0.113.9'].flatMap(
           header => ['-H', header]
         )
@@ -115,7 +115,7 @@ t.test('the samples of the documentation work with a protected node', async t =>
   }
 })
 
-/** The first block of code in this language. */
+/** Returns the first code block in this language from a Markdown file. */
 function sample(file: string, language: string): string {
   return readFileSync(join(repository, file), 'utf8').split(`\`\`\`${language}\n`)[1]!.split('```')[0]!
 }

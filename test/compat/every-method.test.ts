@@ -7,10 +7,10 @@ import { ServerProcess } from '../support/server-process.js'
 
 const PROTO = join(repository, 'proto')
 const UNKNOWN = '/io.axoniq.axonserver.grpc.event.EventStore/NoSuchMethod'
-/** This one sends nothing until a context changes, and never ends. */
+/** This method sends nothing until a context changes, and never completes. */
 const WAITING = /\/SubscribeContextUpdates$/
 
-t.test('every method in the proto files answers', { timeout: 300_000 }, async t => {
+t.test('every method in the proto files is implemented', { timeout: 300_000 }, async t => {
   const server = await ServerProcess.start()
   const client = new Client(server.address, credentials.createInsecure())
   t.teardown(async () => {
@@ -42,7 +42,7 @@ function methodsIn(file: string): string[] {
   )
 }
 
-/** Sends one empty message. Resolves with OK at the first answer, or else with the status of the call. */
+/** Sends one empty message. Returns OK as soon as a response arrives, or otherwise the final status of the call. */
 function firstAnswer(client: Client, path: string): Promise<status> {
   const bytes = (message: Buffer) => message
   const deadline = Date.now() + (WAITING.test(path) ? 2000 : 120_000)

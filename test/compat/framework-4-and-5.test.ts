@@ -16,7 +16,7 @@ const UPDATES_PER_STEP = process.env.CI_FULL === '1' ? 300 : 18
 const DEADLINE_MS = 150_000
 
 t.test(
-  'Axon Framework 4 and 5 change the same entities through a conversion and the death of the leader',
+  'Axon Framework 4 and 5 update the same entities across a conversion to DCB and a leader crash',
   options,
   async t => {
     const [version4, version5] = [await javaProject('framework'), await javaProject('framework5')]
@@ -29,7 +29,7 @@ t.test(
     await Promise.all(NODES.map(name => nodes.start(name, { properties })))
     const leader = async () => {
       let found: string | null | undefined
-      await until('three nodes store the context, and one leads', async () => {
+      await until('the context has three replicas and a leader', async () => {
         const contexts = await nodes.contexts('one')
         found = contexts.find(({ context }) => context === 'default')?.leader
         return (
@@ -45,7 +45,7 @@ t.test(
     const client = new EventClient(nodes.server('one').address)
     t.teardown(() => client.close())
     await until(
-      'version 4 has made a snapshot',
+      'version 4 has stored a snapshot',
       async () => (await client.snapshots('a').catch(() => [])).length > 0
     )
 
@@ -62,7 +62,7 @@ t.test(
     await Promise.all([old.goesOn(), young.goesOn()])
     await nodes.start(killed, { properties })
     await old.stop()
-    // This engine fails on events of version 4, because they have no revision (AxonFramework#4625).
+    // The aggregate-based storage engine fails on events from version 4, because they have no revision (AxonFramework#4625).
     const byAggregate = counting(t, { name: '5-by-aggregate', classPath: version5, servers }, [
       'numbered-from-1'
     ])
@@ -75,7 +75,11 @@ t.test(
       const events = await storedEvents(nodes.server(name).address)
       for (const id of young.counters) {
         const values = events.filter(({ counter }) => counter === id).map(({ value }) => value)
-        t.same(values, [...values.keys()], `${name}: each update of ${id} has seen all before it, once`)
+        t.same(
+          values,
+          [...values.keys()],
+          `${name}: each update of ${id} saw every earlier update exactly once`
+        )
       }
       const updates = new Set(events.map(({ update }) => update))
       t.equal(updates.size, events.length, 'no update is stored twice')
@@ -84,13 +88,13 @@ t.test(
           update => !updates.has(update)
         ),
         [],
-        'no confirmed update is lost'
+        'no acknowledged update is lost'
       )
     }
   }
 )
 
-/** Starts the application, and lets it update one counter after the other until it is stopped. */
+/** Starts the counter application, and has it update the counters round-robin until it is stopped. */
 function counting(
   t: Test,
   { name, classPath, servers }: { name: string; classPath: string; servers: string },
@@ -121,11 +125,11 @@ function counting(
   return {
     counters,
     confirmed,
-    /** Waits until further updates of every counter are confirmed. */
+    /** Waits until more updates of every counter have been acknowledged. */
     async goesOn() {
       const goals = counters.map(counter => confirmed(counter).length + UPDATES_PER_STEP / counters.length)
       const isReached = () => goals.every((goal, i) => confirmed(counters[i]).length >= goal)
-      await Promise.race([working, until(`${name} goes on`, isReached, DEADLINE_MS)]).catch(
+      await Promise.race([working, until(`${name} makes progress`, isReached, DEADLINE_MS)]).catch(
         (error: Error) => {
           throw new Error(`${error.message}\n${program.output.slice(-2000)}`)
         }
@@ -142,7 +146,7 @@ function counting(
 async function storedEvents(address: string): Promise<{ counter: string; value: number; update: string }[]> {
   const client = new BytesClient(address)
   let messages: Buffer[] = []
-  await until(`${address} answers`, async () => {
+  await until(`${address} responds`, async () => {
     messages = await client
       .serverStream(SOURCE, sourceRequest({ from: 0, criteria: [] }))
       .toArray()

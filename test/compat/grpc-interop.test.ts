@@ -10,7 +10,7 @@ import { interopMethods } from './support/interop-service.js'
 
 t.setTimeout(900_000)
 
-/** Cases that need only a service: no metadata, no compression, no authentication (support/interop-service.ts). */
+/** The cases that need no metadata, compression or authentication. See support/interop-service.ts. */
 const cases = [
   'empty_unary',
   'large_unary',
@@ -43,7 +43,7 @@ async function tryAll(t: Test, command: (port: number, name: string) => string[]
 }
 
 t.test(
-  'the interoperability cases of gRPC pass with its Go client',
+  'the gRPC interoperability tests pass with the Go client',
   { skip: missingProgram('go') ?? false, timeout: 600_000 },
   async t => {
     const programs = mkdtempSync(join(tmpdir(), 'myelin-interop-'))
@@ -61,7 +61,7 @@ t.test(
 )
 
 t.test(
-  'the interoperability cases of gRPC pass with its Java client',
+  'the gRPC interoperability tests pass with the Java client',
   { skip: missingProgram('java', 'mvn') ?? false, timeout: 600_000 },
   async t => {
     const classPath = await javaProject('interop')

@@ -15,7 +15,7 @@ for (const version of ['2025.2.1', '4.6.3']) {
   })
 
   t.test(
-    `events that the Java connector ${version} appended survive kill -9`,
+    `events appended by the Java connector ${version} survive kill -9`,
     { skip, timeout: 300_000 },
     async t => {
       const first = await ServerProcess.start()
@@ -29,10 +29,10 @@ for (const version of ['2025.2.1', '4.6.3']) {
   )
 
   t.test(
-    `the Java connector ${version} loses no answer when its server restarts`,
+    `the Java connector ${version} loses no responses when the server restarts`,
     { skip, timeout: 300_000 },
     async t => {
-      // The port stays the same, because clients reconnect to it.
+      // Use a fixed port, so that the clients can reconnect after the restart.
       const [port] = await freePorts(1)
       // On a busy machine the handlers need more than the default of 5 s.
       const properties = { 'axoniq.axonserver.port': `${port}`, 'myelin.grpc.drain-timeout': '12s' }
@@ -57,7 +57,7 @@ for (const version of ['2025.2.1', '4.6.3']) {
   )
 
   t.test(
-    `the Java connector ${version} is told when a stop ends its endless queries, which do not delay the stop`,
+    `a shutdown ends the unbounded queries of the Java connector ${version} with an error instead of waiting for them`,
     { skip, timeout: 300_000 },
     async t => {
       const properties = { 'myelin.grpc.drain-timeout': '60s' }

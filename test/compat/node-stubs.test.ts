@@ -19,7 +19,7 @@ interface Inbound {
   readonly command?: { readonly messageIdentifier: string }
 }
 
-t.test('stubs that are generated from proto/ work on Node', async t => {
+t.test('Node.js stubs generated from proto/ work', async t => {
   const server = await ServerProcess.start()
   t.teardown(() => server.remove())
   t.teardown(() => server.stop())

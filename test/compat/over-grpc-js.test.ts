@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import t from 'tap'
 
-/** Clients must not notice the transport of a server. Their suites run over our own, and here over grpc-js. */
+/** Clients must work the same over either transport. These suites normally use our own transport, and are repeated here over grpc-js. */
 const suites = ['axon-framework', 'grpc-interop', 'java-connector', 'node-stubs', 'python-clients']
 const env = { ...process.env, MYELIN_GRPC_TRANSPORT: 'grpc-js' }
 

@@ -12,12 +12,12 @@ import { autocluster, formed, NODES } from '../upgrade/last-release.js'
 import { javaApplication } from './support/cluster-application.js'
 
 const AGGREGATES = Array.from({ length: 16 }, (_, i) => `order-${i}`)
-/** The framework waits up to a minute before it opens a stream again. */
+/** The framework waits up to a minute before it reopens a stream. */
 const DEADLINE_MS = 150_000
 const options = { skip: missingProgram('java', 'mvn') ?? false, timeout: 540_000 }
 
 t.test(
-  'two processes of Axon Framework 4 handle every event in order through kills, a resize and a reset',
+  'two Axon Framework 4 processes handle every event in order across kills, a resize and a reset',
   options,
   async t => {
     const classPath = await javaProject('framework')
@@ -40,7 +40,7 @@ t.test(
       t.teardown(() => program.kill())
       return program
     }
-    /** Waits until these clients have the segments, and have acknowledged events that are appended from now on. */
+    /** Waits until exactly these clients own the segments and have acknowledged events appended after this call. */
     const goesOn = async (step: string, owners: string, count = 4) => {
       const token = (writer.rounds + 2) * AGGREGATES.length
       const isFurther = async () => {
@@ -50,20 +50,20 @@ t.test(
           found === owners && segments.length === count && segments.every(({ position }) => position > token)
         )
       }
-      await until(`the stream goes on after ${step}`, isFurther, DEADLINE_MS)
+      await until(`the stream makes progress after ${step}`, isFurther, DEADLINE_MS)
       t.comment(`after ${step}: ${JSON.stringify(handledIn(file, 'REGULAR').counts)}`)
     }
 
     const [first, second] = [start('a'), start('b')]
-    await goesOn('the start', 'a,b')
+    await goesOn('startup', 'a,b')
     second.kill()
-    await goesOn('the kill of a process', 'a')
+    await goesOn('killing a process', 'a')
     start('c')
-    await goesOn('the start of another', 'a,c')
+    await goesOn('starting another process', 'a,c')
     const leader = (await nodes.contexts(asked)).find(({ context }) => context === 'default')?.leader ?? asked
     await nodes.kill(leader)
     asked = NODES.find(name => name !== leader)!
-    await goesOn('the kill of the leader', 'a,c')
+    await goesOn('killing the leader', 'a,c')
     const acknowledgedRounds = writer.rounds
     first.tell('resize')
     await goesOn('the resize', 'a,c', 8)
@@ -74,13 +74,16 @@ t.test(
 
     const { rounds } = writer
     await until('every event is handled', () => handledIn(file, 'REGULAR').rounds >= rounds, DEADLINE_MS)
-    t.equal(handledIn(file, 'REGULAR').counts.early, 0, 'no event came before its predecessor')
-    t.equal(handledIn(file, 'REPLAY').counts.early, 0, 'nor in the replay')
-    t.ok(handledIn(file, 'REPLAY').rounds >= acknowledgedRounds, 'what was acknowledged came again as replay')
+    t.equal(handledIn(file, 'REGULAR').counts.early, 0, 'no event arrived before its predecessor')
+    t.equal(handledIn(file, 'REPLAY').counts.early, 0, 'no replayed event arrived before its predecessor')
+    t.ok(handledIn(file, 'REPLAY').rounds >= acknowledgedRounds, 'all acknowledged events were replayed')
   }
 )
 
-/** `rounds` is the number of events that were handled of every aggregate. A repeat is an event whose acknowledgement was lost. */
+/**
+ * Summarizes the handled events in the file. `rounds` is the number of events handled for every aggregate. A repeat is an event that was
+ * redelivered because its acknowledgement was lost.
+ */
 function handledIn(file: string, wanted: 'REGULAR' | 'REPLAY') {
   const next = new Map(AGGREGATES.map(aggregate => [aggregate, 0]))
   const counts = { events: 0, repeats: 0, early: 0 }
@@ -96,7 +99,7 @@ function handledIn(file: string, wanted: 'REGULAR' | 'REPLAY') {
   return { rounds: Math.min(...next.values()), counts }
 }
 
-/** Each round appends one event for every aggregate, through the nodes in turn. */
+/** Starts a writer that appends one event to every aggregate per round, using the nodes round-robin. */
 function startWriter(addresses: readonly string[]) {
   const clients = addresses.map(address => new EventClient(address))
   let isStopped = false
@@ -113,7 +116,7 @@ function startWriter(addresses: readonly string[]) {
         writer.rounds = ((await client.lastToken()) + 1) / AGGREGATES.length
         await client.appendEncoded(AGGREGATES.map(aggregate => testEvent(aggregate, writer.rounds)))
       } catch {
-        // The next round finds out whether this one was stored.
+        // The next round determines whether this append was stored.
       }
       await setTimeout(100)
     }

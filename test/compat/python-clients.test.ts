@@ -18,7 +18,7 @@ t.test(
 )
 
 t.test(
-  'the DCB calls of axonclient work without a header for the context',
+  'the DCB calls of axonclient work without a context header',
   { skip: missingProgram('python3') ?? false, timeout: 300_000 },
   async t => {
     const python = await pythonWithClients()

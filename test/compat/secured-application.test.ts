@@ -7,7 +7,7 @@ import { javaProject } from '../support/java-project.js'
 import { ServerProcess } from '../support/server-process.js'
 
 t.test(
-  'an Axon Framework application works over TLS, with a token that allows only its own context',
+  'an Axon Framework application works over TLS with a token that is limited to its own context',
   { skip: missingProgram('java', 'mvn') ?? false, timeout: 400_000 },
   async t => {
     const classPath = await javaProject('framework')

@@ -14,7 +14,7 @@ const UNLESS_ANY = appendRequest([{ id: '1', name: 'Taken', tags: ['seat=1'] }],
 })
 
 t.test(
-  'test suites of clients get an empty context of either kind, while their clients stay connected',
+  "a client's test suite can recreate an empty classic or DCB context while its clients stay connected",
   async t => {
     const server = await ServerProcess.start({
       standalone: false,
@@ -47,7 +47,7 @@ t.test(
       await transformations.replace(id, [{ sequence: 0, token: 0, event: event('a', 0, 0, 'new') }])
       await transformations.apply(id, 0)
       await until(
-        'it is applied',
+        'the transformation is applied',
         async () => (await transformations.newest())!.state === TransformationState.APPLIED
       )
       await transformations.call('Compact')
@@ -59,10 +59,10 @@ t.test(
     await checkDcb()
     for (const dcbContext of [true, false, false, true]) {
       await ask('DELETE', '/v1/context/default')
-      await until('the context is gone', async () => !(await isListed()))
+      await until('the context is deleted', async () => !(await isListed()))
       const roles = [{ node: 'axonserver', role: 'PRIMARY' }]
       await ask('POST', '/v1/context', { context: 'default', dcbContext, replicationGroup: 'default', roles })
-      await until('the context is back', isListed)
+      await until('the context is recreated', isListed)
       await allSettled(server.url)
       await (dcbContext ? checkDcb() : checkClassic())
     }

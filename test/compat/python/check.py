@@ -89,7 +89,7 @@ def _():
 
 
 class World(Aggregate):
-    # Sequence numbers of the Axon protocol begin at 0.
+    # Sequence numbers in the Axon protocol start at 0.
     INITIAL_VERSION = 0
 
     def __init__(self, name):

@@ -1,6 +1,6 @@
-"""Python clients of several nodes, which a test stops and kills. Each line of input names what has happened; the answer is a list of checks.
+"""Runs Python clients against a cluster whose nodes a test stops and kills. Each input line describes what happened, and triggers the checks.
 
-Arguments: the addresses of the nodes, each as IP:PORT. One client appends events, another client reads them through another node.
+Arguments: the addresses of the nodes, each as IP:PORT. One client appends events, and a second one reads them through a different node.
 """
 
 import sys
@@ -22,7 +22,7 @@ seen = []
 
 
 def client(first):
-    """Tries the nodes in this order, beginning with `first`."""
+    """Tries the nodes in order, starting with `first`."""
     return AxonClient("ipv4:" + ",".join(NODES[first:] + NODES[:first]))
 
 
@@ -36,7 +36,7 @@ def append():
                 writer.append_event(event)
                 appended += 1
             except OutOfRangeError:
-                # The previous append, of unknown outcome, was stored.
+                # The previous append, whose outcome was unknown, was stored after all.
                 appended += 1
             except RpcError as error:
                 errors.append(f"{error.code().name} {error.details()}")
@@ -73,7 +73,7 @@ for line in sys.stdin:
         while len(seen) < appended and time.monotonic() < end:
             time.sleep(0.01)
         print(f"# Python: {appended} events, errors {errors}")
-        report(f"{happened}: the follower has seen each event once, in order", seen != list(range(appended)) and (appended, seen))
-        report(f"{happened}: an orderly stop costs no append", not happened.startswith("kill") and errors)
+        report(f"{happened}: the reader has seen each event once, in order", seen != list(range(appended)) and (appended, seen))
+        report(f"{happened}: no append fails during a graceful shutdown", not happened.startswith("kill") and errors)
         errors.clear()
     print("checked", flush=True)

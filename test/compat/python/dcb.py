@@ -27,8 +27,8 @@ def check(claim, actual, expected):
 
 
 check("an append whose condition is met is stored", append(0), grpc.StatusCode.OK)
-check("an event at the marker breaks the condition", append(0), grpc.StatusCode.CANCELLED)
+check("an event at the marker violates the condition", append(0), grpc.StatusCode.CANCELLED)
 found, end = store.Source(dcb.SourceEventsRequest(criterion=criteria))
-check("Source gives the event, then the marker", (found.event.event, end.consistency_marker), (event, 1))
+check("Source returns the event, then the marker", (found.event.event, end.consistency_marker), (event, 1))
 check("this marker allows the next append", append(end.consistency_marker), grpc.StatusCode.OK)
 client.close_connection()

@@ -1,6 +1,6 @@
 /**
- * Command that starts an application of three clients from the project `framework`. They work without a pause, and connect to the nodes
- * that the cluster names.
+ * Returns the command that starts a Java application from the `framework` project. By default this is `ClusterMain`, whose three clients
+ * run continuously and connect to whichever nodes the cluster assigns them.
  */
 export function javaApplication(
   classPath: string,

@@ -9,8 +9,8 @@ import { GrpcStatusError } from '../../../src/wire/http2/index.js'
 import type { GrpcStatus } from '../../../src/wire/index.js'
 
 /**
- * `grpc.testing.TestService`, which the interoperability tests of gRPC call. Our services can not send metadata or compress, so the cases
- * about those are left out.
+ * Implements `grpc.testing.TestService` for the gRPC interoperability tests. Our services cannot send metadata or compress messages, so
+ * those cases are omitted.
  */
 const path = '/grpc.testing.TestService'
 
@@ -26,7 +26,7 @@ export const interopMethods: readonly GrpcMethod[] = [
   { kind: 'clientStream', path: `${path}/StreamingInputCall`, open: sumUp }
 ]
 
-/** Sends the answers that each message asks for, in the sizes that it names. */
+/** Responds to each request with one message for each size that it lists. */
 function answerEach(call: StreamCall): StreamListener {
   return {
     onMessage(message) {
@@ -54,15 +54,17 @@ function sumUp(call: StreamCall): StreamListener {
 }
 
 interface Request {
-  /** Sizes in bytes of the answers that are requested. */
+  /** Sizes of the requested responses, in bytes. */
   sizes: number[]
   payloadBytes: number
   fault: GrpcStatusError | undefined
 }
 
 /**
- * SimpleRequest: response_size 2, payload 3, response_status 7. StreamingOutputCallRequest: response_parameters 2, payload 3,
- * response_status 7. StreamingInputCallRequest: payload 1.
+ * Decodes any of the request types. Field numbers:
+ * - SimpleRequest: response_size 2, payload 3, response_status 7
+ * - StreamingOutputCallRequest: response_parameters 2, payload 3, response_status 7
+ * - StreamingInputCallRequest: payload 1
  */
 function readRequest(message: Buffer): Request {
   const request: Request = { sizes: [], payloadBytes: 0, fault: undefined }
@@ -81,7 +83,7 @@ function readRequest(message: Buffer): Request {
   return request
 }
 
-/** The number or bytes of one field. Empty when the field is absent, because protobuf omits default values. */
+/** Returns the value of one field, or empty bytes if the field is absent, because protobuf omits default values. */
 function fieldOf(message: Uint8Array, wanted: number): number | Uint8Array {
   const reader = new BinaryReader(message)
   while (reader.pos < reader.len) {
@@ -92,7 +94,7 @@ function fieldOf(message: Uint8Array, wanted: number): number | Uint8Array {
   return new Uint8Array(0)
 }
 
-/** SimpleResponse and StreamingOutputCallResponse: payload 1, with body 2. */
+/** Encodes a SimpleResponse or StreamingOutputCallResponse. The payload is field 1, and its body is field 2. */
 function payload(size: number): Buffer {
   const writer = new BinaryWriter()
   writer.uint32(10).fork().uint32(18).bytes(new Uint8Array(size)).join()

@@ -35,7 +35,7 @@
       <artifactId>axonserver-connector-java</artifactId>
       <version>2025.2.1</version>
     </dependency>
-    <!-- For the framework's own test suite of storage engines. -->
+    <!-- For the framework's own test suite for storage engines. -->
     <dependency>
       <groupId>org.axonframework</groupId>
       <artifactId>axon-eventsourcing</artifactId>

@@ -1,5 +1,5 @@
 <?xml version="1.0" encoding="UTF-8"?>
-<!-- The client of the gRPC interoperability tests, as grpc-java publishes it. -->
+<!-- The gRPC interoperability test client that grpc-java publishes. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>myelin.compat</groupId>

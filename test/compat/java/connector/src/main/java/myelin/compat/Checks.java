@@ -5,7 +5,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.function.BooleanSupplier;
 
-/** Runs named checks one after the other and prints a line for each, in the form that the test around it reads. */
+/** Runs named checks in order, and prints an `ok -` or `not ok -` line for each, which the calling test parses. */
 final class Checks {
 
     interface Check {

@@ -29,12 +29,12 @@ final class CommandChecks {
         CommandChannel handler = handling.commandChannel();
         CommandChannel other = server.connect("handling", "handling-2").commandChannel();
         CommandChannel sender = server.connect("sending", "sending-1").commandChannel();
-        checks.add("a command reaches its handler, and its sender gets the answer", () -> echo(handler, sender));
-        checks.add("a command without handler is answered with AXONIQ-4000", () -> noHandler(sender));
+        checks.add("a command reaches its handler, and its sender gets the response", () -> echo(handler, sender));
+        checks.add("a command without a handler fails with AXONIQ-4000", () -> noHandler(sender));
         checks.add("a cancelled registration gets no more commands", () -> cancelled(handler, sender));
-        checks.add("the error of a handler arrives unchanged", () -> handlerError(handler, sender));
+        checks.add("a handler's error reaches the sender unchanged", () -> handlerError(handler, sender));
         checks.add("commands with the same routing key go to the same handler", () -> routing(handler, other, sender));
-        checks.add("commands in progress are answered when their handler disconnects gracefully", () -> leaving(server, sender));
+        checks.add("in-flight commands complete when their handler disconnects gracefully", () -> leaving(server, sender));
     }
 
     private static void echo(CommandChannel handler, CommandChannel sender) throws Exception {
@@ -61,7 +61,7 @@ final class CommandChecks {
         Registration registration = register(handler, "once", "");
         equal("", sender.sendCommand(Messages.command("once", "")).get(5, TimeUnit.SECONDS).getErrorCode());
         registration.cancel().get(5, TimeUnit.SECONDS);
-        Checks.eventually("no handler any more", () ->
+        Checks.eventually("the handler is unregistered", () ->
                 sender.sendCommand(Messages.command("once", "")).join().getErrorCode().equals("AXONIQ-4000"));
     }
 
@@ -118,7 +118,7 @@ final class CommandChecks {
         for (int i = 0; i < 10; i++) {
             answers.add(sender.sendCommand(Messages.command("slow", "")));
         }
-        Checks.eventually("all are being handled", () -> {
+        Checks.eventually("all commands are being handled", () -> {
             synchronized (releases) {
                 return releases.size() == 10;
             }

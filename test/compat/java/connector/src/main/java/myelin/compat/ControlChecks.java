@@ -11,7 +11,7 @@ final class ControlChecks {
 
     static void addTo(Checks checks, Server server) {
         AxonServerConnection connection = server.connect("control", "control-1");
-        checks.add("heartbeats are answered, so the connection stays", () -> heartbeat(connection));
+        checks.add("heartbeats are acknowledged, so the connection stays open", () -> heartbeat(connection));
     }
 
     private static void heartbeat(AxonServerConnection connection) throws Exception {

@@ -6,7 +6,7 @@ import io.axoniq.axonserver.connector.event.EventChannel;
 import io.axoniq.axonserver.connector.event.EventStream;
 import java.util.concurrent.TimeUnit;
 
-/** One run appends events. After the server was killed, another run reads them. */
+/** One run appends events, and a second run reads them back after the server has been killed and restarted. */
 final class CrashChecks {
 
     private CrashChecks() {

@@ -27,17 +27,17 @@ final class EventChecks {
     static void addTo(Checks checks, Server server) {
         EventChannel events = server.connect("events", "events-1").eventChannel();
         checks.add("an appended transaction is read back byte for byte", () -> appendAndRead(events));
-        checks.add("a transaction that is rolled back leaves nothing", () -> rollback(events));
-        checks.add("a wrong sequence number is refused with AXONIQ-2000", () -> conflict(events));
+        checks.add("a rolled-back transaction stores nothing", () -> rollback(events));
+        checks.add("a wrong sequence number is rejected with AXONIQ-2000", () -> conflict(events));
         checks.add("the highest sequence number is that of the last event, or -1 for an unknown aggregate", () -> highest(events));
         checks.add("a stream delivers history and then the live tail without a gap", () -> stream(events));
         checks.add("an excluded payload type is not delivered", () -> exclude(events));
-        checks.add("the first token, the last one, and a token by time are right", () -> tokens(events));
+        checks.add("the first token, the last token and a token looked up by time are correct", () -> tokens(events));
         checks.add("an aggregate is read from its newest snapshot, followed by later events", () -> snapshots(events));
-        checks.add("part of an aggregate is read with both bounds included", () -> range(events));
+        checks.add("a range read of an aggregate includes both bounds", () -> range(events));
         checks.add("a scheduled event is published when it is due", () -> schedule(events));
         checks.add("a cancelled event is not published", () -> cancel(events));
-        checks.add("a thousand events of one transaction keep their order", () -> large(events));
+        checks.add("a transaction of 1,000 events keeps their order", () -> large(events));
     }
 
     private static void appendAndRead(EventChannel events) throws Exception {
@@ -162,7 +162,7 @@ final class EventChecks {
         events.reschedule(token, Duration.ofMillis(300), late).get(5, TimeUnit.SECONDS);
         isTrue(!events.openAggregateStream(id).hasNext(), "not published before it is due");
         Checks.eventually("published", () -> events.openAggregateStream(id).hasNext());
-        isTrue(events.openAggregateStream(id).next().getTimestamp() > late.getTimestamp(), "it has the time of its publication");
+        isTrue(events.openAggregateStream(id).next().getTimestamp() > late.getTimestamp(), "the timestamp is the time of publication");
     }
 
     private static void cancel(EventChannel events) throws Exception {

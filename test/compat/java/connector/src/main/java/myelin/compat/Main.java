@@ -1,8 +1,8 @@
 package myelin.compat;
 
 /**
- * Arguments: host, gRPC port, and what to run: `all`, `append COUNT` and `verify COUNT` around a crash of the server, or
- * `restart` and `streams` around an orderly stop.
+ * Arguments: host, gRPC port, and a mode. `all` runs the general checks. `append COUNT` and `verify COUNT` run before and after a
+ * server crash. `restart` and `streams` run during a graceful shutdown.
  */
 public final class Main {
 

@@ -30,12 +30,12 @@ final class QueryChecks {
         QueryChannel first = server.connect("answers-a", "answers-a-1").queryChannel();
         QueryChannel second = server.connect("answers-b", "answers-b-1").queryChannel();
         QueryChannel asking = server.connect("asking", "asking-1").queryChannel();
-        checks.add("a query is answered", () -> pointToPoint(first, asking));
-        checks.add("a query without handler is answered with AXONIQ-5000", () -> noHandler(asking));
-        checks.add("every component that handles a query answers it", () -> scatterGather(first, second, asking));
-        checks.add("when one of two components fails, the caller gets the answer of the other", () -> oneFails(first, second, asking));
-        checks.add("a subscription query gives the initial result and then the updates in order", () -> subscription(first, asking));
-        checks.add("a thousand subscription queries in a row work", () -> manySubscriptions(first, asking));
+        checks.add("a query gets a response", () -> pointToPoint(first, asking));
+        checks.add("a query without a handler fails with AXONIQ-5000", () -> noHandler(asking));
+        checks.add("every component that handles a query responds to it", () -> scatterGather(first, second, asking));
+        checks.add("when one of two components fails, the caller gets the other's response", () -> oneFails(first, second, asking));
+        checks.add("a subscription query delivers the initial result and then the updates in order", () -> subscription(first, asking));
+        checks.add("1,000 consecutive subscription queries work", () -> manySubscriptions(first, asking));
     }
 
     private static void pointToPoint(QueryChannel handler, QueryChannel asking) throws Exception {
@@ -96,7 +96,7 @@ final class QueryChecks {
         Answering answering = new Answering("initial:");
         Registration registration = register(handler, "watch", answering);
         SubscriptionQueryResult result = asking.subscriptionQuery(Messages.query("watch", "x"), Messages.payload("update", ""), 100, 25);
-        Checks.eventually("the handler knows the subscription", () -> answering.subscribers.size() == 1);
+        Checks.eventually("the handler has received the subscription", () -> answering.subscribers.size() == 1);
         equal("initial:x", Messages.text(result.initialResult().get(5, TimeUnit.SECONDS).getPayload()));
         QueryHandler.UpdateHandler updates = answering.subscribers.values().iterator().next();
         for (int i = 0; i < 60; i++) {
@@ -119,7 +119,7 @@ final class QueryChecks {
             equal("initial:" + i, Messages.text(result.initialResult().get(5, TimeUnit.SECONDS).getPayload()));
             result.updates().close();
         }
-        Checks.eventually("all are unsubscribed", answering.subscribers::isEmpty);
+        Checks.eventually("all subscriptions are cancelled", answering.subscribers::isEmpty);
         registration.cancel().get(5, TimeUnit.SECONDS);
     }
 
@@ -130,7 +130,7 @@ final class QueryChecks {
         return registration;
     }
 
-    /** Answers with a prefix and the payload of the query, and keeps the subscribers for updates. */
+    /** Responds with a prefix followed by the query's payload, and tracks subscribers so that they can be sent updates. */
     private static final class Answering implements QueryHandler {
 
         private final String prefix;

@@ -25,7 +25,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
-/** Clients under load while their server is stopped in an orderly way and started again. */
+/** Checks clients under load while the server shuts down gracefully and restarts. */
 final class RestartChecks {
 
     private static final int HANDLING_MS = 300;
@@ -40,7 +40,7 @@ final class RestartChecks {
     }
 
     /**
-     * Prints `ready` when commands are being handled, so that the server can be stopped. Before the handler answers, it sends a
+     * Prints `ready` when commands are being handled, so that the server can be stopped. Before the handler responds, it sends a
      * command and a query to other clients, and appends an event.
      */
     static int run(Server server) throws Exception {
@@ -66,12 +66,12 @@ final class RestartChecks {
                 new QueryDefinition("advise", String.class)).awaitAck(5, TimeUnit.SECONDS);
 
         Checks checks = new Checks();
-        checks.add("commands in progress at the stop are answered, although their handler makes further calls", () -> {
+        checks.add("commands in flight at shutdown complete, even though their handler makes further calls", () -> {
             List<CompletableFuture<CommandResponse>> answers = new ArrayList<>();
             for (int i = 0; i < AT_WORK; i++) {
                 answers.add(sending.commandChannel().sendCommand(Messages.command("slow", "")));
             }
-            eventually("all are being handled", () -> begun.get() == AT_WORK);
+            eventually("all commands are being handled", () -> begun.get() == AT_WORK);
             System.out.println("ready");
             for (CompletableFuture<CommandResponse> answer : answers) {
                 CommandResponse response = answer.get(10, TimeUnit.SECONDS);
@@ -79,21 +79,21 @@ final class RestartChecks {
                 equal("done", Messages.text(response.getPayload()));
             }
         });
-        checks.add("clients reconnect by themselves when the server is back", () -> {
+        checks.add("clients reconnect automatically when the server is back", () -> {
             eventually("disconnected", () -> !sending.isConnected());
             eventually("answered again", () -> isAnswered(sending));
         });
         return checks.run();
     }
 
-    /** Prints `ready` when an endless streaming query and a subscription query have answers, and expects the server to end both. */
+    /** Prints `ready` once an unbounded streaming query and a subscription query have results, and expects the server to end both. */
     static int streams(Server server) throws Exception {
         AxonServerConnection ticking = server.connect("ticking", "ticking-1");
         AxonServerConnection asking = server.connect("asking", "asking-1");
         ticking.queryChannel().registerQueryHandler(new Ticker(), new QueryDefinition("tick", String.class))
                 .awaitAck(5, TimeUnit.SECONDS);
         Checks checks = new Checks();
-        checks.add("a stop ends endless queries with AXONIQ-1400", () -> {
+        checks.add("a shutdown ends unbounded queries with AXONIQ-1400", () -> {
             QueryRequest query = Messages.query("tick", "").toBuilder().addProcessingInstructions(STREAMING).build();
             try (ResultStream<QueryResponse> ticks = asking.queryChannel().query(query)) {
                 SubscriptionQueryResult subscription = asking.queryChannel()
@@ -117,7 +117,7 @@ final class RestartChecks {
             .setKey(ProcessingKey.CLIENT_SUPPORTS_STREAMING)
             .setValue(MetaDataValue.newBuilder().setBooleanValue(true)).build();
 
-    /** Sends answers without end. */
+    /** Sends an unbounded stream of responses. */
     private static final class Ticker implements QueryHandler {
 
         @Override
@@ -127,7 +127,7 @@ final class RestartChecks {
         }
     }
 
-    /** Completes with the text of the answer, or of the error. */
+    /** Completes with the text of the response or of the error. */
     private static CompletableFuture<String> ask(AxonServerConnection asking, CommandResponse helped) {
         if (!helped.getErrorCode().isEmpty()) {
             return CompletableFuture.completedFuture(helped.getErrorMessage().getMessage());

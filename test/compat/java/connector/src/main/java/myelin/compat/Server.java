@@ -7,7 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
-/** The server under test, and the clients that were connected to it. */
+/** The server under test, and the client connections that were opened to it. */
 final class Server {
 
     private final String host;

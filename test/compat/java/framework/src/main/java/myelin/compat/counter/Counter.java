@@ -18,7 +18,7 @@ import org.axonframework.modelling.command.CreationPolicy;
 import org.axonframework.modelling.command.TargetAggregateIdentifier;
 import org.axonframework.serialization.json.JacksonSerializer;
 
-/** Counts its events, and writes the count into the next one. So the events show every update that was lost or applied twice. */
+/** An aggregate that writes its event count into each new event, so that any lost or duplicated update shows in the events. */
 public class Counter {
 
     record Count(@TargetAggregateIdentifier String counter, String update) {
@@ -40,7 +40,7 @@ public class Counter {
         value++;
     }
 
-    /** Each line of input names a counter and an update. The answer is "confirmed UPDATE" or "failed REASON", and then "done". */
+    /** Reads a counter and an update from each input line. Prints "confirmed UPDATE" or "failed REASON", followed by "done". */
     public static void main(String[] arguments) {
         AxonServerConfiguration server = AxonServerConfiguration.builder().servers(arguments[0]).build();
         server.setReconnectInterval(200);

@@ -21,7 +21,7 @@ public class ApprovalSaga {
         this.commands = commands;
     }
 
-    /** Repeats the command until it succeeds. */
+    /** Retries the command until it succeeds. */
     @StartSaga
     @SagaEventHandler(associationProperty = "number")
     public void on(ApprovalWanted event) throws InterruptedException {

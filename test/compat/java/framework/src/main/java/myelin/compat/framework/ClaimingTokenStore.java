@@ -8,7 +8,7 @@ import org.axonframework.eventhandling.Segment;
 import org.axonframework.eventhandling.tokenstore.TokenStore;
 import org.axonframework.eventhandling.tokenstore.UnableToClaimTokenException;
 
-/** Adds claims to a token store in memory, which has none, so that instances can share one processor as they do in a database. */
+/** Adds segment claims to the in-memory token store, so that instances can share an event processor as they would with a database. */
 final class ClaimingTokenStore {
 
     static TokenStore of(TokenStore tokens, Map<Integer, String> owners, String owner) {

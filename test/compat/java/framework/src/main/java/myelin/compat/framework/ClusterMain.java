@@ -22,9 +22,9 @@ import org.axonframework.config.TagsConfiguration;
 import org.axonframework.serialization.json.JacksonSerializer;
 
 /**
- * An application of three clients, each of which prefers the node with its tag. One has the aggregates, one has the projection and
- * the saga, and one calls them without a pause. The argument lists the servers. Each line of input names what has happened to the
- * nodes since the previous line, and the application answers with checks.
+ * An application with three clients, each of which prefers the node with its tag. One hosts the aggregates, one hosts the projection
+ * and the saga, and one calls them continuously. The argument lists the servers. Each input line describes what happened to the
+ * nodes since the previous line, and makes the application run its checks.
  */
 public final class ClusterMain {
 
@@ -113,10 +113,10 @@ public final class ClusterMain {
         boolean isHarmless = !happened.startsWith("kill");
         print("# " + commands.summary() + "; " + queries.summary());
         check(happened + ": each command is handled once, or its caller gets an error", commands.problems(isHarmless));
-        check(happened + ": each query is answered, or its caller gets an error", queries.problems(isHarmless));
+        check(happened + ": each query gets a response or an error", queries.problems(isHarmless));
         check(happened + ": the projection has each number once", await(this::projected));
         check(happened + ": the saga has approved every tenth number", await(this::approved));
-        check(happened + ": the subscription query shows the last state", await(() ->
+        check(happened + ": the subscription query shows the latest state", await(() ->
                 watcher.last() == LedgerView.WRITTEN.size() ? "" : watcher.last() + " instead of " + LedgerView.WRITTEN.size()));
         commands.next();
         queries.next();
@@ -155,7 +155,7 @@ public final class ClusterMain {
         thread.start();
     }
 
-    /** Waits until there is no problem. Returns the last one, or an empty text. */
+    /** Polls until there is no problem. Returns an empty string on success, or the last problem on timeout. */
     private static String await(Supplier<String> problem) throws InterruptedException {
         long deadline = System.nanoTime() + WAIT_NS;
         String last = problem.get();

@@ -58,7 +58,7 @@ public class Ledger {
         return command.number();
     }
 
-    /** The same command may arrive again, because the saga repeats it until it succeeds. */
+    /** The same command may arrive again, because the saga retries it until it succeeds. */
     @CommandHandler
     public void handle(Approve command) {
         if (!approved.contains(command.number())) {

@@ -33,7 +33,7 @@ import org.axonframework.queryhandling.QueryGateway;
 import org.axonframework.serialization.json.JacksonSerializer;
 import reactor.core.publisher.Flux;
 
-/** An Axon Framework application, configured as its manual shows, with checks around it. */
+/** Runs checks against an Axon Framework application that is configured as in the framework's reference guide. */
 public final class Main {
 
     private final AtomicReference<OrderView> view = new AtomicReference<>();
@@ -88,16 +88,16 @@ public final class Main {
     }
 
     private void checkAll() {
-        check("a command creates an aggregate and the projection follows", this::createAndProject);
+        check("a command creates an aggregate and updates the projection", this::createAndProject);
         check("an aggregate handles a hundred commands and is loaded from snapshots", this::snapshots);
-        check("an exception of an aggregate reaches the caller", this::businessError);
-        check("a scatter-gather query is answered", this::scatterGather);
-        check("a subscription query gives the initial result and the updates", this::subscription);
-        check("a streaming query gives all its items in order", this::streaming);
+        check("an exception thrown by an aggregate reaches the caller", this::businessError);
+        check("a scatter-gather query gets its responses", this::scatterGather);
+        check("a subscription query delivers the initial result and the updates", this::subscription);
+        check("a streaming query delivers all its items in order", this::streaming);
         check("a saga's deadline sends its command", this::saga);
         check("a pooled processor replays after a reset", this::replay);
         check("a tracking processor has seen every event", this::tracking);
-        check("two hundred aggregates in parallel keep their counts", this::parallel);
+        check("200 aggregates updated in parallel have the correct counts", this::parallel);
     }
 
     private void createAndProject() throws Exception {

@@ -12,14 +12,14 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
 import org.axonframework.axonserver.connector.query.AxonServerQueryDispatchException;
 
-/** Compares the outcomes that callers got for numbered messages with the numbers that handlers received. */
+/** Compares the outcome that the caller saw for each numbered message with the numbers that the handlers received. */
 final class Outcomes {
 
     private static final int UNSENT_MAX = 300;
 
     private final String kind;
     private final Numbers handled;
-    /** The error for each number; empty when the message was answered. */
+    /** The error for each number, or an empty string if the message succeeded. */
     private final Map<Integer, String> outcomes = new ConcurrentHashMap<>();
     private final AtomicInteger unsent = new AtomicInteger();
     private volatile long longestNs;
@@ -29,14 +29,14 @@ final class Outcomes {
         this.handled = handled;
     }
 
-    /** Sends a message and waits for its outcome. An unsent query is sent again; the gateway does that for commands. */
+    /** Sends a message and waits for its outcome. Retries a query that was never sent; the gateway does the same for commands. */
     void record(int number, Supplier<CompletableFuture<Integer>> message) {
         long begin = System.nanoTime();
         String outcome = "";
         for (int attempt = 0; attempt < UNSENT_MAX; attempt++) {
             try {
                 int answer = message.get().get(30, TimeUnit.SECONDS);
-                outcome = answer == number ? "" : "the answer to " + answer;
+                outcome = answer == number ? "" : "the response to " + answer;
                 break;
             } catch (ExecutionException | RuntimeException failed) {
                 outcome = describe(failed);
@@ -46,7 +46,7 @@ final class Outcomes {
                 unsent.incrementAndGet();
                 pause();
             } catch (Exception silence) {
-                outcome = "no answer in 30 s";
+                outcome = "no response within 30 s";
                 break;
             }
         }
@@ -86,19 +86,19 @@ final class Outcomes {
                 + " had to wait for a connection, errors " + errors;
     }
 
-    /** Describes messages that were handled twice, or lost although they were answered. After an orderly stop, errors count, too. */
+    /** Describes messages that were handled twice, or succeeded without being handled. After a graceful shutdown, errors also count. */
     String problems(boolean isHarmless) {
         List<String> problems = new ArrayList<>();
         outcomes.forEach((number, outcome) -> {
             int times = handled.count(number);
             if (times > 1 || outcome.isEmpty() && times == 0 || isHarmless && !outcome.isEmpty()) {
-                problems.add(number + " was handled " + times + " times, its caller was told: " + outcome);
+                problems.add(number + " was handled " + times + " times, its caller got: " + outcome);
             }
         });
         return problems.isEmpty() ? "" : problems.size() + " problems: " + problems.stream().limit(5).toList();
     }
 
-    /** Numbers of answered messages that are missing in `traces`. */
+    /** Lists the numbers of successful messages that are missing from `traces`. */
     String missing(Numbers traces) {
         List<Integer> missing = new ArrayList<>();
         outcomes.forEach((number, outcome) -> {

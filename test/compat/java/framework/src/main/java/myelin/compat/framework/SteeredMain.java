@@ -17,7 +17,7 @@ import org.axonframework.queryhandling.QueryHandler;
 import org.axonframework.serialization.json.JacksonSerializer;
 
 /**
- * An application for an operator to steer: two instances share the processor "ledgers", and a caller sends a few commands and queries
+ * An application for testing operator actions: two instances share the processor "ledgers", and a caller sends a few commands and queries
  * each second. It prints the segments of both instances whenever they change. The argument lists the servers.
  */
 public final class SteeredMain {

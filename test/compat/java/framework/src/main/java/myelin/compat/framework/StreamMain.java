@@ -67,7 +67,7 @@ public final class StreamMain {
         Runtime.getRuntime().halt(0);
     }
 
-    /** Any call may meet an election. */
+    /** Retries, because any call may fail during an election. */
     private static void insist(Supplier<Future<Void>> call) throws Exception {
         for (int attempt = 1; ; attempt++) {
             try {

@@ -5,7 +5,7 @@ import java.util.concurrent.Executors;
 import org.axonframework.commandhandling.gateway.IntervalRetryScheduler;
 import org.axonframework.commandhandling.gateway.RetryScheduler;
 
-/** Repeats commands that have not left the application, as docs/operations.md recommends. */
+/** Retries commands that never left the application, as docs/operations.md recommends. */
 final class UnsentCommands {
 
     private UnsentCommands() {
@@ -16,12 +16,12 @@ final class UnsentCommands {
                 .retryExecutor(Executors.newSingleThreadScheduledExecutor())
                 .retryInterval(100)
                 .maxRetryCount(60)
-                // The scheduler asks for each cause of a failure. The innermost one decides.
+                // The retry scheduler checks each cause of a failure, and only the innermost one matters.
                 .nonTransientFailurePredicate(failure -> failure.getCause() == null && !isUnsent(failure))
                 .build();
     }
 
-    /** The connector fails calls with this status and no text while it has no connection. */
+    /** The connector fails calls with this status and no description while it is disconnected. */
     static boolean isUnsent(Throwable failure) {
         Status status = Status.fromThrowable(failure);
         return status.getCode() == Status.Code.UNAVAILABLE && status.getDescription() == null;

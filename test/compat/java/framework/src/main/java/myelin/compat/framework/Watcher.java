@@ -4,7 +4,7 @@ import java.time.Duration;
 import myelin.compat.framework.LedgerView.CountWritten;
 import org.axonframework.queryhandling.QueryGateway;
 
-/** Follows a subscription query, and sends it again when it has ended. */
+/** Follows a subscription query, and resubscribes whenever it ends. */
 final class Watcher {
 
     private final QueryGateway queries;

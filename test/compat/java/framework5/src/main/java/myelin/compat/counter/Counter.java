@@ -15,7 +15,7 @@ import org.axonframework.messaging.eventhandling.conversion.EventConverter;
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.modelling.StateManager;
 
-/** The aggregate Counter of the application with Axon Framework 4, as an entity of version 5. Input and output are the same. */
+/** The Counter aggregate from the Axon Framework 4 application, ported to a version 5 entity. Input and output are the same. */
 @EventSourcedEntity(tagKey = "Counter")
 public class Counter {
 

@@ -11,7 +11,7 @@ import org.axonframework.messaging.commandhandling.configuration.CommandHandling
 import org.axonframework.messaging.eventhandling.gateway.EventAppender;
 import org.axonframework.modelling.annotation.InjectEntity;
 
-/** Students enrol in courses with few places. One event belongs to both a course and a student. */
+/** Students enrol in courses with limited capacity. Each enrolment event belongs to both a course and a student. */
 public class Courses {
 
     static final int PLACES = 3;

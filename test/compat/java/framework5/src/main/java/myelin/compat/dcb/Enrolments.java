@@ -17,8 +17,8 @@ import org.axonframework.messaging.commandhandling.gateway.CommandGateway;
 import org.axonframework.messaging.eventhandling.annotation.EventHandler;
 
 /**
- * Enrols students from several threads, which compete for the places of one course after another. It answers each line of input with
- * "done": "enrol" after some further enrolments, "stop" when the threads have ended. At the end of the input it checks the events.
+ * Enrols students from several threads, which compete for the seats in one course after another. Prints "done" for each input line:
+ * for "enrol" after a few more enrolments, and for "stop" once the threads have exited. Checks the events at the end of the input.
  */
 public final class Enrolments {
 
@@ -67,7 +67,7 @@ public final class Enrolments {
             }
             int goal = confirmed.size() + 10;
             if (!eventually(() -> confirmed.size() >= goal)) {
-                throw new AssertionError("nobody is enrolled any more", lastFailure);
+                throw new AssertionError("enrolments have stalled", lastFailure);
             }
         }
         checkEvents(application);
@@ -103,9 +103,9 @@ public final class Enrolments {
         }
         var courses = stored.stream().collect(Collectors.groupingBy(Enrolled::course)).values();
         check("no course is overbooked", courses.stream().allMatch(students -> students.size() <= Courses.PLACES));
-        check("no confirmed enrolment is missing", stored.containsAll(confirmed));
+        check("no acknowledged enrolment is missing", stored.containsAll(confirmed));
         check("no enrolment is stored twice", Set.copyOf(stored).size() == stored.size());
-        check("the streams of the projection have brought every event, each stream in order and without a gap",
+        check("the projection's streams delivered every event, in order and without gaps",
                 eventually(() -> streams.delivered.size() == stored.size()) && streams.isInOrder);
         // If only this check fails, the framework has skipped events that it received. See "Projections" in docs/dcb.md.
         check("the projection agrees with the events", eventually(() -> projected.size() == stored.size()) && projected.containsAll(stored));

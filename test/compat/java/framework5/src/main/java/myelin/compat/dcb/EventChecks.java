@@ -14,7 +14,7 @@ import java.util.concurrent.*;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 
-/** DcbEventStore and DcbEventScheduler through the connector. Each test has an empty context. */
+/** Tests DcbEventStore and DcbEventScheduler through the connector. Each test starts with an empty context. */
 class EventChecks {
 
     private final DcbEventChannel store = Suites.newContext().dcbEventChannel();
@@ -28,7 +28,7 @@ class EventChecks {
     }
 
     @Test
-    void anAppendAnswersWithFirstSequenceSizeAndMarker() {
+    void anAppendReturnsFirstSequenceSizeAndMarker() {
         store.append(event("A")).join();
         var answer = store.append(event("A"), event("B")).join();
         assertEquals(1, answer.getSequenceOfTheFirstEvent());
@@ -48,7 +48,7 @@ class EventChecks {
     }
 
     @Test
-    void aTransactionIsStoredOnlyByItsCommit() throws Exception {
+    void aTransactionIsStoredOnlyOnCommit() throws Exception {
         store.startTransaction().append(event("A")).rollback();
         var open = store.startTransaction(unless(0)).append(event("B")).append(event("B"));
         assertEquals(0, head());
@@ -69,7 +69,7 @@ class EventChecks {
     }
 
     @Test
-    void sourceBeginsAtAnySequence() throws Exception {
+    void sourceStartsAtAnySequence() throws Exception {
         store.append(event("A"), event("A")).join();
         assertEquals("0, 1, marker 2", sourced(Long.MIN_VALUE));
         assertEquals("1, marker 2", sourced(1));
@@ -78,7 +78,7 @@ class EventChecks {
     }
 
     @Test
-    void aMatchAtOrAfterTheMarkerBreaksTheCondition() {
+    void aMatchAtOrAfterTheMarkerViolatesTheCondition() {
         var event = event("A", "a=1");
         store.append(unless(0, having("a=1")), event).join();
         for (var condition : List.of(unless(0, having("a=1")), unless(-1, having("a=1")), unless(Long.MIN_VALUE))) {
@@ -94,7 +94,7 @@ class EventChecks {
     }
 
     @Test
-    void ofConcurrentAppendsExactlyTheAcceptedOnesAreStored() throws Exception {
+    void exactlyTheAcceptedConcurrentAppendsAreStored() throws Exception {
         Set<Event> accepted = ConcurrentHashMap.newKeySet();
         try (var threads = Executors.newFixedThreadPool(16)) {
             for (int i = 0; i < 1000; i++) {
@@ -109,7 +109,7 @@ class EventChecks {
     }
 
     @Test
-    void streamsGiveStoredAndThenNewMatches() throws Exception {
+    void streamsDeliverStoredAndThenNewMatches() throws Exception {
         var early = stream(-1);
         store.append(event("A", "a=1"), event("A"), event("A", "a=1")).join();
         var filtered = stream(1, having("a=1"));
@@ -125,7 +125,7 @@ class EventChecks {
     }
 
     @Test
-    void anInstantBetweenTwoEventsGivesTheEarlierOne() {
+    void anInstantBetweenTwoEventsResolvesToTheEarlierOne() {
         for (long at : List.of(10L, 20L, 20L, 30L)) {
             store.append(TaggedEvent.newBuilder().setEvent(Event.newBuilder().setTimestamp(at)).build()).join();
         }
@@ -133,7 +133,7 @@ class EventChecks {
     }
 
     @Test
-    void anAddedTagCountsAtOnce() throws Exception {
+    void anAddedTagTakesEffectImmediately() throws Exception {
         store.append(event("A", "a=1")).join();
         store.addTags(0, tags("a=1", "b=1")).join();
         assertEquals(tags("a=1", "b=1"), store.tagsFor(0).join().getTagList());
@@ -143,7 +143,7 @@ class EventChecks {
     }
 
     @Test
-    void aRemovedTagCountsNoMore() throws Exception {
+    void aRemovedTagNoLongerMatches() throws Exception {
         store.append(event("A", "a=1", "b=1")).join();
         store.removeTags(0, tags("a=1", "absent=1")).join();
         assertEquals(tags("b=1"), store.tagsFor(0).join().getTagList());
@@ -161,7 +161,7 @@ class EventChecks {
     }
 
     @Test
-    void scheduledEventsCanBeMovedReplacedAndCancelled() throws Exception {
+    void scheduledEventsCanBeRescheduledReplacedAndCancelled() throws Exception {
         var published = stream(0, named(List.of("Kept", "New", "Old")));
         Event kept = event("Kept").getEvent();
         String cancelled = store.scheduleEvent(Duration.ofDays(1), kept).join();

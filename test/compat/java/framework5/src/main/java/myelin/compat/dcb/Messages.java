@@ -9,7 +9,7 @@ import io.grpc.Status;
 import java.util.*;
 import java.util.concurrent.*;
 
-/** Builds requests and reads answers. A tag is written `key=value`. */
+/** Builds requests and reads responses. Tags are written as `key=value`. */
 final class Messages {
 
     static List<Tag> tags(String... texts) {
@@ -40,7 +40,7 @@ final class Messages {
         return Status.fromThrowable(assertThrows(CompletionException.class, call::join));
     }
 
-    /** All messages of a stream that must end with OK. */
+    /** Returns all messages of a stream, which must end with OK. */
     static <T> List<T> all(ResultStream<T> stream) throws InterruptedException {
         List<T> messages = new ArrayList<>();
         while (!stream.isClosed()) {

@@ -11,7 +11,7 @@ import java.util.*;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 
-/** DcbSnapshotStore through the connector. The context has no events, and each test has its own key. */
+/** Tests DcbSnapshotStore through the connector. The context has no events, and each test has its own key. */
 class SnapshotChecks {
 
     private static final SnapshotChannel STORE = Suites.newContext().snapshotChannel();
@@ -37,7 +37,7 @@ class SnapshotChecks {
     }
 
     @Test
-    void ofManyPruningAddsAtOnceTheHighestIsLeft() throws Exception {
+    void theHighestOfManyConcurrentPruningAddsRemains() throws Exception {
         var request = AddSnapshotRequest.newBuilder().setKey(key).setPrune(true).setSnapshot(add(true, 0));
         List<CompletableFuture<?>> adds = new ArrayList<>();
         for (long sequence = 1; sequence <= 500; sequence++) {
@@ -45,7 +45,7 @@ class SnapshotChecks {
         }
         adds.forEach(CompletableFuture::join);
         assertEquals(500, last().join().getSequence());
-        // Concurrent calls have no order, so a lower one may have come last.
+        // Concurrent calls are unordered, so a lower sequence may have been added last.
         add(true, 500);
         assertEquals(List.of(500L), list(0, Long.MAX_VALUE));
     }
@@ -60,7 +60,7 @@ class SnapshotChecks {
     }
 
     @Test
-    void aListDescendsAndExcludesItsUpperBound() throws Exception {
+    void aListIsInDescendingOrderAndExcludesItsUpperBound() throws Exception {
         add(false, 150, 50, 200, 100);
         assertEquals(List.of(150L, 100L), list(100, 200));
         assertEquals(List.of(), list(60, 70));

@@ -6,7 +6,7 @@ import io.grpc.*;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
-/** Records what the server sends on the framework's event streams, so that a fault of the server is told from one of the framework. */
+/** Records what the server sends on the framework's event streams, to distinguish server bugs from framework bugs. */
 final class StreamWatch implements ClientInterceptor {
 
     final Set<Long> delivered = ConcurrentHashMap.newKeySet();

@@ -12,7 +12,7 @@ import org.junit.platform.launcher.TestIdentifier;
 import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
 import org.junit.platform.launcher.core.LauncherFactory;
 
-/** Runs the JUnit suites against the server at a port, and prints a line for each test that ran. */
+/** Runs the JUnit suites against the server on the given port, and prints a line for each test that ran. */
 public final class Suites implements TestExecutionListener {
 
     private static AxonServerConnectionFactory factory;

@@ -15,10 +15,10 @@ import java.util.concurrent.*;
 import java.util.stream.*;
 import org.junit.jupiter.api.*;
 
-/** EventTransformationService through the connector. Each test has its own classic context. */
+/** Tests EventTransformationService through the connector. Each test has its own classic context. */
 class TransformationChecks {
 
-    /** More than the server takes from a stream at once. */
+    /** More than the server reads from a stream at once. */
     private static final int COUNT = 600;
     private final AxonServerConnection connection = Suites.newContext(false);
     private final EventTransformationChannel channel = connection.eventTransformationChannel();
@@ -48,7 +48,7 @@ class TransformationChecks {
     }
 
     @Test
-    void theActiveTransformationIsFoundAndContinuedAfterARefusedRequest() throws Exception {
+    void theActiveTransformationIsFoundAndContinuedAfterARejectedRequest() throws Exception {
         events.set(1, event(1, "first"));
         events.set(2, event(2, "second"));
         var active = channel.newTransformation("twice").join().transform(appender -> appender.replaceEvent(1, events.get(1))).join();
