@@ -19,7 +19,7 @@ t.test(
     t.teardown(() => server.remove())
     t.teardown(() => server.stop())
     reportChecks(t, await run(await command('Suites', `${server.grpcPort}`), { deadlineMs: 240_000 }), 55)
-    const application = await enrolling(t, [server.address])
+    const application = await startEnrolments(t, [server.address])
     await application.tell('enrol')
     await application.check()
   }
@@ -39,7 +39,7 @@ t.test(
     await Promise.all(NODES.map(name => nodes.start(name, { properties })))
     for (const name of NODES) await nodes.settled(name)
     const servers = NODES.map(name => nodes.server(name).address).join()
-    const application = await enrolling(t, [servers, servers])
+    const application = await startEnrolments(t, [servers, servers])
     await application.tell('enrol')
     for (const name of NODES) {
       await nodes.kill(name)
@@ -63,24 +63,24 @@ async function command(main: string, argument: string): Promise<string[]> {
 }
 
 /** Starts one application process for each list of servers. */
-async function enrolling(t: Test, serverLists: readonly string[]) {
+async function startEnrolments(t: Test, serverLists: readonly string[]) {
   const programs: ClientProgram[] = []
   t.teardown(() => {
     for (const program of programs) program.kill()
   })
   for (const servers of serverLists) programs.push(new ClientProgram(await command('Enrolments', servers)))
-  let told = 0
-  const tell = async (line: 'enrol' | 'stop') => {
-    told++
+  let sentCount = 0
+  const send = async (line: 'enrol' | 'stop') => {
+    sentCount++
     for (const program of programs) program.tell(line)
-    await Promise.all(programs.map(program => program.printed('done', told, 150_000)))
+    await Promise.all(programs.map(program => program.printed('done', sentCount, 150_000)))
   }
   const check = async () => {
-    await tell('stop')
+    await send('stop')
     for (const finished of await Promise.all(programs.map(program => program.end(120_000)))) {
       t.comment(/^# (.*)/m.exec(finished.output)?.[1])
       reportChecks(t, finished, 5)
     }
   }
-  return { tell, check }
+  return { tell: send, check }
 }

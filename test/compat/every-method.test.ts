@@ -22,15 +22,15 @@ t.test('every method in the proto files is implemented', { timeout: 300_000 }, a
     .filter(name => name.endsWith('.proto'))
     .flatMap(methodsIn)
   t.equal(paths.length, 84)
-  const unanswered = new Set<string>()
+  const unimplemented = new Set<string>()
   await Promise.all(
     [...paths, UNKNOWN].map(async path => {
-      const code = await firstAnswer(client, path)
+      const code = await firstStatus(client, path)
       if (code === status.UNIMPLEMENTED || (code === status.DEADLINE_EXCEEDED && !WAITING.test(path)))
-        unanswered.add(path)
+        unimplemented.add(path)
     })
   )
-  t.same([...unanswered], [UNKNOWN])
+  t.same([...unimplemented], [UNKNOWN])
   t.equal(server.exitCode, null)
 })
 
@@ -43,7 +43,7 @@ function methodsIn(file: string): string[] {
 }
 
 /** Sends one empty message. Returns OK as soon as a response arrives, or otherwise the final status of the call. */
-function firstAnswer(client: Client, path: string): Promise<status> {
+function firstStatus(client: Client, path: string): Promise<status> {
   const bytes = (message: Buffer) => message
   const deadline = Date.now() + (WAITING.test(path) ? 2000 : 120_000)
   const call = client.makeBidiStreamRequest(path, bytes, bytes, { deadline })

@@ -40,8 +40,8 @@ t.test(
     }
     await leader()
     const servers = NODES.map(name => nodes.server(name).address).join()
-    const old = counting(t, { name: '4', classPath: version4, servers }, ['a', 'b'])
-    await old.goesOn()
+    const application4 = startCounterApplication(t, { name: '4', classPath: version4, servers }, ['a', 'b'])
+    await application4.waitForProgress()
     const client = new EventClient(nodes.server('one').address)
     t.teardown(() => client.close())
     await until(
@@ -53,27 +53,31 @@ t.test(
       'the conversion is accepted',
       async () => (await nodes.run('two', 'convert-context', '-c', 'default', '--yes')).exitCode === 0
     )
-    const young = counting(t, { name: '5', classPath: version5, servers }, ['a', 'b', 'created-by-5'])
-    await young.goesOn()
-    old.counters.push('created-by-5')
-    await Promise.all([old.goesOn(), young.goesOn()])
+    const application5 = startCounterApplication(t, { name: '5', classPath: version5, servers }, [
+      'a',
+      'b',
+      'created-by-5'
+    ])
+    await application5.waitForProgress()
+    application4.counters.push('created-by-5')
+    await Promise.all([application4.waitForProgress(), application5.waitForProgress()])
     const killed = await leader()
     await nodes.kill(killed)
-    await Promise.all([old.goesOn(), young.goesOn()])
+    await Promise.all([application4.waitForProgress(), application5.waitForProgress()])
     await nodes.start(killed, { properties })
-    await old.stop()
+    await application4.stop()
     // The aggregate-based storage engine fails on events from version 4, because they have no revision (AxonFramework#4625).
-    const byAggregate = counting(t, { name: '5-by-aggregate', classPath: version5, servers }, [
+    const byAggregate = startCounterApplication(t, { name: '5-by-aggregate', classPath: version5, servers }, [
       'numbered-from-1'
     ])
-    await byAggregate.goesOn()
-    young.counters.push('numbered-from-1')
-    await Promise.all([byAggregate.goesOn(), young.goesOn()])
-    await Promise.all([byAggregate.stop(), young.stop()])
+    await byAggregate.waitForProgress()
+    application5.counters.push('numbered-from-1')
+    await Promise.all([byAggregate.waitForProgress(), application5.waitForProgress()])
+    await Promise.all([byAggregate.stop(), application5.stop()])
 
     for (const name of NODES) {
       const events = await storedEvents(nodes.server(name).address)
-      for (const id of young.counters) {
+      for (const id of application5.counters) {
         const values = events.filter(({ counter }) => counter === id).map(({ value }) => value)
         t.same(
           values,
@@ -84,7 +88,7 @@ t.test(
       const updates = new Set(events.map(({ update }) => update))
       t.equal(updates.size, events.length, 'no update is stored twice')
       t.same(
-        [...old.confirmed(), ...young.confirmed(), ...byAggregate.confirmed()].filter(
+        [...application4.confirmed(), ...application5.confirmed(), ...byAggregate.confirmed()].filter(
           update => !updates.has(update)
         ),
         [],
@@ -95,7 +99,7 @@ t.test(
 )
 
 /** Starts the counter application, and has it update the counters round-robin until it is stopped. */
-function counting(
+function startCounterApplication(
   t: Test,
   { name, classPath, servers }: { name: string; classPath: string; servers: string },
   counters: string[]
@@ -109,13 +113,13 @@ function counting(
     servers,
     name
   ])
-  const answers = (pattern: RegExp) => program.output.match(pattern) ?? []
-  const confirmed = (counter = '') => answers(new RegExp(`(?<=^confirmed )${counter}.*(?=\n)`, 'gm'))
+  const outputMatches = (pattern: RegExp) => program.output.match(pattern) ?? []
+  const confirmed = (counter = '') => outputMatches(new RegExp(`(?<=^confirmed )${counter}.*(?=\n)`, 'gm'))
   let isStopped = false
   const work = async () => {
-    for (let told = 0; !isStopped; await program.printed('done', told, DEADLINE_MS))
+    for (let sentCount = 0; !isStopped; await program.printed('done', sentCount, DEADLINE_MS))
       for (const counter of [...counters, ...counters])
-        program.tell(`${counter} ${counter}/${name}/${told++}`)
+        program.tell(`${counter} ${counter}/${name}/${sentCount++}`)
   }
   const working = work()
   t.teardown(() => {
@@ -126,7 +130,7 @@ function counting(
     counters,
     confirmed,
     /** Waits until more updates of every counter have been acknowledged. */
-    async goesOn() {
+    async waitForProgress() {
       const goals = counters.map(counter => confirmed(counter).length + UPDATES_PER_STEP / counters.length)
       const isReached = () => goals.every((goal, i) => confirmed(counters[i]).length >= goal)
       await Promise.race([working, until(`${name} makes progress`, isReached, DEADLINE_MS)]).catch(
@@ -138,7 +142,7 @@ function counting(
     async stop() {
       isStopped = true
       await working
-      t.comment(`${name}: ${confirmed().length} confirmed, ${answers(/^failed/gm).length} failed`)
+      t.comment(`${name}: ${confirmed().length} confirmed, ${outputMatches(/^failed/gm).length} failed`)
     }
   }
 }

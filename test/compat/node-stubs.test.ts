@@ -27,7 +27,7 @@ t.test('Node.js stubs generated from proto/ work', async t => {
   t.test('events are appended and read back', async t => {
     const store = connect(t, 'event.EventStore', server)
     const aggregateId = randomUUID()
-    const confirmation = await answerOf(done => {
+    const confirmation = await awaitResponse(done => {
       const call = store.appendEvent!(done)
       for (let i = 0; i < 5; i++) call.write(event(aggregateId, i))
       call.end()
@@ -60,7 +60,9 @@ t.test('Node.js stubs generated from proto/ work', async t => {
     handler.write({ flowControl: { clientId: 'node-1', permits: 100 } })
     await acknowledged
     const messageIdentifier = randomUUID()
-    const response = await answerOf(done => commands.dispatch!({ messageIdentifier, name: 'greet' }, done))
+    const response = await awaitResponse(done =>
+      commands.dispatch!({ messageIdentifier, name: 'greet' }, done)
+    )
     t.hasStrict(response, { requestIdentifier: messageIdentifier, errorCode: '' })
   })
 })
@@ -75,8 +77,12 @@ function connect(t: Test, service: string, server: ServerProcess) {
   return client
 }
 
-function answerOf(call: (done: (error: Error | null, answer: unknown) => void) => void): Promise<unknown> {
-  return new Promise((resolve, reject) => call((error, answer) => (error ? reject(error) : resolve(answer))))
+function awaitResponse(
+  call: (done: (error: Error | null, response: unknown) => void) => void
+): Promise<unknown> {
+  return new Promise((resolve, reject) =>
+    call((error, response) => (error ? reject(error) : resolve(response)))
+  )
 }
 
 function event(aggregateIdentifier: string, aggregateSequenceNumber: number) {

@@ -8,7 +8,7 @@ import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { EventClient, testEvent } from '../support/event-client.js'
 import { javaProject } from '../support/java-project.js'
 import { listedSegments } from '../support/stream-client.js'
-import { autocluster, formed, NODES } from '../upgrade/last-release.js'
+import { autocluster, NODES, waitUntilFormed } from '../upgrade/last-release.js'
 import { javaApplication } from './support/cluster-application.js'
 
 const AGGREGATES = Array.from({ length: 16 }, (_, i) => `order-${i}`)
@@ -26,11 +26,11 @@ t.test(
     t.teardown(() => nodes.remove())
     const properties = autocluster((await nodes.ports(NODES[0])).internal)
     await Promise.all(NODES.map(name => nodes.start(name, { properties })))
-    await formed(nodes)
+    await waitUntilFormed(nodes)
     const addresses = NODES.map(name => nodes.server(name).address)
     const writer = startWriter(addresses)
     t.teardown(() => writer.stop())
-    let asked: string = NODES[0]
+    let queriedNode: string = NODES[0]
     const start = (clientId: string) => {
       const program = new ClientProgram([
         ...javaApplication(classPath, addresses, 'StreamMain'),
@@ -41,36 +41,37 @@ t.test(
       return program
     }
     /** Waits until exactly these clients own the segments and have acknowledged events appended after this call. */
-    const goesOn = async (step: string, owners: string, count = 4) => {
+    const waitForProgress = async (step: string, owners: string, count = 4) => {
       const token = (writer.rounds + 2) * AGGREGATES.length
-      const isFurther = async () => {
-        const segments = await listedSegments(nodes.server(asked).url)
+      const hasAdvanced = async () => {
+        const segments = await listedSegments(nodes.server(queriedNode).url)
         const found = [...new Set(segments.map(({ clientId }) => clientId))].sort().join()
         return (
           found === owners && segments.length === count && segments.every(({ position }) => position > token)
         )
       }
-      await until(`the stream makes progress after ${step}`, isFurther, DEADLINE_MS)
+      await until(`the stream makes progress after ${step}`, hasAdvanced, DEADLINE_MS)
       t.comment(`after ${step}: ${JSON.stringify(handledIn(file, 'REGULAR').counts)}`)
     }
 
     const [first, second] = [start('a'), start('b')]
-    await goesOn('startup', 'a,b')
+    await waitForProgress('startup', 'a,b')
     second.kill()
-    await goesOn('killing a process', 'a')
+    await waitForProgress('killing a process', 'a')
     start('c')
-    await goesOn('starting another process', 'a,c')
-    const leader = (await nodes.contexts(asked)).find(({ context }) => context === 'default')?.leader ?? asked
+    await waitForProgress('starting another process', 'a,c')
+    const leader =
+      (await nodes.contexts(queriedNode)).find(({ context }) => context === 'default')?.leader ?? queriedNode
     await nodes.kill(leader)
-    asked = NODES.find(name => name !== leader)!
-    await goesOn('killing the leader', 'a,c')
+    queriedNode = NODES.find(name => name !== leader)!
+    await waitForProgress('killing the leader', 'a,c')
     const acknowledgedRounds = writer.rounds
     first.tell('resize')
-    await goesOn('the resize', 'a,c', 8)
+    await waitForProgress('the resize', 'a,c', 8)
     t.equal(handledIn(file, 'REPLAY').counts.events, 0)
     first.tell('reset')
     await first.printed('reset done', 1, DEADLINE_MS)
-    await goesOn('the reset', 'a,c', 8)
+    await waitForProgress('the reset', 'a,c', 8)
 
     const { rounds } = writer
     await until('every event is handled', () => handledIn(file, 'REGULAR').rounds >= rounds, DEADLINE_MS)
@@ -84,12 +85,12 @@ t.test(
  * Summarizes the handled events in the file. `rounds` is the number of events handled for every aggregate. A repeat is an event that was
  * redelivered because its acknowledgement was lost.
  */
-function handledIn(file: string, wanted: 'REGULAR' | 'REPLAY') {
+function handledIn(file: string, expectedStatus: 'REGULAR' | 'REPLAY') {
   const next = new Map(AGGREGATES.map(aggregate => [aggregate, 0]))
   const counts = { events: 0, repeats: 0, early: 0 }
   for (const line of readFileSync(file, 'utf8').split('\n')) {
     const [aggregate, sequence, status] = line.split(' ')
-    if (status !== wanted) continue
+    if (status !== expectedStatus) continue
     const expected = next.get(aggregate!)!
     counts.events++
     if (Number(sequence) < expected) counts.repeats++

@@ -26,7 +26,7 @@ t.test(
     ]
     t.teardown(() => server.remove())
     t.teardown(() => server.stop('SIGKILL').then(() => [transformations.close(), events.close()]))
-    const ask = async (method: string, path: string, body = {}) => {
+    const send = async (method: string, path: string, body = {}) => {
       const response = await fetch(server.url + path, {
         method,
         headers: { 'Content-Type': 'application/json' },
@@ -53,15 +53,20 @@ t.test(
       await transformations.call('Compact')
     }
 
-    await ask('POST', '/v2/cluster/init?dcb=true')
+    await send('POST', '/v2/cluster/init?dcb=true')
     await until('the context exists', isListed)
     await allSettled(server.url)
     await checkDcb()
     for (const dcbContext of [true, false, false, true]) {
-      await ask('DELETE', '/v1/context/default')
+      await send('DELETE', '/v1/context/default')
       await until('the context is deleted', async () => !(await isListed()))
       const roles = [{ node: 'axonserver', role: 'PRIMARY' }]
-      await ask('POST', '/v1/context', { context: 'default', dcbContext, replicationGroup: 'default', roles })
+      await send('POST', '/v1/context', {
+        context: 'default',
+        dcbContext,
+        replicationGroup: 'default',
+        roles
+      })
       await until('the context is recreated', isListed)
       await allSettled(server.url)
       await (dcbContext ? checkDcb() : checkClassic())

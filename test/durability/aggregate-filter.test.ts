@@ -19,21 +19,21 @@ t.test(
     const directory = t.testdir()
     execFileSync('tar', ['xzf', EARLIER_DATA, '-C', directory])
     const stored = ['a', 'b']
-    for (const [life, signal] of (['SIGTERM', 'SIGKILL', 'SIGTERM'] as const).entries()) {
+    for (const [run, signal] of (['SIGTERM', 'SIGKILL', 'SIGTERM'] as const).entries()) {
       const server = await ServerProcess.start({ directory, properties: PROPERTIES })
       const client = new EventClient(server.address)
       try {
-        const added = Array.from({ length: NEW_AGGREGATES }, (_, i) => `${i}-of-life-${life}`)
+        const added = Array.from({ length: NEW_AGGREGATES }, (_, i) => `${i}-of-life-${run}`)
         await Promise.all(added.map(id => client.append(id, 0, 1)))
         await until('the filter is complete', async () => {
           const metrics = await fetch(`${server.url}/actuator/prometheus`)
           return /^myelin_event_index_filter_ready\S* 1$/m.test(await metrics.text())
         })
-        const answers = await Promise.all(stored.map(id => client.append(id, 0, 1).then(() => id, String)))
+        const results = await Promise.all(stored.map(id => client.append(id, 0, 1).then(() => id, String)))
         t.same(
-          answers.filter(answer => !answer.includes('Invalid sequence number')),
+          results.filter(result => !result.includes('Invalid sequence number')),
           [],
-          `run ${life}`
+          `run ${run}`
         )
         stored.push(...added)
       } finally {

@@ -58,8 +58,8 @@ for (const [title, { properties, names, state }] of Object.entries(cases)) {
 async function request(server: ServerProcess, method: string, path: string, body?: unknown): Promise<void> {
   const headers = { 'Content-Type': 'application/json' }
   const content = body === undefined ? {} : { headers, body: JSON.stringify(body) }
-  const answer = await fetch(`${server.url}/v1/context${path}`, { method, ...content })
-  if (answer.status !== 202) throw new Error(await answer.text())
+  const response = await fetch(`${server.url}/v1/context${path}`, { method, ...content })
+  if (response.status !== 202) throw new Error(await response.text())
 }
 
 async function append(server: ServerProcess, context: string, from: number, to: number): Promise<void> {

@@ -7,7 +7,7 @@ import { aggregates } from '../upgrade/content/aggregates.js'
 import { clockOneDayAfter } from '../upgrade/saved-clock.js'
 
 /** The last commit before clustering was added. A node of that version had no name and no peers. */
-const LONE_NODE = '16d989d'
+const PRE_CLUSTER_COMMIT = '16d989d'
 
 for (const ending of ['stopped', 'killed']) {
   t.test(
@@ -15,7 +15,11 @@ for (const ending of ['stopped', 'killed']) {
     { timeout: 300_000 },
     async t => {
       const directory = t.testdir()
-      const archive = join(repository, 'test/durability/earlier-data', `${LONE_NODE}-${ending}.tar.gz`)
+      const archive = join(
+        repository,
+        'test/durability/earlier-data',
+        `${PRE_CLUSTER_COMMIT}-${ending}.tar.gz`
+      )
       t.equal(spawnSync('tar', ['xzf', archive, '-C', directory]).status, 0)
       const nodes = new ClusterProcesses()
       t.teardown(() => nodes.remove())

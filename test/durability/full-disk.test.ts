@@ -41,7 +41,7 @@ t.test(
 
     await t.test('reads still work when another program fills the rest of the disk', async t => {
       const ballast = join(disk!, 'ballast')
-      takeAll(ballast)
+      fillFreeSpace(ballast)
       await t.rejects(client.append('more', 0, 1))
       t.equal((await client.read(10)).length, 10)
       rmSync(ballast)
@@ -71,7 +71,7 @@ t.test(
   }
 )
 
-function takeAll(path: string): void {
+function fillFreeSpace(path: string): void {
   const file = openSync(path, 'w')
   const chunk = Buffer.alloc(64 * 1024, 1)
   try {

@@ -11,8 +11,8 @@ const PUBLISHED_WITHIN_MS = 10_000
 interface Writer {
   readonly aggregate: string
   /** Number of acknowledged events, and number of events in the transaction that is in flight. */
-  confirmed: number
-  unanswered: number
+  acknowledged: number
+  inFlight: number
   /** Sequence numbers of the acknowledged snapshots. */
   readonly snapshots: Set<number>
 }
@@ -30,14 +30,14 @@ export class KillLoad {
   ) {
     this.#writers = Array.from({ length: writers }, (_, i) => ({
       aggregate: `writer-${i}`,
-      confirmed: 0,
-      unanswered: 0,
+      acknowledged: 0,
+      inFlight: 0,
       snapshots: new Set()
     }))
   }
 
   get stored(): number {
-    return this.#writers.reduce((sum, writer) => sum + writer.confirmed, this.#scheduled.size)
+    return this.#writers.reduce((sum, writer) => sum + writer.acknowledged, this.#scheduled.size)
   }
 
   /** Runs the load until the server dies. Requests in flight at that point may or may not have been stored. */
@@ -99,12 +99,12 @@ async function untilFailure(task: () => Promise<void>): Promise<void> {
 
 async function write(client: EventClient, writer: Writer): Promise<void> {
   const count = 1 + Math.floor(Math.random() * 5)
-  writer.unanswered = count
-  await client.append(writer.aggregate, writer.confirmed, count)
-  writer.confirmed += count
-  writer.unanswered = 0
+  writer.inFlight = count
+  await client.append(writer.aggregate, writer.acknowledged, count)
+  writer.acknowledged += count
+  writer.inFlight = 0
   if (Math.random() > 0.1) return
-  const sequence = writer.confirmed - 1
+  const sequence = writer.acknowledged - 1
   await client.unary(`${EVENT_STORE}/AppendSnapshot`, testEvent(writer.aggregate, sequence))
   writer.snapshots.add(sequence)
 }
@@ -134,11 +134,11 @@ function checkEvents(writer: Writer, stored: readonly StoredEvent[]): string | u
   if (sequences.some((sequence, i) => sequence !== i))
     return `${writer.aggregate} has the sequence numbers ${sequences}`
   const { length } = sequences
-  if (length !== writer.confirmed && length !== writer.confirmed + writer.unanswered) {
-    return `${writer.aggregate}: ${writer.confirmed} acknowledged, ${writer.unanswered} in flight, ${length} stored`
+  if (length !== writer.acknowledged && length !== writer.acknowledged + writer.inFlight) {
+    return `${writer.aggregate}: ${writer.acknowledged} acknowledged, ${writer.inFlight} in flight, ${length} stored`
   }
-  writer.confirmed = length
-  writer.unanswered = 0
+  writer.acknowledged = length
+  writer.inFlight = 0
   return undefined
 }
 

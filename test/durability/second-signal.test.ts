@@ -20,14 +20,14 @@ for (const [first, second, exitCode] of [
       t.teardown(() => server.remove())
       t.teardown(() => server.stop('SIGKILL'))
       const client = new EventClient(server.address)
-      let confirmed = 0
+      let acknowledged = 0
       const appending = (async () => {
         for (;;) {
-          await client.append('aggregate', confirmed, 1)
-          confirmed++
+          await client.append('aggregate', acknowledged, 1)
+          acknowledged++
         }
       })().catch(() => {})
-      while (confirmed < 20) await new Promise(resolve => setImmediate(resolve))
+      while (acknowledged < 20) await new Promise(resolve => setImmediate(resolve))
       const stopping = server.stop(first)
       await server.waitFor(/: stopping/, 10_000)
       t.equal(await server.stop(second), exitCode)
@@ -38,7 +38,10 @@ for (const [first, second, exitCode] of [
       t.teardown(() => again.stop('SIGKILL'))
       const reader = new EventClient(again.address)
       const last = await reader.lastToken()
-      t.ok(last === confirmed - 1 || last === confirmed, `${confirmed} acknowledged, ${last + 1} stored`)
+      t.ok(
+        last === acknowledged - 1 || last === acknowledged,
+        `${acknowledged} acknowledged, ${last + 1} stored`
+      )
       reader.close()
       t.equal(await again.stop(), 0)
     }

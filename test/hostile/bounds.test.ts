@@ -4,22 +4,22 @@ import { CommandProviderOutbound, CommandResponse } from '../../src/wire/generat
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 import { EventClient, testEvent } from '../support/event-client.js'
-import { commandBytes, subscription } from './support/good-client.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './support/raw-connection.js'
-import { isFullRun, mebibytes, pause } from './support/server-watch.js'
+import { isFullRun, mebibytes, pause } from './support/server-monitor.js'
 import { Siege } from './support/siege.js'
 import { floodSubscriber } from './support/subscription-flood.js'
+import { commandBytes, subscription } from './support/well-behaved-client.js'
 
 t.setTimeout(600_000)
 
 const eventStore = '/io.axoniq.axonserver.grpc.event.EventStore'
 const commandService = '/io.axoniq.axonserver.grpc.command.CommandService'
 const mebibyte = 1024 * 1024
-const nothing = () => {}
+const noop = () => {}
 
 t.test('idle connections use little memory', async t => {
   const count = isFullRun ? 10_000 : 2_000
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const before = siege.residentBytes
   const connections: RawConnection[] = []
   const startMs = Date.now()
@@ -32,18 +32,18 @@ t.test('idle connections use little memory', async t => {
   t.equal(await siege.watch.metric('grpc_server_connections'), count + 2, 'all connections are accepted')
   const eachBytes = (siege.residentBytes - before) / count
   t.comment(`${count} connections in ${Date.now() - startMs} ms, ${(eachBytes / 1024).toFixed(1)} KiB each`)
-  await siege.othersAreServed(8_000)
+  await siege.assertOthersServed(8_000)
   t.notOk(
     connections.some(({ isClosed }) => isClosed),
     'clients that respond to pings stay connected'
   )
   t.ok((siege.residentBytes - before) / count < 100 * 1024, 'each connection uses less than 100 KiB')
   for (const connection of connections) connection.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })
 
 t.test('connections over the limit are refused, and existing ones keep working', async t => {
-  const siege = await Siege.lay(t, { 'myelin.grpc.max-connections': '50' })
+  const siege = await Siege.start(t, { 'myelin.grpc.max-connections': '50' })
   const connections = Array.from({ length: 100 }, () => new RawConnection(siege.server.grpcPort))
   await Promise.all(connections.map(({ ready }) => ready))
   await pause(200)
@@ -53,37 +53,39 @@ t.test('connections over the limit are refused, and existing ones keep working',
     52,
     'refused connections are counted'
   )
-  await siege.othersAreServed(500)
+  await siege.assertOthersServed(500)
   for (const connection of connections) connection.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })
 
 t.test('a client that does not read uses no more memory than its stream buffer allows', async t => {
   const count = 1_000
   // Long enough for all clients to be connected at the same time, even on a slow machine.
-  const siege = await Siege.lay(t, { 'axoniq.axonserver.keep-alive-timeout': '30000' })
+  const siege = await Siege.start(t, { 'axoniq.axonserver.keep-alive-timeout': '30000' })
   const events = new EventClient(siege.server.address)
   for (let batch = 0; batch < 40; batch++) await events.append(`stock-${batch}`, 0, 100, 2_000)
   events.close()
   const before = siege.residentBytes
-  const most: number[] = []
+  const growthBytes: number[] = []
   for (const round of [1, 2]) {
     const connections = Array.from({ length: count }, (_, number) => slowReader(siege, number % 2 === 0))
-    await siege.othersAreServed(4_000)
+    await siege.assertOthersServed(4_000)
     t.equal(await siege.watch.reached('myelin_event_trackers', count), count, 'all clients are served')
-    most.push(siege.residentBytes - before)
-    t.comment(`round ${round}: ${count} slow readers, ${(most.at(-1)! / count / 1024).toFixed(1)} KiB each`)
+    growthBytes.push(siege.residentBytes - before)
+    t.comment(
+      `round ${round}: ${count} slow readers, ${(growthBytes.at(-1)! / count / 1024).toFixed(1)} KiB each`
+    )
     const left = await siege.watch.settled('myelin_event_trackers', count / 2, 60_000)
     t.equal(left, count / 2, 'only the clients that ignore pings are disconnected')
     for (const connection of connections) connection.close()
-    await siege.isOver(['myelin_event_trackers'])
+    await siege.assertRecovered(['myelin_event_trackers'])
   }
-  t.ok(most[0]! / count < 1024 * 1024, 'each client uses less than 1 MiB')
-  t.ok(most[1]! - most[0]! < 200 * mebibyte, 'the second round reuses the memory of the first')
+  t.ok(growthBytes[0]! / count < 1024 * 1024, 'each client uses less than 1 MiB')
+  t.ok(growthBytes[1]! - growthBytes[0]! < 200 * mebibyte, 'the second round reuses the memory of the first')
 })
 
 /** Opens an event stream and does not consume it: the client either lets its HTTP/2 window fill up or stops reading from the socket. */
-function slowReader(siege: Siege, answersPings: boolean): RawConnection {
+function slowReader(siege: Siege, respondsToPings: boolean): RawConnection {
   const connection = new RawConnection(siege.server.grpcPort, { isReading: false })
   const request: GetEventsRequest = {
     trackingToken: 0,
@@ -94,15 +96,15 @@ function slowReader(siege: Siege, answersPings: boolean): RawConnection {
     blacklist: [],
     forceReadFromLeader: false
   }
-  const id = connection.call(`${eventStore}/ListEvents`, grpcHeaders, nothing)
+  const id = connection.call(`${eventStore}/ListEvents`, grpcHeaders, noop)
   connection.write(id, grpcMessage(encodeMessage(GetEventsRequest, request)))
-  if (!answersPings) void connection.ready.then(() => connection.stopReading())
+  if (!respondsToPings) void connection.ready.then(() => connection.stopReading())
   return connection
 }
 
 t.test('unfinished transactions share a memory limit', async t => {
   const [streams, eventsOfStream] = [60, 120]
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const before = siege.residentBytes
   const event = grpcMessage(testEvent('never', 0, 60_000))
   let ended = 0
@@ -123,12 +125,12 @@ t.test('unfinished transactions share a memory limit', async t => {
   t.ok(heldBytes <= 256 * mebibyte, 'the buffered events stay within the limit')
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
   for (const connection of connections) connection.close()
-  await siege.isOver(['myelin_event_receiving_bytes'])
+  await siege.assertRecovered(['myelin_event_receiving_bytes'])
 })
 
 t.test('unfinished messages share a memory limit', async t => {
   const [streams, sentBytes] = [200, 4 * mebibyte - 1000]
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const before = siege.residentBytes
   const message = grpcMessage(Buffer.alloc(4 * mebibyte)).subarray(0, sentBytes)
   let ended = 0
@@ -137,9 +139,9 @@ t.test('unfinished messages share a memory limit', async t => {
     `${streams} callers sent ${mebibytes(streams * sentBytes)}, ${ended} were rejected, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
-  await siege.othersAreServed(1_000)
+  await siege.assertOthersServed(1_000)
   for (const connection of connections) connection.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })
 
 /** Opens calls that send data and never half-close, ten per connection. */
@@ -169,20 +171,20 @@ async function holdOpen(
 
 t.test('once the queue of an unresponsive handler is full, further commands are rejected', async t => {
   const [commandCount, permits, queueMax] = [30_000, 5_000, 10_000]
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const before = siege.residentBytes
   const handler = new BytesClient(siege.server.address)
   const stream = handler.duplex(`${commandService}/OpenStream`)
-  stream.on('error', nothing)
+  stream.on('error', noop)
   const send = (request: NonNullable<CommandProviderOutbound['request']>) =>
     stream.write(encodeMessage(CommandProviderOutbound, { request, instructionId: 'x' }))
   send({ $case: 'subscribe', value: subscription('never', 'never') })
   send({ $case: 'flowControl', value: { clientId: 'never', permits } })
   await new Promise(resolve => stream.once('data', resolve))
-  stream.on('data', nothing)
+  stream.on('data', noop)
 
   const callers = [1, 2, 3, 4].map(() => new BytesClient(siege.server.address))
-  const answers = new Map<string, number>()
+  const responses = new Map<string, number>()
   let failed = 0
   const startMs = Date.now()
   for (let number = 0; number < commandCount; number++) {
@@ -192,64 +194,65 @@ t.test('once the queue of an unresponsive handler is full, further commands are 
     ).then(
       bytes => {
         const { errorCode } = decodeMessage(CommandResponse, bytes)
-        answers.set(errorCode, (answers.get(errorCode) ?? 0) + 1)
+        responses.set(errorCode, (responses.get(errorCode) ?? 0) + 1)
       },
       () => failed++
     )
     if (number % 500 === 499) await new Promise(resolve => setImmediate(resolve))
   }
-  const answered = () => [...answers.values()].reduce((sum, count) => sum + count, 0)
+  const responseCount = () => [...responses.values()].reduce((sum, count) => sum + count, 0)
   const active = () => siege.watch.metric('axon_commands_active')
   for (
     const endMs = Date.now() + 60_000;
-    answered() + (await active()) < commandCount && Date.now() < endMs;
+    responseCount() + (await active()) < commandCount && Date.now() < endMs;
   )
     await pause(100)
-  const refused = answers.get('AXONIQ-1900') ?? 0
+  const refused = responses.get('AXONIQ-1900') ?? 0
   // Under transport backpressure the handler gets no commands even though it has permits, so more commands may be rejected.
   t.ok(
     refused >= commandCount - permits - queueMax,
     'commands that exceed the permits and the queue are rejected'
   )
-  t.equal(refused, answered(), 'every response so far is AXONIQ-1900')
+  t.equal(refused, responseCount(), 'every response so far is AXONIQ-1900')
   t.ok(commandCount - refused > queueMax, 'the remaining commands are pending')
   t.comment(
     `${commandCount} commands in ${Date.now() - startMs} ms, memory grew by ${mebibytes(siege.residentBytes - before)}`
   )
-  await siege.othersAreServed(1_000)
+  await siege.assertOthersServed(1_000)
   t.ok(siege.residentBytes - before < 512 * mebibyte, 'memory stays bounded')
 
   stream.cancel()
-  for (const endMs = Date.now() + 30_000; answered() < commandCount && Date.now() < endMs; ) await pause(50)
+  for (const endMs = Date.now() + 30_000; responseCount() < commandCount && Date.now() < endMs; )
+    await pause(50)
   t.equal(
-    answers.get('AXONIQ-4001'),
+    responses.get('AXONIQ-4001'),
     permits,
     'commands already sent to the handler fail when it disconnects'
   )
   t.equal(
-    answers.get('AXONIQ-4000'),
+    responses.get('AXONIQ-4000'),
     commandCount - refused - permits,
     'queued commands fail for lack of a handler'
   )
   t.equal(failed, 0, 'every caller gets a response')
   handler.close()
   for (const caller of callers) caller.close()
-  await siege.isOver(['axon_commands_active'])
+  await siege.assertRecovered(['axon_commands_active'])
 })
 
 t.test('a subscriber that does not read is disconnected', async t => {
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const before = siege.residentBytes
   const flood = await floodSubscriber(siege.server)
-  let most = 0
+  let growthBytes = 0
   for (const endMs = Date.now() + 60_000; !flood.isCutOff() && Date.now() < endMs; ) {
-    most = Math.max(most, siege.residentBytes - before)
+    growthBytes = Math.max(growthBytes, siege.residentBytes - before)
     await pause(50)
   }
   t.ok(flood.isCutOff(), 'the subscriber is disconnected')
-  t.comment(`after ${flood.updates()} updates of 10 KB, memory grew by at most ${mebibytes(most)}`)
-  t.ok(most < 256 * mebibyte, 'memory stays bounded')
-  await siege.othersAreServed(1_000)
+  t.comment(`after ${flood.updates()} updates of 10 KB, memory grew by at most ${mebibytes(growthBytes)}`)
+  t.ok(growthBytes < 256 * mebibyte, 'memory stays bounded')
+  await siege.assertOthersServed(1_000)
   flood.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })

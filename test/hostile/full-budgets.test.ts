@@ -22,9 +22,9 @@ t.test(
       }
     })
     await http.listen([textRoute('/', 'taken', { method: 'POST', operation: 'AUTHENTICATED' })])
-    const metric = (wanted: string, limit?: string) =>
-      [...http.measurements()].find(({ name, tags }) => name === wanted && tags?.limit === limit)?.value
-    const holds = async (bytes: number) => {
+    const metric = (metricName: string, limit?: string) =>
+      [...http.measurements()].find(({ name, tags }) => name === metricName && tags?.limit === limit)?.value
+    const assertBuffered = async (bytes: number) => {
       const endMs = Date.now() + 20_000
       while (metric('myelin.http.bodies') !== bytes && Date.now() < endMs) await sleep(10)
       t.equal(metric('myelin.http.bodies'), bytes)
@@ -39,12 +39,12 @@ t.test(
       return socket
     }
     const unfinished = Array.from({ length: 64 }, () => post('greedy', MIB, MIB - 1))
-    await holds(64 * (MIB - 1))
+    await assertBuffered(64 * (MIB - 1))
     t.match(String(await once(post('greedy', 1000), 'data')), /^HTTP\/1.1 429 /)
     t.match(String(await once(post('modest', 1000), 'data')), /^HTTP\/1.1 200 /)
     t.equal(metric('myelin.http.limited', 'bodies'), 1)
     for (const socket of unfinished) socket.destroy()
-    await holds(0)
+    await assertBuffered(0)
     t.match(String(await once(post('greedy', MIB), 'data')), /^HTTP\/1.1 200 /)
   }
 )

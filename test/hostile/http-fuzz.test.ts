@@ -1,10 +1,10 @@
 import { connect, type Socket } from 'node:net'
 import t from 'tap'
 import { ServerProcess } from '../support/server-process.js'
-import { GoodClient } from './support/good-client.js'
-import { attackHttp, type HttpAnswer } from './support/http-attacker.js'
+import { attackHttp, type HttpResponse } from './support/http-attacker.js'
 import { Random } from './support/random.js'
-import { isFullRun, mebibytes, pause, ServerWatch } from './support/server-watch.js'
+import { isFullRun, mebibytes, pause, ServerMonitor } from './support/server-monitor.js'
+import { WellBehavedClient } from './support/well-behaved-client.js'
 
 const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 100_000 : 4_000))
 const attackers = 24
@@ -14,7 +14,7 @@ t.setTimeout(roundMs * 3 + 120_000)
 
 async function start(properties: Readonly<Record<string, string>> = {}) {
   const server = await ServerProcess.start({ properties })
-  const watch = new ServerWatch(server)
+  const watch = new ServerMonitor(server)
   t.teardown(async () => {
     watch.stop()
     await server.stop()
@@ -29,62 +29,62 @@ t.test(
     const random = Random.seeded()
     t.comment(`HOSTILE_SEED=${random.seed}`)
     const { server, watch } = await start()
-    const good = await GoodClient.connect(server.address)
+    const good = await WellBehavedClient.connect(server.address)
     t.teardown(() => good.close())
-    const residents: number[] = []
+    const residentBytesByRound: number[] = []
     for (let round = 0; round < 3; round++) {
       const startMs = Date.now()
-      const answers = await attackFor(roundMs, server, random)
-      const perSecond = Math.round((answers.length * 1000) / (Date.now() - startMs))
+      const responses = await attackFor(roundMs, server, random)
+      const perSecond = Math.round((responses.length * 1000) / (Date.now() - startMs))
       t.equal(server.exitCode, null, 'the process is still running')
-      t.same(answers.filter(isFailure).slice(0, 5), [], 'no response is an internal error')
+      t.same(responses.filter(isFailure).slice(0, 5), [], 'no response is an internal error')
       t.same(
-        answers.filter(answer => !hasKnownForm(answer)).slice(0, 5),
+        responses.filter(response => !hasDocumentedFormat(response)).slice(0, 5),
         [],
         'all errors have a documented format'
       )
       await t.resolves(good.check(), 'clients on the gRPC port are still served')
       await pause(500)
-      residents.push(watch.residentBytes)
+      residentBytesByRound.push(watch.residentBytes)
       t.comment(
-        `${answers.length} requests (${perSecond}/s): ${statuses(answers)}, ${mebibytes(residents.at(-1)!)}`
+        `${responses.length} requests (${perSecond}/s): ${statuses(responses)}, ${mebibytes(residentBytesByRound.at(-1)!)}`
       )
     }
     watch.read()
     t.same(watch.findings, [], 'the log reports no internal error')
-    const growth = residents[2]! - residents[1]!
+    const growth = residentBytesByRound[2]! - residentBytesByRound[1]!
     t.ok(growth < growthBytesMax, `memory grew by ${mebibytes(growth)} between two equal rounds`)
   }
 )
 
-async function attackFor(durationMs: number, server: ServerProcess, random: Random): Promise<HttpAnswer[]> {
+async function attackFor(durationMs: number, server: ServerProcess, random: Random): Promise<HttpResponse[]> {
   const endMs = Date.now() + durationMs
-  const answers: HttpAnswer[] = []
+  const responses: HttpResponse[] = []
   const attack = async () => {
     while (Date.now() < endMs && server.exitCode === null) {
-      const { body, ...answer } = await attackHttp(server.httpPort, random)
-      answers.push({ ...answer, body: answer.status < 400 ? '' : body.slice(0, 20_000) })
+      const { body, ...response } = await attackHttp(server.httpPort, random)
+      responses.push({ ...response, body: response.status < 400 ? '' : body.slice(0, 20_000) })
     }
   }
   await Promise.all(Array.from({ length: attackers }, attack))
-  return answers
+  return responses
 }
 
-function isFailure({ status, request }: HttpAnswer): boolean {
+function isFailure({ status, request }: HttpResponse): boolean {
   return status >= 500 && !(status === 503 && request.includes('/actuator/health'))
 }
 
 /** Statuses for input that never reaches a route: invalid HTTP, a slow client, an unknown `Expect` header, oversized headers. */
-const belowRoutes = [400, 408, 417, 431]
+const protocolErrorStatuses = [400, 408, 417, 431]
 
 /**
  * Returns whether a response is a success, an error in one of the three documented formats, or an HTML error page. Responses to HEAD have
  * no body to check.
  */
-function hasKnownForm({ request, status, headers, body }: HttpAnswer): boolean {
+function hasDocumentedFormat({ request, status, headers, body }: HttpResponse): boolean {
   if (status < 400 || request.startsWith('HEAD ')) return true
   if (
-    belowRoutes.includes(status) &&
+    protocolErrorStatuses.includes(status) &&
     /^$|"message":"(Client Error|Exceeded maximum|Client Timeout)/.test(body)
   )
     return true
@@ -109,9 +109,9 @@ function parseJson(body: string): Record<string, unknown> | undefined {
   }
 }
 
-function statuses(answers: readonly HttpAnswer[]): string {
+function statuses(responses: readonly HttpResponse[]): string {
   const counts: Record<string, number> = {}
-  for (const { status } of answers) counts[status] = (counts[status] ?? 0) + 1
+  for (const { status } of responses) counts[status] = (counts[status] ?? 0) + 1
   return JSON.stringify(counts)
 }
 

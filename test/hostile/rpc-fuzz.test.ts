@@ -1,18 +1,18 @@
 import t, { type Test } from 'tap'
 import { BytesClient } from '../../bench/client.js'
 import { ServerProcess } from '../support/server-process.js'
-import { GoodClient } from './support/good-client.js'
 import { Random } from './support/random.js'
-import { garbage, throwAt } from './support/raw-frames.js'
+import { garbage, sendAndDisconnect } from './support/raw-frames.js'
+import { listRpcs, type ServedRpc } from './support/reflection.js'
 import { RpcAttacker } from './support/rpc-attacker.js'
-import { readRpcs, type ServedRpc } from './support/rpc-catalogue.js'
-import { isFullRun, mebibytes, pause, ServerWatch } from './support/server-watch.js'
+import { isFullRun, mebibytes, pause, ServerMonitor } from './support/server-monitor.js'
+import { WellBehavedClient } from './support/well-behaved-client.js'
 
 const roundMs = Number(process.env.HOSTILE_ROUND_MS ?? (isFullRun ? 200_000 : 6_000))
 const growthBytesMax = 96 * 1024 * 1024
 const attackersPerRound = 48
 /** These methods are not fuzzed, because a valid call could remove the context that all other calls use. */
-const removing =
+const destructive =
   /(DeleteContext|DeleteReplicationGroup|AddNodeToReplicationGroup|RemoveNodeFromReplicationGroup)$/
 
 t.setTimeout(roundMs * 3 + 60_000)
@@ -21,7 +21,7 @@ t.test('random input on the gRPC port neither crashes the server nor leaks calls
   const random = Random.seeded()
   t.comment(`HOSTILE_SEED=${random.seed}`)
   const server = await ServerProcess.start()
-  const watch = new ServerWatch(server)
+  const watch = new ServerMonitor(server)
   t.teardown(async () => {
     watch.stop()
     await server.stop()
@@ -29,29 +29,29 @@ t.test('random input on the gRPC port neither crashes the server nor leaks calls
   })
   const rpcs = await servedRpcs(server)
   t.ok(rpcs.length >= 20, `${rpcs.length} rpcs are served`)
-  const good = await GoodClient.connect(server.address)
+  const good = await WellBehavedClient.connect(server.address)
   t.teardown(() => good.close())
 
-  const residents: number[] = []
+  const residentBytesByRound: number[] = []
   for (let round = 0; round < 3; round++) {
     const summary = await attackFor(roundMs, server, rpcs, random)
     t.equal(server.exitCode, null, 'the process is still running')
     await t.resolves(good.check(), 'another client is served')
-    await settle(t, watch)
-    residents.push(watch.residentBytes)
+    await assertReleased(t, watch)
+    residentBytesByRound.push(watch.residentBytes)
     t.comment(`round ${round}: ${summary}, resident ${mebibytes(watch.residentBytes)}`)
   }
   watch.read()
   t.same(watch.findings, [], 'the log reports no internal error')
-  const growth = residents[2]! - residents[1]!
+  const growth = residentBytesByRound[2]! - residentBytesByRound[1]!
   t.ok(growth < growthBytesMax, `memory grew by ${mebibytes(growth)} between two equal rounds`)
 })
 
 async function servedRpcs(server: ServerProcess): Promise<ServedRpc[]> {
   const client = new BytesClient(server.address)
   try {
-    const rpcs = await readRpcs(client)
-    return rpcs.filter(({ path }) => !removing.test(path))
+    const rpcs = await listRpcs(client)
+    return rpcs.filter(({ path }) => !destructive.test(path))
   } finally {
     client.close()
   }
@@ -70,9 +70,9 @@ async function attackFor(
     () => new RpcAttacker(server.grpcPort, rpcs, random)
   )
   let garbageCount = 0
-  const throwGarbage = async () => {
+  const keepSendingGarbage = async () => {
     for (; Date.now() < endMs && server.exitCode === null; garbageCount++)
-      await throwAt(server.grpcPort, garbage(random), random)
+      await sendAndDisconnect(server.grpcPort, garbage(random), random)
   }
   const keepAttacking = async (attacker: RpcAttacker) => {
     while (Date.now() < endMs && server.exitCode === null) {
@@ -82,20 +82,20 @@ async function attackFor(
     }
     attacker.close()
   }
-  await Promise.all([...attackers.map(keepAttacking), throwGarbage(), throwGarbage()])
+  await Promise.all([...attackers.map(keepAttacking), keepSendingGarbage(), keepSendingGarbage()])
   const sum = (read: (attacker: RpcAttacker) => number) =>
     attackers.reduce((total, attacker) => total + read(attacker), 0)
   const calls = sum(attacker => attacker.calls)
   const perSecond = Math.round((calls * 1000) / (Date.now() - startMs))
   return (
     `${calls} calls (${perSecond}/s) on ${sum(attacker => attacker.connects)} connections, ` +
-    `${sum(({ figures }) => figures.answered)} completed, ${sum(({ figures }) => figures.resets)} reset by the server, ` +
+    `${sum(({ stats }) => stats.completed)} completed, ${sum(({ stats }) => stats.resets)} reset by the server, ` +
     `${garbageCount} connections that sent garbage`
   )
 }
 
 /** Checks that all of the attackers' calls and connections are closed. The well-behaved client has one stream and two connections. */
-async function settle(t: Test, watch: ServerWatch): Promise<void> {
+async function assertReleased(t: Test, watch: ServerMonitor): Promise<void> {
   const startMs = Date.now()
   t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no attacker call is left open')
   t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no attacker connection is left open')

@@ -3,10 +3,10 @@ import { BytesClient } from '../../bench/client.js'
 import { CommandProviderInbound, CommandProviderOutbound } from '../../src/wire/generated/command.js'
 import { GetEventsRequest } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
-import { subscription } from './support/good-client.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './support/raw-connection.js'
-import { pause } from './support/server-watch.js'
+import { pause } from './support/server-monitor.js'
 import { Siege } from './support/siege.js'
+import { subscription } from './support/well-behaved-client.js'
 
 const commandService = '/io.axoniq.axonserver.grpc.command.CommandService/OpenStream'
 const listEvents = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'
@@ -14,55 +14,55 @@ const listEvents = '/io.axoniq.axonserver.grpc.event.EventStore/ListEvents'
 t.setTimeout(300_000)
 
 t.test('a stream can register at most 10,000 commands', async t => {
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
   const stream = client.duplex(commandService)
   stream.on('error', () => {})
-  const answers = new Map<string, boolean>()
+  const acks = new Map<string, boolean>()
   stream.on('data', (bytes: Buffer) => {
     const { request } = decodeMessage(CommandProviderInbound, bytes)
-    if (request?.$case === 'ack') answers.set(request.value.instructionId, request.value.success)
+    if (request?.$case === 'ack') acks.set(request.value.instructionId, request.value.success)
   })
   const send = (request: NonNullable<CommandProviderOutbound['request']>, instructionId: string) =>
     stream.write(encodeMessage(CommandProviderOutbound, { request, instructionId }))
   for (let number = 0; number < 10_020; number++)
     send({ $case: 'subscribe', value: subscription(`command-${number}`, 'greedy') }, `${number}`)
   send({ $case: 'subscribe', value: subscription('command-0', 'greedy') }, 'again')
-  for (const endMs = Date.now() + 30_000; !answers.has('again') && Date.now() < endMs; ) await pause(20)
-  const refused = [...answers].filter(([, isSuccess]) => !isSuccess).map(([instructionId]) => instructionId)
+  for (const endMs = Date.now() + 30_000; !acks.has('again') && Date.now() < endMs; ) await pause(20)
+  const refused = [...acks].filter(([, isSuccess]) => !isSuccess).map(([instructionId]) => instructionId)
   const beyond = Array.from({ length: 20 }, (_, number) => `${10_000 + number}`)
-  t.equal(answers.size, 10_021, 'every registration gets a response')
+  t.equal(acks.size, 10_021, 'every registration gets a response')
   t.same(
     refused,
     beyond,
     'new registrations over the limit are rejected, but repeating an existing one succeeds'
   )
   await siege.server.waitFor(/suppressing further message errors/, 5_000)
-  const complaints = siege.server.output.match(/failed to process a message/g)?.length
-  t.equal(complaints, 10, 'only the first ten errors are logged')
-  await siege.othersAreServed(500)
+  const loggedErrors = siege.server.output.match(/failed to process a message/g)?.length
+  t.equal(loggedErrors, 10, 'only the first ten errors are logged')
+  await siege.assertOthersServed(500)
   stream.cancel()
   client.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })
 
 t.test('invalid messages on a handler stream do not flood the log', async t => {
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const connection = new RawConnection(siege.server.grpcPort)
   await connection.ready
   const id = connection.call(commandService, grpcHeaders, () => {})
-  const nonsense = Buffer.concat(Array<Buffer>(1_000).fill(grpcMessage(Buffer.from([0x0a, 0x7f]))))
+  const invalidMessages = Buffer.concat(Array<Buffer>(1_000).fill(grpcMessage(Buffer.from([0x0a, 0x7f]))))
   const lengthBefore = siege.server.output.length
-  for (let batch = 0; batch < 20; batch++) await connection.writeAll(id, nonsense)
-  await siege.othersAreServed(500)
+  for (let batch = 0; batch < 20; batch++) await connection.writeAll(id, invalidMessages)
+  await siege.assertOthersServed(500)
   t.ok(siege.server.output.length - lengthBefore < 10_000, '20,000 messages produce only a few log lines')
   connection.close()
-  await siege.isOver()
+  await siege.assertRecovered()
 })
 
 t.test('a stream can exclude at most 10,000 payload types, and further exclusions are ignored', async t => {
-  const siege = await Siege.lay(t)
+  const siege = await Siege.start(t)
   const client = new BytesClient(siege.server.address)
   t.teardown(() => client.close())
   const others = Array.from({ length: 10_000 }, (_, number) => ({ type: `Other${number}`, revision: '' }))
@@ -70,7 +70,7 @@ t.test('a stream can exclude at most 10,000 payload types, and further exclusion
   t.equal(await receives(client, [...others.slice(1), happened]), false, 'the 10,000th type is excluded')
   t.equal(await receives(client, [...others, happened]), true, 'the next type is not excluded')
   client.close()
-  await siege.isOver(['myelin_event_trackers'])
+  await siege.assertRecovered(['myelin_event_trackers'])
 })
 
 /** Returns whether a stream with these exclusions receives any event within 500 ms. */

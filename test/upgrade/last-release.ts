@@ -16,7 +16,7 @@ export const SAVED_RELEASES = readdirSync(RELEASES).filter(name => /^\d/.test(na
 export const NODES = ['node-1', 'node-2', 'node-3'] as const
 
 /** Returns the path of one of the archives that `save-release.ts` writes for a release. */
-export function archiveOf(name: string, release: string): string {
+export function archivePath(name: string, release: string): string {
   return join(RELEASES, release, `${name}.tar.gz`)
 }
 
@@ -24,7 +24,7 @@ export function archiveOf(name: string, release: string): string {
 export function unpack(name: string, release: string): string {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-release-'))
   process.once('exit', () => rmSync(directory, { recursive: true, force: true }))
-  execFileSync('tar', ['xzf', archiveOf(name, release), '-C', directory])
+  execFileSync('tar', ['xzf', archivePath(name, release), '-C', directory])
   return directory
 }
 
@@ -53,12 +53,12 @@ export function autocluster(firstPort: number | string): Record<string, string> 
 }
 
 /** Waits until every node sees all nodes in `_admin` and `default`, and a leader for every context. */
-export async function formed(nodes: ClusterProcesses): Promise<void> {
+export async function waitUntilFormed(nodes: ClusterProcesses): Promise<void> {
   for (const name of NODES) {
     await until(`${name} sees all members`, async () => {
       const contexts = await nodes.contexts(name)
-      return ['_admin', 'default'].every(wanted =>
-        contexts.some(({ context, roles }) => context === wanted && roles.length === NODES.length)
+      return ['_admin', 'default'].every(required =>
+        contexts.some(({ context, roles }) => context === required && roles.length === NODES.length)
       )
     })
     await nodes.settled(name)

@@ -6,7 +6,7 @@ import type { EventClient } from '../support/event-client.js'
 import { becomes } from '../support/repeated.js'
 import type { ServerProcess } from '../support/server-process.js'
 import { STREAM_SERVICE, StreamClient, streamProperties } from '../support/stream-client.js'
-import { appendUnique, sourced } from './content/dcb.js'
+import { appendUnique, sourceEventIds } from './content/dcb.js'
 import { createContext, withEvents } from './content/feature.js'
 
 /** A client workload that runs throughout an upgrade. There is one client per node, and it keeps retrying while its node is down. */
@@ -69,7 +69,7 @@ function conditionalAppends(): Workload {
         successes.set(contested, (successes.get(contested) ?? 0) + 1)
     },
     async verify(server, acknowledged) {
-      const stored = await sourced(server, DCB_CONTEXT)
+      const stored = await sourceEventIds(server, DCB_CONTEXT)
       assert.equal(new Set(stored).size, stored.length, 'no event was stored in violation of its condition')
       assert.equal(Math.max(...successes.values()), 1, 'only one of the competing appends succeeded')
       assertNoneMissing(acknowledged.map(numberOf), new Set(stored))

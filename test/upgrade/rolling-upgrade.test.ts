@@ -6,7 +6,7 @@ import { ClusterProcesses, until } from '../support/cluster-processes.js'
 import { becomes } from '../support/repeated.js'
 import { checkCluster, featuresOf, resumeFeatures, SMALL_FILES, writeToCluster } from './content/index.js'
 import { GATED_FEATURES } from './gated-features.js'
-import { autocluster, formed, LAST_RELEASE, lastReleaseServer, NODES } from './last-release.js'
+import { autocluster, LAST_RELEASE, lastReleaseServer, NODES, waitUntilFormed } from './last-release.js'
 import { startClient, workloads } from './load.js'
 
 /** Number of operations that each client must complete in each stage, under each leader. */
@@ -21,7 +21,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   const properties = autocluster((await nodes.ports(NODES[0])).internal)
   const startRelease = (name: string) => nodes.start(name, { checkout, properties })
   await Promise.all(NODES.map(startRelease))
-  await formed(nodes)
+  await waitUntilFormed(nodes)
   await writeToCluster(nodes, LAST_RELEASE, Date.now(), startRelease)
 
   const load = workloads().filter(isReleased)
@@ -35,14 +35,14 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
   for (const upgraded of NODES) {
     t.equal(await nodes.server(upgraded).stop(), 0, `${upgraded} stops`)
     await nodes.start(upgraded)
-    await formed(nodes)
+    await waitUntilFormed(nodes)
     // The last node runs the old version until the final stage, while the first node runs the new version from the first stage on.
     for (const leader of [NODES[2], NODES[0]]) {
-      await lead(nodes, leader)
-      const wanted = clients.map(({ acknowledged }) => acknowledged.length + STEPS_MIN)
+      await makeLeader(nodes, leader)
+      const targets = clients.map(({ acknowledged }) => acknowledged.length + STEPS_MIN)
       const stalled = () =>
         clients
-          .filter(({ acknowledged }, i) => acknowledged.length < wanted[i]!)
+          .filter(({ acknowledged }, i) => acknowledged.length < targets[i]!)
           .map(({ workload, node }) => `${workload.name} on ${node}`)
       await becomes(`no client stalls while ${leader} is leader`, stalled, [])
       await checkGatedFeatures(t, nodes, upgraded, leader)
@@ -64,7 +64,7 @@ t.test(`a cluster of ${LAST_RELEASE} is upgraded node by node under load`, { tim
 })
 
 /** Makes this node the leader of all contexts in the replication group `default`. */
-async function lead(nodes: ClusterProcesses, name: string): Promise<void> {
+async function makeLeader(nodes: ClusterProcesses, name: string): Promise<void> {
   await until(`${name} is leader`, async () => {
     const { exitCode } = await nodes.run(name, 'transfer-leadership', '-g', 'default', '-n', name)
     const contexts = await nodes.contexts(name)
@@ -82,7 +82,7 @@ async function checkGatedFeatures(t: Test, nodes: ClusterProcesses, upgraded: st
     if (!works && leader !== NODES[0]) continue
     const what = `${feature.name} ${works ? 'works' : 'is rejected'} after upgrading ${upgraded}, with ${leader} as leader`
     const attempt = async () => {
-      if (!works) await lead(nodes, leader)
+      if (!works) await makeLeader(nodes, leader)
       return feature.attempt(nodes.server(upgraded), `${upgraded}-${leader}`)
     }
     await t.resolves(becomes(what, attempt, works ? feature.accepted : feature.refused), what)

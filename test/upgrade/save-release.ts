@@ -5,7 +5,7 @@ import { ClusterProcesses } from '../support/cluster-processes.js'
 import { ServerProcess } from '../support/server-process.js'
 import { myelin } from './content/feature.js'
 import { featuresOf, SMALL_FILES, writeToCluster } from './content/index.js'
-import { archiveOf, autocluster, formed, NODES, savedAddress } from './last-release.js'
+import { archivePath, autocluster, NODES, savedAddress, waitUntilFormed } from './last-release.js'
 
 // Saves the server of a release together with data written by it. See README.md.
 if (process.argv[2] === undefined) throw new Error('usage: save-release.js BUILT_CHECKOUT')
@@ -39,7 +39,7 @@ async function saveCluster(): Promise<void> {
   const nodes = new ClusterProcesses({ ...SMALL_FILES, ...autocluster(firstPort) })
   const start = (name: string) => nodes.start(name, { checkout, properties: savedAddress(name) })
   for (const name of NODES) await start(name)
-  await formed(nodes)
+  await waitUntilFormed(nodes)
   await writeToCluster(nodes, version, dueMs, start)
   for (const name of NODES) await nodes.server(name).stop(name === NODES[0] ? 'SIGTERM' : 'SIGKILL')
   for (const name of NODES) save(name, nodes.server(name).directory)
@@ -47,7 +47,7 @@ async function saveCluster(): Promise<void> {
 }
 
 function save(name: string, directory: string, paths = ['data']): void {
-  const archive = archiveOf(name, version)
+  const archive = archivePath(name, version)
   mkdirSync(dirname(archive), { recursive: true })
   execFileSync('tar', ['czf', archive, '-C', directory, ...paths])
   console.log(archive)

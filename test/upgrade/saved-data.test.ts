@@ -7,7 +7,7 @@ import { becomes } from '../support/repeated.js'
 import { ServerProcess } from '../support/server-process.js'
 import { access, CREDENTIALS } from './content/administration.js'
 import { checkCluster, checkFeatures, featuresOf, resumeFeatures } from './content/index.js'
-import { formed, NODES, SAVED_RELEASES, savedAddress, unpack } from './last-release.js'
+import { NODES, SAVED_RELEASES, savedAddress, unpack, waitUntilFormed } from './last-release.js'
 import { clockOneDayAfter } from './saved-clock.js'
 
 const FIRST_RELEASE_WITH_BACKUPS = '0.3.0'
@@ -42,7 +42,7 @@ for (const release of SAVED_RELEASES) {
         nodes.start(name, { directory: directories[i]!, env, properties: savedAddress(name) })
       )
     )
-    await formed(nodes)
+    await waitUntilFormed(nodes)
     await checkCluster(t, nodes, release)
     await resumeFeatures(t, featuresOf(release, 'cluster'), nodes.server(NODES[0]))
   })

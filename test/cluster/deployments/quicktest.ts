@@ -3,7 +3,7 @@ import { credentials } from '@grpc/grpc-js'
 import { BytesClient } from '../../../bench/client.js'
 import { ClientIdentification, PlatformInfo } from '../../../src/wire/generated/control.js'
 import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
-import { GoodClient } from '../../hostile/support/good-client.js'
+import { WellBehavedClient } from '../../hostile/support/well-behaved-client.js'
 
 /**
  * `quicktest.js [--tag=NAME=VALUE] [--token=TOKEN] [--ca=FILE] [--cert=FILE --key=FILE] HOST[:PORT]...` is an application that asks each
@@ -34,7 +34,7 @@ for (const server of args.filter(arg => !arg.startsWith('--'))) {
   )
   const { hostName, grpcPort } = decodeMessage(PlatformInfo, answer).primary!
   const told = `${hostName}:${grpcPort}`
-  const application = await GoodClient.connect(told, entryWith)
+  const application = await WellBehavedClient.connect(told, entryWith)
   await application.check()
   application.close()
   entry.close()

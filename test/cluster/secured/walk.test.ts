@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Client, credentials, Metadata } from '@grpc/grpc-js'
 import t from 'tap'
-import { readRpcs } from '../../hostile/support/rpc-catalogue.js'
+import { listRpcs } from '../../hostile/support/reflection.js'
 import { runMyelin } from '../../support/cluster-processes.js'
 import { repository } from '../../support/repository.js'
 import { ServerProcess } from '../../support/server-process.js'
@@ -58,7 +58,7 @@ t.test('only open methods and routes work without access rights', { timeout: 120
     const reflecting = {
       duplex: (path: string) => client.makeBidiStreamRequest(path, bytes, bytes, metadata(systemToken))
     }
-    const rpcs = await readRpcs(reflecting as never)
+    const rpcs = await listRpcs(reflecting as never)
     t.ok(rpcs.length > 40, `${rpcs.length} methods`)
     const open = new Set(['/grpc.health.v1.Health/Check', '/grpc.health.v1.Health/Watch'])
     const forEverybodyKnown =

@@ -9,7 +9,7 @@ import { EventClient } from '../../support/event-client.js'
 import { filesWith } from '../../support/files-with.js'
 import { becomes } from '../../support/repeated.js'
 import { TransformationClient } from '../../support/transformation-client.js'
-import { autocluster, formed, NODES } from '../../upgrade/last-release.js'
+import { autocluster, NODES, waitUntilFormed } from '../../upgrade/last-release.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
 const EVENTS = IS_FULL ? 2_000_000 : 10_000
@@ -54,7 +54,7 @@ t.test(
     t.teardown(() => nodes.remove())
     const properties = autocluster((await nodes.ports(FIRST)).internal)
     await Promise.all(NODES.map(name => nodes.start(name, { properties })))
-    await formed(nodes)
+    await waitUntilFormed(nodes)
     const clients = NODES.map(name => new TransformationClient(nodes.server(name).address))
     const writers = NODES.map(name => new EventClient(nodes.server(name).address))
     t.teardown(() => [...clients, ...writers].map(each => each.close()))

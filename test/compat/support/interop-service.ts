@@ -17,21 +17,21 @@ const path = '/grpc.testing.TestService'
 export const interopMethods: readonly GrpcMethod[] = [
   unaryMethod(`${path}/EmptyCall`, () => Buffer.alloc(0)),
   unaryMethod(`${path}/UnaryCall`, message => {
-    const { fault, sizes } = readRequest(message)
-    if (fault !== undefined) throw fault
+    const { error, sizes } = readRequest(message)
+    if (error !== undefined) throw error
     return payload(sizes[0] ?? 0)
   }),
-  { kind: 'serverStream', path: `${path}/StreamingOutputCall`, open: call => answerEach(call) },
-  { kind: 'bidiStream', path: `${path}/FullDuplexCall`, open: call => answerEach(call) },
+  { kind: 'serverStream', path: `${path}/StreamingOutputCall`, open: call => respondToEach(call) },
+  { kind: 'bidiStream', path: `${path}/FullDuplexCall`, open: call => respondToEach(call) },
   { kind: 'clientStream', path: `${path}/StreamingInputCall`, open: sumUp }
 ]
 
 /** Responds to each request with one message for each size that it lists. */
-function answerEach(call: StreamCall): StreamListener {
+function respondToEach(call: StreamCall): StreamListener {
   return {
     onMessage(message) {
-      const { fault, sizes } = readRequest(message)
-      if (fault !== undefined) call.fail(fault)
+      const { error, sizes } = readRequest(message)
+      if (error !== undefined) call.fail(error)
       for (const size of sizes) call.write(payload(size))
     },
     onHalfClose: () => call.end(),
@@ -57,7 +57,7 @@ interface Request {
   /** Sizes of the requested responses, in bytes. */
   sizes: number[]
   payloadBytes: number
-  fault: GrpcStatusError | undefined
+  error: GrpcStatusError | undefined
 }
 
 /**
@@ -67,28 +67,29 @@ interface Request {
  * - StreamingInputCallRequest: payload 1
  */
 function readRequest(message: Buffer): Request {
-  const request: Request = { sizes: [], payloadBytes: 0, fault: undefined }
+  const request: Request = { sizes: [], payloadBytes: 0, error: undefined }
   const reader = new BinaryReader(message)
   while (reader.pos < reader.len) {
     const [field, wireType] = reader.tag()
-    if (field === 2) request.sizes.push(wireType === 0 ? reader.int32() : Number(fieldOf(reader.bytes(), 1)))
+    if (field === 2)
+      request.sizes.push(wireType === 0 ? reader.int32() : Number(readField(reader.bytes(), 1)))
     else if ((field === 1 || field === 3) && wireType === 2)
-      request.payloadBytes += (fieldOf(reader.bytes(), 2) as Uint8Array).length
+      request.payloadBytes += (readField(reader.bytes(), 2) as Uint8Array).length
     else if (field === 7) {
       const status = reader.bytes()
-      const text = Buffer.from(fieldOf(status, 2) as Uint8Array).toString()
-      request.fault = new GrpcStatusError(Number(fieldOf(status, 1)) as GrpcStatus, text)
+      const text = Buffer.from(readField(status, 2) as Uint8Array).toString()
+      request.error = new GrpcStatusError(Number(readField(status, 1)) as GrpcStatus, text)
     } else reader.skip(wireType)
   }
   return request
 }
 
 /** Returns the value of one field, or empty bytes if the field is absent, because protobuf omits default values. */
-function fieldOf(message: Uint8Array, wanted: number): number | Uint8Array {
+function readField(message: Uint8Array, fieldNumber: number): number | Uint8Array {
   const reader = new BinaryReader(message)
   while (reader.pos < reader.len) {
     const [field, wireType] = reader.tag()
-    if (field === wanted) return wireType === 0 ? reader.int32() : reader.bytes()
+    if (field === fieldNumber) return wireType === 0 ? reader.int32() : reader.bytes()
     reader.skip(wireType)
   }
   return new Uint8Array(0)

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import type { Random } from './random.js'
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly request: string
   /** The HTTP status, or 0 if the connection closed without a response. */
   readonly status: number
@@ -111,7 +111,7 @@ const contentTypes = [
 ]
 
 /** Sends one random request, ranging from almost valid to garbage, and returns the response. */
-export function attackHttp(port: number, random: Random): Promise<HttpAnswer> {
+export function attackHttp(port: number, random: Random): Promise<HttpResponse> {
   const request = randomRequest(random)
   return new Promise(resolve => {
     const socket = connect(port, '127.0.0.1')
@@ -191,7 +191,7 @@ function randomBody(random: Random): Buffer {
   }
 }
 
-function parse(request: string, text: string): HttpAnswer {
+function parse(request: string, text: string): HttpResponse {
   const end = text.indexOf('\r\n\r\n')
   const [statusLine = '', ...lines] = text.slice(0, Math.max(0, end)).split('\r\n')
   const status = Number(/^HTTP\/1\.1 (\d{3})/.exec(statusLine)?.[1] ?? 0)

@@ -1,5 +1,5 @@
-import type { GoodClient } from './good-client.js'
-import { pause } from './server-watch.js'
+import { pause } from './server-monitor.js'
+import type { WellBehavedClient } from './well-behaved-client.js'
 
 export interface Latency {
   readonly count: number
@@ -13,7 +13,7 @@ export interface Latencies {
 }
 
 /** Measures append and command latency for `durationMs`. */
-export async function measureLatencies(client: GoodClient, durationMs: number): Promise<Latencies> {
+export async function measureLatencies(client: WellBehavedClient, durationMs: number): Promise<Latencies> {
   const appends: number[] = []
   const commands: number[] = []
   const endMs = Date.now() + durationMs

@@ -22,8 +22,8 @@ const mutations: readonly Mutation[] = [
     return copy
   },
   function repeated(bytes, random) {
-    const part = bytes.subarray(random.below(bytes.length))
-    return Buffer.concat([bytes, ...Array<Buffer>(1 + random.below(part.length > 1000 ? 3 : 50)).fill(part)])
+    const tail = bytes.subarray(random.below(bytes.length))
+    return Buffer.concat([bytes, ...Array<Buffer>(1 + random.below(tail.length > 1000 ? 3 : 50)).fill(tail)])
   },
   function spliced(bytes, random) {
     const at = random.below(bytes.length)
@@ -38,21 +38,21 @@ const mutations: readonly Mutation[] = [
 ]
 
 /** Returns a copy of the message with one random mutation applied. */
-export function mutated(bytes: Buffer, random: Random): Buffer {
+export function mutate(bytes: Buffer, random: Random): Buffer {
   return bytes.length === 0 ? random.bytes(random.below(40)) : random.pick(mutations)(bytes, random)
 }
 
 /** Builds a message that is nested `depth` levels deep. */
 function nest(field: number, depth: number): Buffer {
   const tag = (field << 3) | 2
-  const parts: Buffer[] = []
+  const headers: Buffer[] = []
   let length = 0
   for (let level = 0; level < depth; level++) {
     const head = Buffer.from([tag, ...varint(length)])
-    parts.push(head)
+    headers.push(head)
     length += head.length
   }
-  return Buffer.concat(parts.reverse())
+  return Buffer.concat(headers.reverse())
 }
 
 function varint(value: number): number[] {

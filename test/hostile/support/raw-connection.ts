@@ -35,7 +35,7 @@ export interface RawConnectionOptions {
  */
 export class RawConnection {
   /** Number of streams that the server completed normally, and number that it reset. */
-  answered = 0
+  completed = 0
   resets = 0
   isClosed = false
   readonly ready: Promise<void>
@@ -54,7 +54,7 @@ export class RawConnection {
   ) {
     this.#socket = connect(port, '127.0.0.1')
     this.#socket.on('error', () => {})
-    this.#socket.on('data', chunk => this.#take(chunk))
+    this.#socket.on('data', chunk => this.#onData(chunk))
     this.ready = new Promise(resolve =>
       this.#socket.once('data', () => resolve()).once('close', () => resolve())
     )
@@ -88,16 +88,16 @@ export class RawConnection {
   async writeAll(id: number, bytes: Buffer): Promise<void> {
     for (let at = 0; at < bytes.length && this.#open.has(id); ) {
       const extraBytes = this.#extraBytes.get(id) ?? 0
-      const takenBytes = Math.min(this.#windowBytes, this.#streamWindowBytes + extraBytes, frameBytesMax)
-      const part = bytes.subarray(at, at + Math.max(0, takenBytes))
-      if (part.length === 0) {
+      const allowedBytes = Math.min(this.#windowBytes, this.#streamWindowBytes + extraBytes, frameBytesMax)
+      const chunk = bytes.subarray(at, at + Math.max(0, allowedBytes))
+      if (chunk.length === 0) {
         await new Promise(resolve => setTimeout(resolve, 2))
         continue
       }
-      this.send(frame(frameTypes.data, 0, id, part))
-      this.#windowBytes -= part.length
-      this.#extraBytes.set(id, extraBytes - part.length)
-      at += part.length
+      this.send(frame(frameTypes.data, 0, id, chunk))
+      this.#windowBytes -= chunk.length
+      this.#extraBytes.set(id, extraBytes - chunk.length)
+      at += chunk.length
     }
   }
 
@@ -134,7 +134,7 @@ export class RawConnection {
     return payload
   }
 
-  #take(chunk: Buffer): void {
+  #onData(chunk: Buffer): void {
     this.#received = this.#received.length === 0 ? chunk : Buffer.concat([this.#received, chunk])
     let at = 0
     while (this.#received.length - at >= headBytes) {
@@ -150,29 +150,29 @@ export class RawConnection {
     const [type, flags] = [bytes[3]!, bytes[4]!]
     const id = bytes.readUInt32BE(5) & 0x7fffffff
     const payload = bytes.subarray(headBytes)
-    if (type === frameTypes.settings && (flags & ack) === 0) this.#agree(payload)
+    if (type === frameTypes.settings && (flags & ack) === 0) this.#onSettings(payload)
     else if (type === frameTypes.ping && (flags & ack) === 0) this.send(frame(type, ack, 0, payload))
-    else if (type === frameTypes.windowUpdate) this.#widen(id, payload.readUInt32BE())
-    else if (type === frameTypes.data && payload.length > 0) this.#giveBack(id, payload.length)
+    else if (type === frameTypes.windowUpdate) this.#onWindowUpdate(id, payload.readUInt32BE())
+    else if (type === frameTypes.data && payload.length > 0) this.#replenishWindow(id, payload.length)
     if (type === frameTypes.reset) this.resets++
     const isEnd = type === frameTypes.headers && (flags & endStream) !== 0
-    if (isEnd) this.answered++
+    if (isEnd) this.completed++
     if (isEnd || type === frameTypes.reset) this.#ended(id)
   }
 
-  #agree(settings: Buffer): void {
+  #onSettings(settings: Buffer): void {
     for (let at = 0; at + 6 <= settings.length; at += 6)
       if (settings.readUInt16BE(at) === initialWindowSize)
         this.#streamWindowBytes = settings.readUInt32BE(at + 2)
     this.send(frame(frameTypes.settings, ack, 0, Buffer.alloc(0)))
   }
 
-  #widen(id: number, bytes: number): void {
+  #onWindowUpdate(id: number, bytes: number): void {
     if (id === 0) this.#windowBytes += bytes
     else if (this.#extraBytes.has(id)) this.#extraBytes.set(id, this.#extraBytes.get(id)! + bytes)
   }
 
-  #giveBack(id: number, bytes: number): void {
+  #replenishWindow(id: number, bytes: number): void {
     if (this.options.isReading === false) return
     const payload = Buffer.alloc(4)
     payload.writeUInt32BE(bytes)
@@ -199,10 +199,10 @@ export function frame(type: number, flags: number, streamId: number, payload: Bu
 
 /** Encodes every header literally (RFC 7541 6.2.2), so that no table is shared with the server. */
 export function headerBlock(headers: Readonly<Record<string, string>>): Buffer {
-  const parts: Buffer[] = []
+  const chunks: Buffer[] = []
   for (const [name, value] of Object.entries(headers))
-    parts.push(Buffer.from([0]), literal(name), literal(value))
-  return Buffer.concat(parts)
+    chunks.push(Buffer.from([0]), literal(name), literal(value))
+  return Buffer.concat(chunks)
 }
 
 /** Encodes a string literal without Huffman coding (RFC 7541 5.2). */

@@ -1,7 +1,7 @@
 import { connect } from 'node:net'
 import type { Random } from './random.js'
 import { frame, frameTypes, grpcHeaders, headerBlock, preface } from './raw-connection.js'
-import { pause } from './server-watch.js'
+import { pause } from './server-monitor.js'
 
 const settingsFrame = frame(frameTypes.settings, 0, 0, Buffer.alloc(0))
 
@@ -74,7 +74,7 @@ function flood(bytes: Buffer, count: number): Buffer {
 }
 
 /** Connects, sends the bytes in two chunks, and disconnects. Some connections never read from the socket. */
-export async function throwAt(port: number, bytes: Buffer, random: Random): Promise<void> {
+export async function sendAndDisconnect(port: number, bytes: Buffer, random: Random): Promise<void> {
   const socket = connect(port, 'localhost')
   socket.on('error', () => {})
   if (random.chance(0.7)) socket.resume()

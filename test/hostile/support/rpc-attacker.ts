@@ -1,9 +1,9 @@
 import { gzipSync } from 'node:zlib'
 import { randomMessage } from './message-generator.js'
-import { mutated } from './mutate.js'
+import { mutate } from './mutate.js'
 import type { Random } from './random.js'
 import { grpcHeaders, grpcMessage, RawConnection } from './raw-connection.js'
-import type { ServedRpc } from './rpc-catalogue.js'
+import type { ServedRpc } from './reflection.js'
 
 /** Small, so that the attackers can generate calls faster than the server handles them. */
 const bodyBytesMax = 64 * 1024
@@ -34,7 +34,7 @@ const bomb = gzipSync(Buffer.alloc(8 * 1024 * 1024))
 export class RpcAttacker {
   calls = 0
   connects = 0
-  #answered = 0
+  #completed = 0
   #resets = 0
   #connection: RawConnection | undefined
 
@@ -45,9 +45,9 @@ export class RpcAttacker {
   ) {}
 
   /** Number of calls that the server completed with trailers, and number that it reset. */
-  get figures(): { readonly answered: number; readonly resets: number } {
-    const { answered = 0, resets = 0 } = this.#connection ?? {}
-    return { answered: this.#answered + answered, resets: this.#resets + resets }
+  get stats(): { readonly completed: number; readonly resets: number } {
+    const { completed = 0, resets = 0 } = this.#connection ?? {}
+    return { completed: this.#completed + completed, resets: this.#resets + resets }
   }
 
   /** Makes one call and waits for it to end. */
@@ -72,8 +72,8 @@ export class RpcAttacker {
   }
 
   close(): void {
-    const { answered, resets } = this.figures
-    this.#answered = answered
+    const { completed, resets } = this.stats
+    this.#completed = completed
     this.#resets = resets
     this.#connection?.close()
     this.#connection = undefined
@@ -92,12 +92,12 @@ export class RpcAttacker {
   /** Builds the request body. Most calls have one message; some have none or many. */
   #body(valid: Buffer): Buffer[] {
     const { random } = this
-    const wanted = random.chance(0.6) ? 1 : random.below(random.chance(0.9) ? 5 : 200)
-    const count = Math.min(wanted, 1 + Math.floor(bodyBytesMax / (valid.length + 1)))
-    const parts = Array.from({ length: count }, () => this.#framed(this.#message(valid)))
-    if (random.chance(0.3)) return parts
+    const desired = random.chance(0.6) ? 1 : random.below(random.chance(0.9) ? 5 : 200)
+    const count = Math.min(desired, 1 + Math.floor(bodyBytesMax / (valid.length + 1)))
+    const messages = Array.from({ length: count }, () => this.#framed(this.#message(valid)))
+    if (random.chance(0.3)) return messages
     // Split the data at a random offset rather than at a message boundary.
-    const all = Buffer.concat(parts)
+    const all = Buffer.concat(messages)
     const at = random.below(all.length + 1)
     return [all.subarray(0, at), random.chance(0.9) ? all.subarray(at) : Buffer.alloc(0)]
   }
@@ -106,7 +106,7 @@ export class RpcAttacker {
     const { random } = this
     const kind = random.below(10)
     if (kind < 4) return valid
-    if (kind < 8) return mutated(valid, random)
+    if (kind < 8) return mutate(valid, random)
     return random.bytes(random.length(5_000))
   }
 

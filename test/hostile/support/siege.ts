@@ -1,10 +1,10 @@
 import type { Test } from 'tap'
 import { ServerProcess } from '../../support/server-process.js'
-import { GoodClient } from './good-client.js'
 import { describeLatencies, type Latencies, measureLatencies } from './latency.js'
-import { mebibytes, pause, ServerWatch } from './server-watch.js'
+import { mebibytes, pause, ServerMonitor } from './server-monitor.js'
+import { WellBehavedClient } from './well-behaved-client.js'
 
-const PATIENCE_MS = 10_000
+const RETRY_TIMEOUT_MS = 10_000
 
 /** A server and a well-behaved client, with measurements of memory and latency before, during and after an attack. */
 export class Siege {
@@ -13,16 +13,16 @@ export class Siege {
   private constructor(
     private readonly t: Test,
     readonly server: ServerProcess,
-    readonly watch: ServerWatch,
-    readonly good: GoodClient
+    readonly watch: ServerMonitor,
+    readonly good: WellBehavedClient
   ) {
     this.#startBytes = watch.residentBytes
   }
 
-  static async lay(t: Test, properties: Readonly<Record<string, string>> = {}): Promise<Siege> {
+  static async start(t: Test, properties: Readonly<Record<string, string>> = {}): Promise<Siege> {
     const server = await ServerProcess.start({ properties })
-    const watch = new ServerWatch(server)
-    const good = await GoodClient.connect(server.address)
+    const watch = new ServerMonitor(server)
+    const good = await WellBehavedClient.connect(server.address)
     t.teardown(async () => {
       good.close()
       watch.stop()
@@ -44,11 +44,11 @@ export class Siege {
    * Asserts that the well-behaved client's median latencies stay below `medianMsMax`. A failed measurement is retried, because the machine
    * itself may have been busy for a moment.
    */
-  async othersAreServed(durationMs: number, medianMsMax = 250): Promise<void> {
+  async assertOthersServed(durationMs: number, medianMsMax = 250): Promise<void> {
     const { t, watch } = this
     const isServed = ({ append, command }: Latencies) =>
       append.medianMs < medianMsMax && command.medianMs < medianMsMax
-    const endMs = Date.now() + PATIENCE_MS
+    const endMs = Date.now() + RETRY_TIMEOUT_MS
     let latencies = await measureLatencies(this.good, durationMs)
     while (!isServed(latencies) && Date.now() < endMs)
       latencies = await measureLatencies(this.good, durationMs)
@@ -58,7 +58,7 @@ export class Siege {
   }
 
   /** Asserts that all resources were released after the attack, and that the log reports no bug. */
-  async isOver(gauges: readonly string[] = []): Promise<void> {
+  async assertRecovered(gauges: readonly string[] = []): Promise<void> {
     const { t, watch, server } = this
     t.equal(await watch.settled('grpc_server_calls_active', 1), 1, 'no attacker call is left open')
     t.equal(await watch.settled('grpc_server_connections', 2), 2, 'no attacker connection is left open')
@@ -70,6 +70,6 @@ export class Siege {
     t.comment(
       `after: ${mebibytes(watch.residentBytes)}, ${mebibytes(watch.residentBytes - this.#startBytes)} more than at the start`
     )
-    await this.othersAreServed(500)
+    await this.assertOthersServed(500)
   }
 }

@@ -3,7 +3,7 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { testEvent } from '../../support/event-client.js'
 import { appendOnce, becomes } from '../../support/repeated.js'
 import type { ServerProcess } from '../../support/server-process.js'
-import { sourced } from './dcb.js'
+import { sourceEventIds } from './dcb.js'
 import { call, createContext, EVENT_API, type Feature, myelin, withEvents } from './feature.js'
 
 const CONTEXTS = ['default', 'orders']
@@ -56,7 +56,7 @@ export const aggregates: Feature = {
       await appendOnce(client, 'a', 60, 1)
     })
     await myelin(server, 'convert-context -c orders --yes')
-    const count = async () => (await sourced(server, 'orders', 'Order=a')).length
+    const count = async () => (await sourceEventIds(server, 'orders', 'Order=a')).length
     await becomes('the events are found by tag after a conversion', count, 61)
   }
 }
@@ -86,7 +86,7 @@ export const convertedContext: Feature = {
       await myelin(server, 'convert-context -c converted --yes')
       await becomes(
         'the context is converted',
-        async () => (await sourced(server, 'converted', 'Order=b')).length,
+        async () => (await sourceEventIds(server, 'converted', 'Order=b')).length,
         30
       )
       await appendOnce(client, 'a', 30, 1)
@@ -94,7 +94,11 @@ export const convertedContext: Feature = {
   },
   async check(server) {
     const ids = Array.from({ length: 31 }, (_, sequence) => `a/${sequence}`)
-    await becomes('old and new events are found by tag', () => sourced(server, 'converted', 'Order=a'), ids)
+    await becomes(
+      'old and new events are found by tag',
+      () => sourceEventIds(server, 'converted', 'Order=a'),
+      ids
+    )
     await withEvents(server, 'converted', client =>
       becomes('the snapshot', () => client.snapshots('a'), [20])
     )

@@ -51,8 +51,8 @@ export const dcbContext: Feature = {
   },
   async check(server) {
     const all = [...Array.from({ length: EVENTS }, (_, n) => `e${n}`), 'scheduled']
-    await becomes('all events', () => sourced(server, CONTEXT), all)
-    await becomes('the events of a changed tag', () => sourced(server, CONTEXT, 'course=0'), [
+    await becomes('all events', () => sourceEventIds(server, CONTEXT), all)
+    await becomes('the events of a changed tag', () => sourceEventIds(server, CONTEXT, 'course=0'), [
       'e0',
       'e1',
       'e16'
@@ -96,7 +96,11 @@ export function appendUnique(
 }
 
 /** Returns the ids of the events that have this tag, or of all events if no tag is given. */
-export async function sourced(server: ServerProcess, context: string, tag?: string): Promise<string[]> {
+export async function sourceEventIds(
+  server: ServerProcess,
+  context: string,
+  tag?: string
+): Promise<string[]> {
   const request = sourceRequest({ from: 0, criteria: tag === undefined ? [] : [{ tags: [tag] }] })
   return (await callDcb(server, context, 'DcbEventStore/Source', request))
     .map(bytes => decodeMessage(SourceEventsResponse, bytes).result)

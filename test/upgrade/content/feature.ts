@@ -59,13 +59,13 @@ export async function getJson<T>(server: ServerProcess, path: string): Promise<T
 
 /** Creates a context and waits until it serves reads. `options` are additional fields for the REST request. */
 export async function createContext(server: ServerProcess, context: string, options = {}): Promise<void> {
-  let answer = ''
+  let response = ''
   const exists = async () => (await listContexts(server.url)).some(listed => listed.context === context)
   await until(`${context} is created`, async () => {
     if (await exists()) return true
-    answer = await rest(server, 'POST', '/v1/context', { context, ...options })
+    response = await rest(server, 'POST', '/v1/context', { context, ...options })
     return exists()
-  }).catch(error => Promise.reject(new Error(`${error}: ${answer}`)))
+  }).catch(error => Promise.reject(new Error(`${error}: ${response}`)))
   await allSettled(server.url)
   await becomes(`${context} serves reads`, () => withEvents(server, context, c => c.lastToken()), /^-?\d+$/)
 }

@@ -2,7 +2,7 @@ import semver from 'semver'
 import type { Test } from 'tap'
 import type { ClusterProcesses } from '../../support/cluster-processes.js'
 import type { ServerProcess } from '../../support/server-process.js'
-import { formed, NODES } from '../last-release.js'
+import { NODES, waitUntilFormed } from '../last-release.js'
 import {
   access,
   deletedContext,
@@ -59,7 +59,7 @@ export async function writeToCluster(
     await nodes.server(node).stop()
     await action()
     await start(node)
-    await formed(nodes)
+    await waitUntilFormed(nodes)
   }
   for (const feature of featuresOf(release, 'cluster'))
     await feature.write(nodes.server(NODES[0]), { dueMs, whileStopped })

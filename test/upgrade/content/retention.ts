@@ -42,13 +42,13 @@ export const secondary: Feature = {
     ]
     await createContext(server, 'tiered', { roles, metaData: { 'event.retention-time': '1ms' } })
     await fill(server, 'tiered', 0, 4)
-    const droppedBytes = async () => {
+    const offloadedBytes = async () => {
       const metrics = await rest(server, 'GET', '/actuator/prometheus')
       return Number(/^myelin_retention_dropped\S*"tiered"\S* (\S+)/m.exec(metrics)?.[1])
     }
     await becomes(
       'three segments are offloaded',
-      async () => (await droppedBytes()) > 3 * PAYLOAD_BYTES,
+      async () => (await offloadedBytes()) > 3 * PAYLOAD_BYTES,
       true
     )
   },

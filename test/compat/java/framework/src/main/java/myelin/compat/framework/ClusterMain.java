@@ -110,10 +110,10 @@ public final class ClusterMain {
 
     private void check(String happened) throws InterruptedException {
         calls.writeLock().lock();
-        boolean isHarmless = !happened.startsWith("kill");
+        boolean isGraceful = !happened.startsWith("kill");
         print("# " + commands.summary() + "; " + queries.summary());
-        check(happened + ": each command is handled once, or its caller gets an error", commands.problems(isHarmless));
-        check(happened + ": each query gets a response or an error", queries.problems(isHarmless));
+        check(happened + ": each command is handled once, or its caller gets an error", commands.problems(isGraceful));
+        check(happened + ": each query gets a response or an error", queries.problems(isGraceful));
         check(happened + ": the projection has each number once", await(this::projected));
         check(happened + ": the saga has approved every tenth number", await(this::approved));
         check(happened + ": the subscription query shows the latest state", await(() ->

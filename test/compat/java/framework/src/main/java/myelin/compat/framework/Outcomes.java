@@ -87,11 +87,11 @@ final class Outcomes {
     }
 
     /** Describes messages that were handled twice, or succeeded without being handled. After a graceful shutdown, errors also count. */
-    String problems(boolean isHarmless) {
+    String problems(boolean isGraceful) {
         List<String> problems = new ArrayList<>();
         outcomes.forEach((number, outcome) -> {
             int times = handled.count(number);
-            if (times > 1 || outcome.isEmpty() && times == 0 || isHarmless && !outcome.isEmpty()) {
+            if (times > 1 || outcome.isEmpty() && times == 0 || isGraceful && !outcome.isEmpty()) {
                 problems.add(number + " was handled " + times + " times, its caller got: " + outcome);
             }
         });

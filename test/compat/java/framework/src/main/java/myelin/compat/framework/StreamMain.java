@@ -59,7 +59,7 @@ public final class StreamMain {
         EventChannel channel = application.getComponent(AxonServerConnectionManager.class).getConnection().eventChannel();
         for (Scanner input = new Scanner(System.in); input.hasNextLine(); ) {
             String line = input.nextLine();
-            insist(() -> line.equals("resize")
+            retry(() -> line.equals("resize")
                     ? channel.setPersistentStreamSegments(STREAM, 8)
                     : channel.resetPersistentStreamAtTail(STREAM));
             System.out.println(line + " done");
@@ -68,7 +68,7 @@ public final class StreamMain {
     }
 
     /** Retries, because any call may fail during an election. */
-    private static void insist(Supplier<Future<Void>> call) throws Exception {
+    private static void retry(Supplier<Future<Void>> call) throws Exception {
         for (int attempt = 1; ; attempt++) {
             try {
                 call.get().get(30, TimeUnit.SECONDS);

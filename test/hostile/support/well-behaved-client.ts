@@ -11,7 +11,7 @@ import { EventClient } from '../../support/event-client.js'
 const service = '/io.axoniq.axonserver.grpc.command.CommandService'
 
 /** A well-behaved client. Its latencies show whether an attack affects other clients. */
-export class GoodClient {
+export class WellBehavedClient {
   readonly events: EventClient
   readonly #commands: BytesClient
   readonly #handler: ReturnType<BytesClient['duplex']>
@@ -25,8 +25,8 @@ export class GoodClient {
     this.#handler = this.#commands.duplex(`${service}/OpenStream`)
   }
 
-  static async connect(address: string, entry: Entry = {}): Promise<GoodClient> {
-    const client = new GoodClient(address, entry)
+  static async connect(address: string, entry: Entry = {}): Promise<WellBehavedClient> {
+    const client = new WellBehavedClient(address, entry)
     await client.#handle()
     return client
   }

@@ -6,7 +6,7 @@ const bugs =
   /uncaughtException|unhandledRejection|unexpected error|failed unexpectedly|HTTP request failed|AssertionError|TypeError|RangeError|ReferenceError|Maximum call stack|MaxListenersExceeded|ERR_[A-Z_]+|out of memory/
 
 /** Monitors a server process from the outside: its log, memory and metrics. */
-export class ServerWatch {
+export class ServerMonitor {
   readonly findings: string[] = []
   #seen = ''
   readonly #timer: NodeJS.Timeout

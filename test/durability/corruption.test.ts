@@ -7,7 +7,7 @@ import { ServerProcess } from '../support/server-process.js'
 
 t.setTimeout(300_000)
 
-const HIT = 'other'
+const AFFECTED = 'other'
 const NEIGHBOUR = 'default'
 const TRANSACTIONS = 15
 const EVENTS = TRANSACTIONS * 10
@@ -19,9 +19,9 @@ const SIZES = {
 const NEVER = '1h'
 const JOURNAL = 'data/_journal'
 
-type Damage = (file: string, position: number) => void
+type Corruption = (file: string, position: number) => void
 
-const damages: Readonly<Record<string, Damage>> = {
+const corruptions: Readonly<Record<string, Corruption>> = {
   'one flipped bit': (file, position) =>
     edit(file, bytes => {
       bytes[position]! ^= 0x10
@@ -31,16 +31,16 @@ const damages: Readonly<Record<string, Damage>> = {
 }
 
 t.test('corruption in the middle of the journal stops only the context whose entry was lost', async t => {
-  const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
-  for (const [name, damage] of Object.entries(damages)) {
+  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
+  for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyOf(t, made)
-      const { file, position } = placeOf(node, JOURNAL, '.journal', `${HIT}-4/5`)
-      damage(file, position)
+      const node = copyNode(t, original)
+      const { file, position } = locateEvent(node, JOURNAL, '.journal', `${AFFECTED}-4/5`)
+      corrupt(file, position)
       const server = await restart(t, node)
-      await refuses(t, server, HIT, /journal of replication group \d+ is corrupt/)
-      await servesAll(t, server, NEIGHBOUR)
-      await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
+      await assertRejectsCalls(t, server, AFFECTED, /journal of replication group \d+ is corrupt/)
+      await assertServesAll(t, server, NEIGHBOUR)
+      await assertHealthWarning(t, server, 'localEventStore', `${AFFECTED}.damage`)
     })
   }
 })
@@ -48,126 +48,126 @@ t.test('corruption in the middle of the journal stops only the context whose ent
 t.test(
   'a torn journal tail is truncated, and its acknowledged events are recovered from the event files',
   async t => {
-    const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
-    const node = copyOf(t, made)
-    const { file, position } = placeOf(node, JOURNAL, '.journal', `${HIT}-14/5`)
+    const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGKILL' })
+    const node = copyNode(t, original)
+    const { file, position } = locateEvent(node, JOURNAL, '.journal', `${AFFECTED}-14/5`)
     edit(file, bytes => void bytes.fill(0, position))
     let server = await restart(t, node)
     t.match(
       server.output,
       /restored events .* that the journal had lost.* context=other transactions=1 events=10/
     )
-    await servesAll(t, server, NEIGHBOUR)
-    await servesAll(t, server, HIT)
+    await assertServesAll(t, server, NEIGHBOUR)
+    await assertServesAll(t, server, AFFECTED)
     await server.stop('SIGKILL')
     server = await restart(t, node)
-    const client = new EventClient(server.address, HIT)
+    const client = new EventClient(server.address, AFFECTED)
     t.equal(await client.lastToken(), EVENTS, 'recovered events and later appends survive another restart')
     client.close()
   }
 )
 
 t.test('corruption in a sealed segment fails only the reads that reach it', async t => {
-  const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
-  for (const [name, damage] of Object.entries(damages)) {
+  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
+  for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyOf(t, made)
-      const { file, position } = placeOf(node, `data/${HIT}`, '.events', `${HIT}-4/5`)
-      damage(file, position)
+      const node = copyNode(t, original)
+      const { file, position } = locateEvent(node, `data/${AFFECTED}`, '.events', `${AFFECTED}-4/5`)
+      corrupt(file, position)
       const server = await restart(t, node)
-      await servesAll(t, server, NEIGHBOUR)
-      const client = new EventClient(server.address, HIT)
+      await assertServesAll(t, server, NEIGHBOUR)
+      const client = new EventClient(server.address, AFFECTED)
       t.equal(await client.lastToken(), EVENTS - 1)
       await t.rejects(client.read(EVENTS), /\[AXONIQ-9000\] Event segment .* is corrupt at byte \d+/)
-      await client.append(`${HIT}-new`, 0, 1)
+      await client.append(`${AFFECTED}-new`, 0, 1)
       client.close()
-      await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
+      await assertHealthWarning(t, server, 'localEventStore', `${AFFECTED}.damage`)
     })
   }
 })
 
 t.test('corruption in the active segment before the checkpoint stops its context', async t => {
-  const made = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
-  for (const [name, damage] of Object.entries(damages)) {
+  const original = await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' })
+  for (const [name, corrupt] of Object.entries(corruptions)) {
     await t.test(name, async t => {
-      const node = copyOf(t, made)
-      const { file, position } = placeOf(node, `data/${HIT}`, '.events', `${HIT}-13/5`)
-      damage(file, position)
+      const node = copyNode(t, original)
+      const { file, position } = locateEvent(node, `data/${AFFECTED}`, '.events', `${AFFECTED}-13/5`)
+      corrupt(file, position)
       const server = await restart(t, node)
-      await refuses(t, server, HIT, /Event segment .* is corrupt at byte \d+/)
-      await servesAll(t, server, NEIGHBOUR)
-      await isWarned(t, server, 'localEventStore', `${HIT}.damage`)
+      await assertRejectsCalls(t, server, AFFECTED, /Event segment .* is corrupt at byte \d+/)
+      await assertServesAll(t, server, NEIGHBOUR)
+      await assertHealthWarning(t, server, 'localEventStore', `${AFFECTED}.damage`)
     })
   }
 })
 
 t.test('a corrupt write-ahead log in the state store never causes responses with missing events', async t => {
-  const made = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
-  const [logName] = stateFiles(made, '.log')
-  const size = statSync(join(made, 'data/state/db', logName!)).size
-  for (const part of [0.01, 0.5, 0.98]) {
-    for (const [name, damage] of Object.entries(damages)) {
-      await t.test(`${name} at ${part * 100}% of the log`, t =>
-        wholeOrRefused(t, made, node =>
-          damage(join(node, 'data/state/db', logName!), Math.floor(size * part))
+  const original = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
+  const [logName] = stateFiles(original, '.log')
+  const size = statSync(join(original, 'data/state/db', logName!)).size
+  for (const fraction of [0.01, 0.5, 0.98]) {
+    for (const [name, corrupt] of Object.entries(corruptions)) {
+      await t.test(`${name} at ${fraction * 100}% of the log`, t =>
+        assertCompleteOrRejected(t, original, node =>
+          corrupt(join(node, 'data/state/db', logName!), Math.floor(size * fraction))
         )
       )
     }
   }
   await t.test('the log is truncated', t =>
-    wholeOrRefused(t, made, node => {
+    assertCompleteOrRejected(t, original, node => {
       const file = join(node, 'data/state/db', logName!)
       writeFileSync(file, readFileSync(file).subarray(0, size - 20))
     })
   )
   await t.test('the log is missing', t =>
-    wholeOrRefused(t, made, node => rmSync(join(node, 'data/state/db', logName!)))
+    assertCompleteOrRejected(t, original, node => rmSync(join(node, 'data/state/db', logName!)))
   )
   await t.test('the whole state store is missing', t =>
-    wholeOrRefused(t, made, node => rmSync(join(node, 'data/state'), { recursive: true }))
+    assertCompleteOrRejected(t, original, node => rmSync(join(node, 'data/state'), { recursive: true }))
   )
 })
 
 t.test('a corrupt table file in the state store never causes responses with missing events', async t => {
-  const made = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
-  const folded = await ServerProcess.start({ directory: made, properties: properties(NEVER) })
-  await folded.stop()
-  const [table] = stateFiles(made, '.sst', '.ldb')
+  const original = await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' })
+  const restarted = await ServerProcess.start({ directory: original, properties: properties(NEVER) })
+  await restarted.stop()
+  const [table] = stateFiles(original, '.sst', '.ldb')
   if (table === undefined) return t.fail('the restart did not flush the log to a table file')
-  const size = statSync(join(made, 'data/state/db', table)).size
-  for (const part of [0.05, 0.5, 0.95]) {
-    await t.test(`one flipped bit at ${part * 100}%`, t =>
-      wholeOrRefused(t, made, node =>
-        damages['one flipped bit']!(join(node, 'data/state/db', table), Math.floor(size * part))
+  const size = statSync(join(original, 'data/state/db', table)).size
+  for (const fraction of [0.05, 0.5, 0.95]) {
+    await t.test(`one flipped bit at ${fraction * 100}%`, t =>
+      assertCompleteOrRejected(t, original, node =>
+        corruptions['one flipped bit']!(join(node, 'data/state/db', table), Math.floor(size * fraction))
       )
     )
   }
 })
 
 t.test('losing the journal after a crash loses no event that had reached the event files', async t => {
-  const node = copyOf(t, await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' }))
+  const node = copyNode(t, await makeNode(t, { checkpointInterval: '50ms', end: 'SIGKILL' }))
   rmSync(join(node, JOURNAL), { recursive: true })
   const server = await restart(t, node)
   t.match(server.output, /the journal is missing, so a new one was created/)
-  await servesAll(t, server, NEIGHBOUR)
-  await servesAll(t, server, HIT)
+  await assertServesAll(t, server, NEIGHBOUR)
+  await assertServesAll(t, server, AFFECTED)
 })
 
 t.test(
   'if both the state store and the journal are lost, the context rejects calls and keeps its event files',
   async t => {
-    const node = copyOf(t, await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' }))
+    const node = copyNode(t, await makeNode(t, { checkpointInterval: NEVER, end: 'SIGTERM' }))
     const before = sizes(join(node, 'data', NEIGHBOUR))
     rmSync(join(node, 'data/state'), { recursive: true })
     rmSync(join(node, JOURNAL), { recursive: true })
     const server = await restart(t, node)
-    await refuses(
+    await assertRejectsCalls(
       t,
       server,
       NEIGHBOUR,
       /holds events that are unknown to both the state store and the journal/
     )
-    await isWarned(t, server, 'localEventStore', `${NEIGHBOUR}.damage`)
+    await assertHealthWarning(t, server, 'localEventStore', `${NEIGHBOUR}.damage`)
     t.same(sizes(join(node, 'data', NEIGHBOUR)), before)
   }
 )
@@ -183,10 +183,10 @@ async function makeNode(
   const created = await fetch(`${server.url}/v1/context`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify({ context: HIT })
+    body: JSON.stringify({ context: AFFECTED })
   })
   if (created.status !== 202) throw new Error(await created.text())
-  const clients = [HIT, NEIGHBOUR].map(context => ({
+  const clients = [AFFECTED, NEIGHBOUR].map(context => ({
     context,
     client: new EventClient(server.address, context)
   }))
@@ -207,10 +207,10 @@ function properties(checkpointInterval: string): Record<string, string> {
   return { ...SIZES, 'myelin.checkpoint.interval': checkpointInterval }
 }
 
-function copyOf(t: Test, made: string): string {
-  const node = mkdtempSync(join(tmpdir(), 'myelin-damage-'))
+function copyNode(t: Test, original: string): string {
+  const node = mkdtempSync(join(tmpdir(), 'myelin-corruption-'))
   t.teardown(() => rmSync(node, { recursive: true, force: true, maxRetries: 3 }))
-  cpSync(made, node, { recursive: true })
+  cpSync(original, node, { recursive: true })
   return node
 }
 
@@ -223,10 +223,14 @@ async function restart(t: Test, directory: string): Promise<ServerProcess> {
 /**
  * Checks that each context either serves all acknowledged events or rejects calls with a clear error. The node may also refuse to start.
  */
-async function wholeOrRefused(t: Test, made: string, damage: (node: string) => void): Promise<void> {
-  const node = copyOf(t, made)
-  damage(node)
-  const events = [HIT, NEIGHBOUR].map(context => sizes(join(node, 'data', context)))
+async function assertCompleteOrRejected(
+  t: Test,
+  original: string,
+  corrupt: (node: string) => void
+): Promise<void> {
+  const node = copyNode(t, original)
+  corrupt(node)
+  const events = [AFFECTED, NEIGHBOUR].map(context => sizes(join(node, 'data', context)))
   const server = ServerProcess.launch({ directory: node, properties: properties(NEVER) })
   t.teardown(() => server.stop('SIGKILL'))
   const started = await server.waitFor(/Started AxonServer/, 30_000).then(
@@ -243,7 +247,7 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
       t.match(server.output, /[Rr]estore .* from a backup/, 'the message says what to do')
     }
     t.same(
-      [HIT, NEIGHBOUR].map(context => sizes(join(node, 'data', context))),
+      [AFFECTED, NEIGHBOUR].map(context => sizes(join(node, 'data', context))),
       events,
       'the event files are unchanged'
     )
@@ -251,7 +255,7 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
   }
   const address = `localhost:${Number(/Gateway started on port: (\d+)/.exec(server.output)?.[1])}`
   server.httpPort = Number(/started on port\(s\): (\d+)/.exec(server.output)?.[1])
-  for (const context of [HIT, NEIGHBOUR]) {
+  for (const context of [AFFECTED, NEIGHBOUR]) {
     const client = new EventClient(address, context)
     try {
       t.equal(await client.lastToken(), EVENTS - 1, `${context} has all its events`)
@@ -263,14 +267,14 @@ async function wholeOrRefused(t: Test, made: string, damage: (node: string) => v
         /\[AXONIQ-9000\] .*(damaged|corrupt).*[Rr]estore/,
         `${context} rejects calls: ${details}`
       )
-      await isWarned(t, server, 'localEventStore', `${context}.damage`)
+      await assertHealthWarning(t, server, 'localEventStore', `${context}.damage`)
     } finally {
       client.close()
     }
   }
 }
 
-async function servesAll(t: Test, server: ServerProcess, context: string): Promise<void> {
+async function assertServesAll(t: Test, server: ServerProcess, context: string): Promise<void> {
   const client = new EventClient(server.address, context)
   t.equal(await client.lastToken(), EVENTS - 1)
   const events = await client.read(EVENTS)
@@ -285,34 +289,44 @@ async function servesAll(t: Test, server: ServerProcess, context: string): Promi
   client.close()
 }
 
-async function refuses(t: Test, server: ServerProcess, context: string, words: RegExp): Promise<void> {
+async function assertRejectsCalls(
+  t: Test,
+  server: ServerProcess,
+  context: string,
+  expected: RegExp
+): Promise<void> {
   const client = new EventClient(server.address, context)
   for (const call of [() => client.lastToken(), () => client.read(1), () => client.append('new', 0, 1)]) {
     const error = await call().then(
       () => undefined,
       (error: unknown) => error as { details: string; metadata: { get(name: string): unknown[] } }
     )
-    t.match(error?.details, words)
+    t.match(error?.details, expected)
     t.same(error?.metadata.get('axoniq-errorcode'), ['AXONIQ-9000'])
   }
   client.close()
 }
 
-async function isWarned(t: Test, server: ServerProcess, component: string, detail: string): Promise<void> {
+async function assertHealthWarning(
+  t: Test,
+  server: ServerProcess,
+  component: string,
+  detail: string
+): Promise<void> {
   const response = await fetch(`${server.url}/actuator/health`)
   const health = (await response.json()) as {
     status: string
     components: Record<string, { status: string; details: Record<string, string> }>
   }
   // If `_admin` is corrupt too, there may be no working context left.
-  const isAdminDamaged = health.components.raft?.details['_admin.damage'] !== undefined
-  t.match(health.status, isAdminDamaged ? /^(WARN|DOWN)$/ : /^WARN$/, JSON.stringify(health.components.raft))
+  const isAdminCorrupt = health.components.raft?.details['_admin.damage'] !== undefined
+  t.match(health.status, isAdminCorrupt ? /^(WARN|DOWN)$/ : /^WARN$/, JSON.stringify(health.components.raft))
   t.equal(health.components[component]?.status, 'WARN')
   t.ok(health.components[component]?.details[detail], detail)
 }
 
 /** Finds the file and byte offset of an event by its message id. */
-function placeOf(
+function locateEvent(
   node: string,
   directory: string,
   suffix: string,

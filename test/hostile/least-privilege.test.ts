@@ -36,7 +36,7 @@ t.teardown(async () => {
   server.remove()
 })
 
-async function ask(
+async function send(
   method: string,
   path: string,
   headers: Record<string, string> = {},
@@ -56,13 +56,13 @@ async function ask(
 }
 
 /** Waits until a metric satisfies the predicate, and asserts that it does. */
-async function reaches(t: Test, name: string, isWanted: (value: number) => boolean): Promise<void> {
+async function assertMetric(t: Test, name: string, isExpected: (value: number) => boolean): Promise<void> {
   const read = async (): Promise<number> =>
-    JSON.parse((await ask('GET', `/actuator/metrics/${name}`)).text).measurements[0].value
+    JSON.parse((await send('GET', `/actuator/metrics/${name}`)).text).measurements[0].value
   const endMs = Date.now() + 20_000
   let value = await read()
-  for (; !isWanted(value) && Date.now() < endMs; value = await read()) await sleep(20)
-  t.ok(isWanted(value), `${name} is ${value}`)
+  for (; !isExpected(value) && Date.now() < endMs; value = await read()) await sleep(20)
+  t.ok(isExpected(value), `${name} is ${value}`)
 }
 
 async function dial(t: Test, port: number): Promise<Socket> {
@@ -81,11 +81,11 @@ t.test(
     await lastToken(earlier)
     for (const port of [server.grpcPort, server.httpPort])
       for (let i = 0; i < DESCRIPTORS; i++) await dial(t, port)
-    t.equal((await ask('GET', '/actuator/health/liveness')).status, 200)
+    t.equal((await send('GET', '/actuator/health/liveness')).status, 200)
     t.match(await lastToken(), { status: '0' }, 'a new client can connect')
     t.match(await lastToken(earlier), { status: '0' }, 'an authenticated client keeps its connection')
     await client.append('first', 0, 20, 100_000)
-    await reaches(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
+    await assertMetric(t, 'process.files.open', open => open < DESCRIPTORS * 0.6)
     t.match(server.output, /WARN.*limit of open files/)
   }
 )
@@ -98,28 +98,28 @@ t.test('a flood of calls without a token is throttled', async t => {
     ['content-type', 'application/grpc']
   ])
   const calls = Array.from({ length: 5000 }, (_, i) => http2Frame(1, 5, 2 * i + 1, head))
-  const stranger = await dial(t, server.grpcPort)
-  stranger.write(Buffer.concat([preface, http2Frame(4, 0, 0, Buffer.alloc(0)), ...calls]))
-  await reaches(t, 'grpc.server.connections.slowed', count => count === 1)
+  const unauthenticated = await dial(t, server.grpcPort)
+  unauthenticated.write(Buffer.concat([preface, http2Frame(4, 0, 0, Buffer.alloc(0)), ...calls]))
+  await assertMetric(t, 'grpc.server.connections.slowed', count => count === 1)
   t.equal(await client.lastToken(), 19)
 })
 
 t.test('a stalled reader keeps only a few large events in memory', async t => {
   const sizes = [600_000, 10, 300_000, 300_000, 3_000_000, 10, 3_000_000]
   for (const [sequence, bytes] of sizes.entries()) await client.append('large', sequence, 1, bytes)
-  const [path, wanted] = [`${EVENTS}/ListAggregateEvents`, wrapMessage(1, Buffer.from('large'))]
-  const deaf = connect(t, server.grpcPort)
-  for (let i = 0; i < 300; i++) request(deaf, path, APPLICATION).end(frame(wanted))
-  await reaches(t, 'myelin.event.reads.waiting', count => count === 292)
-  await reaches(t, 'grpc.server.calls.memory', bytes => bytes < 8_000_000)
-  const { messages } = await exchange(connect(t, server.grpcPort), path, [wanted], APPLICATION)
+  const [path, readRequest] = [`${EVENTS}/ListAggregateEvents`, wrapMessage(1, Buffer.from('large'))]
+  const stalled = connect(t, server.grpcPort)
+  for (let i = 0; i < 300; i++) request(stalled, path, APPLICATION).end(frame(readRequest))
+  await assertMetric(t, 'myelin.event.reads.waiting', count => count === 292)
+  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes < 8_000_000)
+  const { messages } = await exchange(connect(t, server.grpcPort), path, [readRequest], APPLICATION)
   t.same(
     messages.map(({ length }) => Math.floor(length / 1000)),
     sizes.map(bytes => Math.floor(bytes / 1000)),
     'another reader gets all the events'
   )
-  deaf.destroy()
-  await reaches(t, 'myelin.event.reads.waiting', count => count === 0)
+  stalled.destroy()
+  await assertMetric(t, 'myelin.event.reads.waiting', count => count === 0)
 })
 
 t.test('registrations on a stream count against the memory budget until the stream ends', async t => {
@@ -131,11 +131,11 @@ t.test('registrations on a stream count against the memory budget until the stre
       frame(wrapMessage(1, named))
     )
   request(session, `${EVENTS}/ListEvents`, APPLICATION).write(frame(wrapMessage(6, named)))
-  await reaches(t, 'grpc.server.calls.memory', bytes => bytes > 2_000_000)
-  await reaches(t, 'myelin.event.blacklists', bytes => bytes > 100_000)
+  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes > 2_000_000)
+  await assertMetric(t, 'myelin.event.blacklists', bytes => bytes > 100_000)
   session.destroy()
-  await reaches(t, 'grpc.server.calls.memory', bytes => bytes === 0)
-  await reaches(t, 'myelin.event.blacklists', bytes => bytes === 0)
+  await assertMetric(t, 'grpc.server.calls.memory', bytes => bytes === 0)
+  await assertMetric(t, 'myelin.event.blacklists', bytes => bytes === 0)
 })
 
 t.test('an unauthenticated client can neither send a large body nor pipeline many requests', async t => {
@@ -144,20 +144,20 @@ t.test('an unauthenticated client can neither send a large body nor pipeline man
     `POST /login HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n${'1\r\na\r\n'.repeat(50_000)}`
   )
   t.match(String(await once(sender, 'data')), /^HTTP\/1.1 413 .*Without a login/s)
-  t.equal((await ask('POST', '/login', {}, 'x'.repeat(20_000))).status, 413)
-  const hasty = await dial(t, server.httpPort)
-  hasty.write('GET /actuator/prometheus HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(100))
-  await new Promise(resolve => hasty.once('close', resolve))
-  t.equal(hasty.bytesRead, 0)
-  await reaches(t, 'myelin.http.limited?tag=limit:strangerBody', count => count === 2)
-  await reaches(t, 'myelin.http.limited?tag=limit:pipelining', count => count > 0)
+  t.equal((await send('POST', '/login', {}, 'x'.repeat(20_000))).status, 413)
+  const pipelining = await dial(t, server.httpPort)
+  pipelining.write('GET /actuator/prometheus HTTP/1.1\r\nHost: x\r\n\r\n'.repeat(100))
+  await new Promise(resolve => pipelining.once('close', resolve))
+  t.equal(pipelining.bytesRead, 0)
+  await assertMetric(t, 'myelin.http.limited?tag=limit:strangerBody', count => count === 2)
+  await assertMetric(t, 'myelin.http.limited?tag=limit:pipelining', count => count > 0)
 })
 
 t.test(
   'denied requests from an authenticated application are logged with limits on rate and length',
   async t => {
-    for (let i = 0; i < 30; i++) await ask('DELETE', `/v1/users/${'y'.repeat(1900)}`, APPLICATION)
-    await ask('DELETE', '/v1/users/nobody', ADMINISTRATOR)
+    for (let i = 0; i < 30; i++) await send('DELETE', `/v1/users/${'y'.repeat(1900)}`, APPLICATION)
+    await send('DELETE', '/v1/users/nobody', ADMINISTRATOR)
     await server.waitFor(/users\/nobody/, 10_000)
     const lines = server.output.split('\n').filter(line => line.includes('/v1/users/y'))
     t.ok(lines.length >= 10 && lines.length <= 20, 'ten lines per period, for at most two periods')
@@ -172,10 +172,10 @@ t.test('the last administrator cannot be removed, or be logged out by another us
     token: asTool['axoniq-access-token'],
     roles: [{ context: '_admin', roles: ['ADMIN'] }]
   }
-  await ask('POST', '/v1/applications', ADMINISTRATOR, tool)
+  await send('POST', '/v1/applications', ADMINISTRATOR, tool)
   const refused = { text: /last administrator/ }
-  t.match(await ask('DELETE', '/v1/applications/tool', asTool), refused)
-  t.match(await ask('POST', '/v1/applications', asTool, { ...tool, roles: [] }), refused)
+  t.match(await send('DELETE', '/v1/applications/tool', asTool), refused)
+  t.match(await send('POST', '/v1/applications', asTool, { ...tool, roles: [] }), refused)
   for (const method of ['DeleteApplication', 'CreateOrUpdateApplication'])
     t.match(
       await exchange(
@@ -190,23 +190,23 @@ t.test('the last administrator cannot be removed, or be logged out by another us
     ['ann', 'ADMIN'],
     ['guest', 'MONITOR']
   ])
-    await ask('POST', '/v1/users', asTool, { userName, password: 'secret', roles: [role] })
-  t.equal((await ask('DELETE', '/v1/applications/tool', asTool)).status, 200)
+    await send('POST', '/v1/users', asTool, { userName, password: 'secret', roles: [role] })
+  t.equal((await send('DELETE', '/v1/applications/tool', asTool)).status, 200)
 
   const logIn = async (name: string) => ({
-    cookie: (await ask('POST', '/login', {}, `username=${name}&password=secret`)).cookie
+    cookie: (await send('POST', '/login', {}, `username=${name}&password=secret`)).cookie
   })
   const [ann, guest] = [await logIn('ann'), await logIn('guest')]
-  t.match(await ask('DELETE', '/v1/users/ann', ann), { status: 403, text: /own account/ })
+  t.match(await send('DELETE', '/v1/users/ann', ann), { status: 403, text: /own account/ })
   for (let i = 0; i < 100; i++) await logIn('guest')
-  t.equal((await ask('GET', '/v1/public/user', ann)).status, 200)
+  t.equal((await send('GET', '/v1/public/user', ann)).status, 200)
   t.equal(
-    (await ask('GET', '/v1/public/user', guest)).status,
+    (await send('GET', '/v1/public/user', guest)).status,
     401,
     'a login evicts only sessions of the same user'
   )
-  await reaches(t, 'myelin.http.sessions', count => count === 101)
-  await reaches(t, 'myelin.http.sessions.replaced', count => count === 1)
+  await assertMetric(t, 'myelin.http.sessions', count => count === 101)
+  await assertMetric(t, 'myelin.http.sessions.replaced', count => count === 1)
 })
 
 t.test('other users on the machine cannot read any file that the node writes', async t => {

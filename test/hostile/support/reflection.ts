@@ -25,8 +25,8 @@ export interface ServedRpc {
 }
 
 /** Returns all methods that the server lists through gRPC reflection, with their message types. */
-export async function readRpcs(client: BytesClient): Promise<ServedRpc[]> {
-  const services = await ask(client, { $case: 'listServices', value: '' })
+export async function listRpcs(client: BytesClient): Promise<ServedRpc[]> {
+  const services = await reflect(client, { $case: 'listServices', value: '' })
   if (services?.$case !== 'listServicesResponse') throw new Error('The server did not list its services')
   const rpcs: ServedRpc[] = []
   for (const { name } of services.value.service) {
@@ -38,10 +38,10 @@ export async function readRpcs(client: BytesClient): Promise<ServedRpc[]> {
 }
 
 async function describe(client: BytesClient, service: string): Promise<FileRegistry> {
-  const answer = await ask(client, { $case: 'fileContainingSymbol', value: service })
-  if (answer?.$case !== 'fileDescriptorResponse')
+  const response = await reflect(client, { $case: 'fileContainingSymbol', value: service })
+  if (response?.$case !== 'fileDescriptorResponse')
     throw new Error(`The server did not return a descriptor for ${service}`)
-  const [own, ...imports] = answer.value.fileDescriptorProto.map(bytes =>
+  const [own, ...imports] = response.value.fileDescriptorProto.map(bytes =>
     fromBinary(FileDescriptorProtoSchema, bytes)
   )
   const pending = [own!, ...imports]
@@ -57,7 +57,7 @@ async function describe(client: BytesClient, service: string): Promise<FileRegis
   return createFileRegistry(fromBinary(FileDescriptorSetSchema, toBinary(FileDescriptorSetSchema, set)))
 }
 
-function ask(
+function reflect(
   client: BytesClient,
   messageRequest: NonNullable<ServerReflectionRequest['messageRequest']>
 ): Promise<ServerReflectionResponse['messageResponse']> {
