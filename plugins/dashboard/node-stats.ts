@@ -5,7 +5,14 @@ import type { Messaging } from '../../src/messaging/index.js'
 import { timestampAt } from './event-pages.js'
 import { MessageStats } from './message-stats.js'
 import { Rates } from './rates.js'
-import type { Client, Connection, Handler, NodeProcess, PersistentStream, StoreStats } from './state.js'
+import type {
+  Client,
+  Connection,
+  Handler,
+  NodeProcess,
+  PersistentStreamSummary,
+  StoreStats
+} from './state.js'
 
 export interface EventPosition {
   readonly context: string
@@ -19,7 +26,7 @@ export interface NodeStats {
   readonly connections: readonly Connection[]
   readonly handlers: readonly Handler[]
   readonly stores: readonly StoreStats[]
-  readonly streams?: readonly PersistentStream[]
+  readonly streams?: readonly PersistentStreamSummary[]
   readonly transformations?: readonly TransformationSummary[]
   /** The contexts that the node leads. */
   readonly led: readonly Pick<ReplicaStatus, 'context' | 'followers'>[]
@@ -32,7 +39,7 @@ export interface StatsSources {
   readonly administration: Administration
   readonly messaging: Messaging
   readonly eventStore: EventStore
-  readonly streams: () => readonly PersistentStream[]
+  readonly streams: () => readonly PersistentStreamSummary[]
   readonly transformations: () => Promise<readonly TransformationSummary[]>
   readonly info: KernelInfo
   readonly clock: Clock

@@ -3,14 +3,14 @@
 
 import type { Finding, HealthReport, Severity } from '../../src/cluster/health/report.js'
 import type { NodeInfo } from '../../src/cluster/metadata/node-info.js'
-import type { PersistentStream } from '../../src/eventstore/features/streams/stream-summary.js'
+import type { PersistentStreamSummary } from '../../src/eventstore/features/streams/stream-summary.js'
 import type {
   TransformationRow,
   TransformationSummary
 } from '../../src/eventstore/features/transformations/transformation-summary.js'
 import type { ProcessorWarning } from '../../src/messaging/processor/processor-warning.js'
 
-export type { Finding, PersistentStream, ProcessorWarning, Severity, TransformationRow }
+export type { Finding, PersistentStreamSummary, ProcessorWarning, Severity, TransformationRow }
 
 /** Everything that the dashboard shows to one user at one moment. */
 export interface State {
@@ -36,7 +36,7 @@ export interface State {
     | {
         readonly clients: readonly Client[]
         readonly handlers: readonly Handler[]
-        readonly streams: readonly PersistentStream[]
+        readonly streams: readonly PersistentStreamSummary[]
       }
     | undefined
 }

@@ -1,11 +1,11 @@
 import { aggregateFeature, type ContextStore, checkSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
-import { checkReadable, type EventServiceOptions } from './service-options.js'
+import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from './transaction-call.js'
 
 /** Field 1 (`success: true`) in encoded form. It is valid as both a `Confirmation` and a `ConfirmationWithConsistencyMarker`. */
-export const CONFIRMED = Buffer.from([0x08, 0x01])
+export const SUCCESS_CONFIRMATION = Buffer.from([0x08, 0x01])
 /** Field number of `ConfirmationWithConsistencyMarker.consistency_marker` in event.proto. */
 const MARKER_FIELD = 2
 
@@ -23,7 +23,7 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
 
   add(received: Buffer): ServerError | undefined {
     const event = this.options.interception?.event?.(received, this.call) ?? received
-    checkReadable(event, this.options.messageBytesMax)
+    checkDeliverableSize(event, this.options.messageBytesMax)
     this.#events.push(event)
     this.#bytes += event.length
     this.heldBytes += Math.max(event.length, EVENT_BYTES_MIN)
@@ -38,8 +38,8 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
     )
   }
 
-  answer(marker: number | undefined): Buffer {
-    if (marker === undefined) return CONFIRMED
-    return Buffer.concat([CONFIRMED, wrapMessage(MARKER_FIELD, encodeInt64Fields([marker]))])
+  encodeResponse(marker: number | undefined): Buffer {
+    if (marker === undefined) return SUCCESS_CONFIRMATION
+    return Buffer.concat([SUCCESS_CONFIRMATION, wrapMessage(MARKER_FIELD, encodeInt64Fields([marker]))])
   }
 }

@@ -21,10 +21,10 @@ import {
   scanEvent,
   scanReadFromLeader
 } from '../../src/wire/index.js'
-import { AggregateTransaction, CONFIRMED } from './append-event.js'
+import { AggregateTransaction, SUCCESS_CONFIRMATION } from './append-event.js'
+import { FlowControlledStream } from './flow-controlled-stream.js'
 import { ListEventsCall } from './list-events.js'
-import { PacedStream } from './paced-stream.js'
-import { checkReadable, type EventServiceOptions } from './service-options.js'
+import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
 import { TransactionCall } from './transaction-call.js'
 
 const SNAPSHOTS_PER_READ = 16
@@ -49,10 +49,10 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       `${SERVICE}/AppendSnapshot`,
       async (request, call) => {
         const snapshot = options.interception?.snapshot?.(request, call) ?? request
-        checkReadable(snapshot, options.messageBytesMax)
+        checkDeliverableSize(snapshot, options.messageBytesMax)
         const { stats } = store(call)
         await stats.snapshotAppends.watch(() => store(call).feature(snapshotFeature).append(snapshot))
-        return CONFIRMED
+        return SUCCESS_CONFIRMATION
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }
     ),
@@ -61,7 +61,8 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       operation: 'LIST_EVENTS',
       kind: 'serverStream',
       place: 'store',
-      open: call => new PacedStream(call, options, request => aggregateEvents(store(call), request, call))
+      open: call =>
+        new FlowControlledStream(call, options, request => aggregateEvents(store(call), request, call))
     },
     {
       path: `${SERVICE}/ListAggregateSnapshots`,
@@ -69,7 +70,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       kind: 'serverStream',
       place: 'store',
       open: call =>
-        new PacedStream(call, options, request =>
+        new FlowControlledStream(call, options, request =>
           store(call).stats.snapshotReads.watchPieces(aggregateSnapshots(store(call), request))
         )
     },
@@ -81,20 +82,20 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       placeOf: first => (scanReadFromLeader(first) ? 'leader' : 'store'),
       open: call => new ListEventsCall(call, store(call), options.readLimits)
     },
-    storedMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
+    replicaMethod('ReadHighestSequenceNr', 'READ_HIGHEST_SEQNR', async (request, call) => {
       const { aggregateId } = decodeMessage(ReadHighestSequenceNrRequest, request)
-      const beganMs = options.clock.monotonicMs()
+      const startedMs = options.clock.monotonicMs()
       const toSequenceNr = await store(call).feature(aggregateFeature).highestSequence(aggregateId, call)
-      store(call).stats.sequenceReads.record(options.clock.monotonicMs() - beganMs)
+      store(call).stats.sequenceReads.record(options.clock.monotonicMs() - startedMs)
       return encodeMessage(ReadHighestSequenceNrResponse, { toSequenceNr })
     }),
-    storedMethod('GetFirstToken', 'GET_FIRST_TOKEN', async (_request, call) =>
+    replicaMethod('GetFirstToken', 'GET_FIRST_TOKEN', async (_request, call) =>
       trackingToken(store(call).firstToken())
     ),
-    storedMethod('GetLastToken', 'GET_LAST_TOKEN', async (_request, call) =>
+    replicaMethod('GetLastToken', 'GET_LAST_TOKEN', async (_request, call) =>
       trackingToken(await store(call).currentLastToken())
     ),
-    storedMethod('GetTokenAt', 'GET_TOKEN_AT', async (request, call) =>
+    replicaMethod('GetTokenAt', 'GET_TOKEN_AT', async (request, call) =>
       trackingToken(await store(call).tokenAt(decodeMessage(GetTokenAtRequest, request).instant))
     )
   ]
@@ -102,7 +103,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
 }
 
 /** Defines a unary method that any node with a replica of the context can serve. */
-function storedMethod(
+function replicaMethod(
   name: string,
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<Buffer>
@@ -124,16 +125,16 @@ async function* aggregateSnapshots(store: ContextStore, request: Buffer): AsyncI
     request
   )
   let to = maxSequence === 0 && initialSequence === 0 ? Number.MAX_SAFE_INTEGER : maxSequence
-  let left = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
+  let remaining = maxResults > 0 ? maxResults : Number.POSITIVE_INFINITY
   let count = 1
-  while (left > 0) {
-    const limit = Math.min(left, count)
+  while (remaining > 0) {
+    const limit = Math.min(remaining, count)
     const snapshots = await store.feature(snapshotFeature).list(aggregateId, initialSequence, to, limit)
     if (snapshots.length > 0) yield snapshots
     const oldest = snapshots.at(-1)
     if (oldest === undefined || snapshots.length < limit) return
     count = snapshots.every(({ length }) => length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
-    left -= snapshots.length
+    remaining -= snapshots.length
     to = scanEvent(oldest).sequenceNumber - 1
   }
 }

@@ -1,5 +1,5 @@
 import type { StreamCall } from '../../src/wire/grpc/index.js'
-import type { Task, Turns } from './turns.js'
+import type { FairLimiter, LimitedTask } from './fair-limiter.js'
 
 /** Events of at least this size need a slot before they are sent. */
 const LARGE_EVENT_BYTES = 512 * 1024
@@ -8,12 +8,12 @@ const LARGE_EVENT_BYTES = 512 * 1024
  * Writes the events of one stream. All streams on a connection receive a new event at the same time, so they share a limited number of
  * slots for large events.
  */
-export class EventWriter implements Task {
-  #turn: 'none' | 'awaited' | 'taken' | 'used' = 'none'
+export class EventWriter implements LimitedTask {
+  #slot: 'none' | 'waiting' | 'held' | 'used' = 'none'
 
   constructor(
     private readonly call: StreamCall,
-    private readonly turns: Turns,
+    private readonly limiter: FairLimiter,
     private readonly resume: () => void
   ) {}
 
@@ -22,34 +22,34 @@ export class EventWriter implements Task {
   }
 
   /** Returns whether an event of this size can be written now. If not, it must wait for `resume`. */
-  hasRoomFor(bytes: number): boolean {
+  hasCapacityFor(bytes: number): boolean {
     if (bytes < LARGE_EVENT_BYTES) return true
-    if (this.#turn === 'none') this.#turn = this.turns.take(this.caller, this) ? 'taken' : 'awaited'
-    return this.#turn === 'taken'
+    if (this.#slot === 'none') this.#slot = this.limiter.acquire(this.caller, this) ? 'held' : 'waiting'
+    return this.#slot === 'held'
   }
 
   /** Writes a message. Returns false to apply backpressure: further events must wait for `resume`. */
   write(message: Buffer): boolean {
-    const hasRoom = this.call.write(message)
-    if (hasRoom || this.#turn === 'awaited') this.endTurn()
-    else if (this.#turn === 'taken') this.#turn = 'used'
-    return hasRoom
+    const hasCapacity = this.call.write(message)
+    if (hasCapacity || this.#slot === 'waiting') this.releaseSlot()
+    else if (this.#slot === 'held') this.#slot = 'used'
+    return hasCapacity
   }
 
-  begin(): void {
-    this.#turn = 'taken'
+  onGranted(): void {
+    this.#slot = 'held'
     this.resume()
   }
 
   drained(): void {
-    if (this.#turn === 'used') this.endTurn()
+    if (this.#slot === 'used') this.releaseSlot()
     this.resume()
   }
 
   /** Releases the slot or stops waiting for one. Must be called when the call closes. */
-  endTurn(): void {
-    if (this.#turn === 'none') return
-    this.#turn = 'none'
-    this.turns.give(this.caller, this)
+  releaseSlot(): void {
+    if (this.#slot === 'none') return
+    this.#slot = 'none'
+    this.limiter.release(this.caller, this)
   }
 }

@@ -7,7 +7,7 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
     name: 'localEventStore',
     check: () => {
       const details: Record<string, unknown> = {}
-      const damages = new Map(eventStore.refused)
+      const corruptions = new Map(eventStore.refused)
       for (const store of eventStore.stores()) {
         details[`${store.name}.lastEvent`] = store.lastToken()
         details[`${store.name}.lastSnapshot`] = store.feature(snapshotFeature).count - 1
@@ -15,14 +15,14 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
         const ahead = store.readersAhead.list()
         if (ahead.length > 0) details[`${store.name}.readersBeyondEnd`] = ahead
-        if (store.damage !== undefined) damages.set(store.name, store.damage)
+        if (store.damage !== undefined) corruptions.set(store.name, store.damage)
       }
-      for (const [name, reason] of damages) details[`${name}.damage`] = reason
+      for (const [name, reason] of corruptions) details[`${name}.damage`] = reason
       const failed = eventStore.unavailable.list('failed')
       for (const [name, reason] of failed) details[`${name}.storageFailure`] = reason
       if (eventStore.writesRefused !== undefined) details.writesRefused = eventStore.writesRefused
-      const isWell = damages.size === 0 && failed.size === 0 && eventStore.writesRefused === undefined
-      return { status: isWell ? 'UP' : 'WARN', details }
+      const isHealthy = corruptions.size === 0 && failed.size === 0 && eventStore.writesRefused === undefined
+      return { status: isHealthy ? 'UP' : 'WARN', details }
     }
   }
 }

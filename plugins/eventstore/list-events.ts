@@ -33,7 +33,7 @@ export class ListEventsCall implements StreamListener {
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),
       send: event => this.#writer.write(event),
-      hasRoomFor: bytes => this.#writer.hasRoomFor(bytes),
+      hasRoomFor: bytes => this.#writer.hasCapacityFor(bytes),
       end: error => {
         this.#release()
         if (error === undefined) this.call.end()
@@ -67,7 +67,7 @@ export class ListEventsCall implements StreamListener {
   }
 
   #release(): void {
-    this.#writer.endTurn()
+    this.#writer.releaseSlot()
     this.limits.blacklists.release(this.call.peer, this.#blacklistBytes)
     this.#blacklistBytes = 0
   }

@@ -20,14 +20,14 @@ import type { MemoryQuota } from '../../src/wire/grpc/index.js'
 export function eventStoreMetrics(
   eventStore: EventStore,
   budget: MemoryQuota,
-  withOldNames: boolean
+  withLegacyNames: boolean
 ): MetricsSource {
   return {
     *measurements() {
       for (const store of eventStore.stores()) {
         const tags = { context: store.name }
         yield* operations(store, tags)
-        if (withOldNames) yield* oldNames(store, tags)
+        if (withLegacyNames) yield* legacyMetrics(store, tags)
         yield* storage(store, tags)
       }
       yield gauge(
@@ -88,7 +88,7 @@ function* operation(
   yield gauge(`${prefix}.saturation.active.count`, `${what}: in progress`, active, tags)
 }
 
-function* oldNames({ stats }: ContextStore, tags: Tags): Iterable<Measurement> {
+function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measurement> {
   const kinds = [
     ['axon.event', 'Events', stats.appends.rate],
     ['axon.snapshot', 'Snapshots', stats.snapshotAppends.rate]

@@ -1,6 +1,6 @@
 import { gauge, type Measurement, type MetricsSource } from '../../src/kernel/index.js'
 import { MemoryQuota } from '../../src/wire/grpc/index.js'
-import { Turns } from './turns.js'
+import { FairLimiter } from './fair-limiter.js'
 
 const READS_PER_CONTEXT = 128
 const LARGE_EVENTS_PER_CONNECTION = 8
@@ -11,13 +11,13 @@ const REQUEST_BYTES_MAX = 128 * 1024 * 1024
 /** Bounds the memory that event readers use before their responses reach the transport, which has its own limits. */
 export class ReadLimits implements MetricsSource {
   /** Limits concurrent batch reads, per context. */
-  readonly reads = new Turns(READS_PER_CONTEXT)
+  readonly reads = new FairLimiter(READS_PER_CONTEXT)
   /** Limits the large events that have been read but not yet consumed by the client, per connection. */
-  readonly largeEvents = new Turns(LARGE_EVENTS_PER_CONNECTION)
+  readonly largeEvents = new FairLimiter(LARGE_EVENTS_PER_CONNECTION)
   /** Limits the memory used by the criteria and keys of open DCB reads. */
   readonly requests = new MemoryQuota(REQUEST_BYTES_MAX)
   /** Like `largeEvents`, but for event streams. It is separate so that a stalled stream does not block aggregate reads. */
-  readonly streamedEvents = new Turns(STREAMED_EVENTS_PER_CONNECTION)
+  readonly streamedEvents = new FairLimiter(STREAMED_EVENTS_PER_CONNECTION)
   /** Limits the memory used by the payload types that event streams exclude. */
   readonly blacklists = new MemoryQuota(BLACKLIST_BYTES_MAX);
 

@@ -11,7 +11,7 @@ import {
   readEmbeddedMessage,
   ServerError
 } from '../../src/wire/index.js'
-import { checkReadable } from './service-options.js'
+import { checkDeliverableSize } from './service-options.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 /** Protobuf tags of `ScheduleEventRequest` and `RescheduleEventRequest`. */
@@ -40,7 +40,7 @@ export function schedulerService(
     if (received === undefined)
       throw new ServerError('AXONIQ-0001', 'The schedule request contains no event. Set the "event" field')
     const event = interception?.[kind]?.(received, call) ?? received
-    checkReadable(event, messageBytesMax)
+    checkDeliverableSize(event, messageBytesMax)
     return event
   }
   const methodsOf = (
@@ -66,7 +66,7 @@ export function schedulerService(
       ...methodsOf('dcb.DcbEventScheduler', ({ dueMs, event, replaces }, call) =>
         event === undefined && replaces !== ''
           ? schedules(call).move(dueMs, replaces)
-          : schedules(call).scheduleTagless(dueMs, accepted(event, 'dcbEvent', call), replaces)
+          : schedules(call).scheduleDcbEvent(dueMs, accepted(event, 'dcbEvent', call), replaces)
       )
     ]
   }

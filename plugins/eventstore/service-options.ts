@@ -26,7 +26,7 @@ const ADDED_BYTES_MAX = 32
  * Throws AXONIQ-2001 if an event would not fit in a message once the delivery fields are added, because every stream would then fail at
  * that event forever. Assumes that readers use the same message size limit as this server.
  */
-export function checkReadable(event: Buffer, messageBytesMax: number): void {
+export function checkDeliverableSize(event: Buffer, messageBytesMax: number): void {
   const bytesMax = messageBytesMax - ADDED_BYTES_MAX
   if (event.length <= bytesMax) return
   throw new ServerError(

@@ -11,7 +11,7 @@ export interface IncomingTransaction<Result> {
   /** Adds a message. An error, whether returned or thrown, rejects the whole transaction. */
   add(message: Buffer): ServerError | undefined
   commit(): Promise<Result>
-  answer(result: Result): Buffer
+  encodeResponse(result: Result): Buffer
 }
 
 /**
@@ -32,7 +32,7 @@ export class TransactionCall<Result> implements StreamListener {
   onMessage(message: Buffer): void {
     const { transaction } = this
     if (transaction === undefined) return
-    const refusal = transaction.add(message) ?? this.#count(transaction.heldBytes - this.#heldBytes)
+    const refusal = transaction.add(message) ?? this.#reserve(transaction.heldBytes - this.#heldBytes)
     if (refusal === undefined) return
     this.onCancel()
     this.call.fail(refusal)
@@ -45,7 +45,7 @@ export class TransactionCall<Result> implements StreamListener {
       ?.commit()
       .then(
         result => {
-          this.call.write(transaction.answer(result))
+          this.call.write(transaction.encodeResponse(result))
           this.call.end()
         },
         (error: unknown) => this.call.fail(error)
@@ -59,7 +59,7 @@ export class TransactionCall<Result> implements StreamListener {
     this.budget.release(this.call.peer, this.#heldBytes)
   }
 
-  #count(bytes: number): ServerError | undefined {
+  #reserve(bytes: number): ServerError | undefined {
     if (!this.budget.tryAcquire(this.call.peer, bytes))
       return new ServerError(
         'AXONIQ-1900',

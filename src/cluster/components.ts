@@ -238,7 +238,7 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
 /** Returns the contexts in which a transformation keeps failing on this node, or has been blocked for a long time. */
 export function failingTransformations(eventStore: Pick<EventStore, 'stores'>): ContextFailure[] {
   return eventStore.stores().flatMap(store => {
-    const reason = store.feature(transformationFeature).progress.stall
+    const reason = store.feature(transformationFeature).progress.stallReason
     return reason === undefined ? [] : [{ context: store.name, work: 'transformation', reason }]
   })
 }

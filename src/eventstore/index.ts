@@ -31,27 +31,27 @@ export type { ContextCheckpoint, PortableCheckpoint } from './core/state-schema.
 export { type FoundEvent, selectionBytesMax } from './core/tags/criteria.js'
 export { PayloadTransfer } from './core/transfer/payload-transfer.js'
 export { aggregateFeature } from './features/aggregates/aggregate-feature.js'
-export { type AppendRequest, repeatMark } from './features/dcb/append-request.js'
+export { type AppendRequest, encodeRetryMarker } from './features/dcb/append-request.js'
 export { isConflict } from './features/dcb/conflicts.js'
 export { dcbFeature } from './features/dcb/dcb-feature.js'
 export type { DcbOptions } from './features/dcb/tag-limits.js'
 export { keyedSnapshotFeature } from './features/keyed-snapshots/keyed-snapshot-feature.js'
 export type { KeyedSnapshot } from './features/keyed-snapshots/keyed-snapshot-state.js'
-export type { TimeMark } from './features/retention/retention-entries.js'
+export type { TimeWatermark } from './features/retention/retention-entries.js'
 export {
-  firstTokenOf,
   type RetentionProgress,
-  retentionFeature
+  retentionFeature,
+  savedFirstToken
 } from './features/retention/retention-feature.js'
 export { scheduleFeature } from './features/schedules/schedule-feature.js'
 export { snapshotFeature } from './features/snapshots/snapshot-feature.js'
 export type { Consumer } from './features/streams/delivery/consumer.js'
-export type { StreamCalls } from './features/streams/stream-feature.js'
+export type { StreamApi } from './features/streams/stream-feature.js'
 export { StreamStatistics, streamFeature } from './features/streams/stream-feature.js'
 export { EventSelector, type StreamOptions } from './features/streams/stream-options.js'
 export type { StreamStatus } from './features/streams/stream-status.js'
 
-export type { PersistentStream } from './features/streams/stream-summary.js'
+export type { PersistentStreamSummary } from './features/streams/stream-summary.js'
 export type {
   ChangeRequest,
   TransformationProgress

@@ -216,7 +216,7 @@ t.test('a stream begins at the first remaining event, also with a large number o
   await append(store, [tagged('new', 'all=1')])
   for (const n of [0, 2045, 2046, 2047, 4999]) await t.rejects(source(store, withTag(`n=${n}`)), DELETED)
   const { reads } = store.feature(dcbFeature)
-  const stream = reads.stream(reads.selectionOf(sourceRequest(withTag('all=1'))), new AbortController())
+  const stream = reads.stream(reads.decodeSelection(sourceRequest(withTag('all=1'))), new AbortController())
   t.same(
     ((await stream.next()).value as { event: Buffer }[]).map(({ event }) => idOf(event)),
     ['new']
@@ -232,7 +232,7 @@ t.test('a source fails if events that it has yet to deliver are deleted', async 
       Array.from({ length: 700 }, () => tagged('e', 'all=1'))
     )
   const { reads } = store.feature(dcbFeature)
-  const pieces = reads.source(reads.selectionOf(sourceRequest(withTag('all=1'))), 2100, PATIENT)
+  const pieces = reads.source(reads.decodeSelection(sourceRequest(withTag('all=1'))), 2100, PATIENT)
   await pieces.next()
   await deleteBefore(store, 2099)
   await t.rejects(async () => {

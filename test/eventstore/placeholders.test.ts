@@ -5,7 +5,7 @@ import {
   placeholderFrames,
   placeholdersIn
 } from '../../src/eventstore/core/integrity/placeholders.js'
-import { changeOf } from '../../src/eventstore/features/transformations/event-change.js'
+import { prepareChange } from '../../src/eventstore/features/transformations/event-change.js'
 import { encodeEventFrames, iterateEvents } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { Event } from '../../src/wire/generated/event.js'
@@ -55,5 +55,5 @@ t.test('a placeholder is recognised however short it is, and a deleted event is 
   ] as const)
     for (const length of [36, 40, 200])
       t.same(found(placeholderFrames({ ...FIRST, count: 1, length }, identities, isDcb)), [1000])
-  t.same(found(encodeEventFrames([changeOf(1000, event('a', 1), undefined).event])), [])
+  t.same(found(encodeEventFrames([prepareChange(1000, event('a', 1), undefined).event])), [])
 })

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { GivenOptions } from '../../../src/cli/index.js'
 import { DELETES_LAST_COPY, type NodeDescription, SavedCluster } from '../../../src/cluster/index.js'
-import { firstTokenOf } from '../../../src/eventstore/index.js'
+import { savedFirstToken } from '../../../src/eventstore/index.js'
 import {
   formatAddress,
   type Kernel,
@@ -112,8 +112,8 @@ function chooseContexts(manifest: Manifest, parsed: GivenOptions): ReadonlyMap<s
 
 function rejectTruncatedContexts({ contexts }: Manifest, names: ReadonlyMap<string, string>): void {
   const truncated = contexts
-    .filter(({ name, checkpoint }) => names.has(name) && firstTokenOf(checkpoint) > 0)
-    .map(({ name, checkpoint }) => `${name} starts at token ${firstTokenOf(checkpoint)}`)
+    .filter(({ name, checkpoint }) => names.has(name) && savedFirstToken(checkpoint) > 0)
+    .map(({ name, checkpoint }) => `${name} starts at token ${savedFirstToken(checkpoint)}`)
   if (truncated.length > 0)
     throw new Error(
       `In this backup, ${truncated.join(', and ')}: retention had deleted the earlier events. Nothing was written. To restore without them, run the command again with --yes`

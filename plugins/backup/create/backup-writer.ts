@@ -1,9 +1,9 @@
 import { join } from 'node:path'
 import {
   BACKUP_SUFFIX,
-  firstTokenOf,
   type PinnedContext,
-  type PinnedSegment
+  type PinnedSegment,
+  savedFirstToken
 } from '../../../src/eventstore/index.js'
 import { type Clock, readProduct, reasonOf, yieldToEventLoop } from '../../../src/kernel/index.js'
 import {
@@ -107,9 +107,9 @@ export class BackupWriter {
         `The node does not store ${excluded.map(({ context }) => context).join(', ')}: back up these contexts on another node.`
       )
     for (const { name, checkpoint } of contexts)
-      if (firstTokenOf(checkpoint) > 0)
+      if (savedFirstToken(checkpoint) > 0)
         warnings.push(
-          `${name} starts at token ${firstTokenOf(checkpoint)}: retention has deleted the earlier events.`
+          `${name} starts at token ${savedFirstToken(checkpoint)}: retention has deleted the earlier events.`
         )
     const { owner, admin } = state
     const { version } = readProduct()

@@ -1,4 +1,4 @@
-import { firstTokenOf } from '../../../src/eventstore/index.js'
+import { savedFirstToken } from '../../../src/eventstore/index.js'
 import type { RetainedBackup } from '../backup-status.js'
 import { gapsOf } from '../gaps.js'
 import type { SavedContext } from '../manifest.js'
@@ -50,7 +50,7 @@ export async function planPruning(
       // Group numbers are never reused, so a context that was recreated under the same name does not match.
       const witnesses = others.flatMap(other => replicaOf(other, group) ?? [])
       const expiredBefore = policy.pruneExpired
-        ? firstTokenOf(replicaOf(backups[0]!, group)?.context.checkpoint)
+        ? savedFirstToken(replicaOf(backups[0]!, group)?.context.checkpoint)
         : 0
       const reason = await uniqueContent(replica, witnesses, expiredBefore, checks)
       if (reason !== undefined) reasons.push(reason)
@@ -142,7 +142,7 @@ export function formatRanges(ranges: readonly Range[]): string {
 }
 
 function tokensOf({ context: { checkpoint } }: SavedReplica): Range {
-  return [firstTokenOf(checkpoint), checkpoint.segments.nextToken]
+  return [savedFirstToken(checkpoint), checkpoint.segments.nextToken]
 }
 
 function without(ranges: readonly Range[], [cutFrom, cutTo]: Range): Range[] {

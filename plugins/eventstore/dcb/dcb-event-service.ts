@@ -3,10 +3,10 @@ import {
   type ContextStore,
   dcbFeature,
   type EventStore,
+  encodeRetryMarker,
   type FoundEvent,
   isConflict,
   keyedSnapshotFeature,
-  repeatMark,
   selectionBytesMax
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
@@ -24,11 +24,11 @@ import {
   type Operation,
   wrapMessage
 } from '../../../src/wire/index.js'
-import { PacedStream, type PacedStreamOptions } from '../paced-stream.js'
+import { FlowControlledStream, type FlowControlOptions } from '../flow-controlled-stream.js'
 import type { EventServiceOptions } from '../service-options.js'
 import { TransactionCall } from '../transaction-call.js'
 import { readSnapshotRequest } from './dcb-snapshot-service.js'
-import { checkMessages, TaggedTransaction } from './tagged-transaction.js'
+import { checkMessageLimits, TaggedTransaction } from './tagged-transaction.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event.dcb'
 const SERVICE = `${PACKAGE}.DcbEventStore`
@@ -43,14 +43,14 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
   const store = (call: ServerCall): ContextStore => eventStore.get(call.context)
   const dcb = (call: ServerCall) => store(call).feature(dcbFeature)
   const reading = { ...options, heldBytes: selectionBytesMax }
-  const sourceMethod = (path: string, answer: typeof source): GrpcMethod => ({
+  const sourceMethod = (path: string, respond: typeof source): GrpcMethod => ({
     path,
     operation: 'LIST_EVENTS',
     kind: 'serverStream',
     place: 'store',
     open: call =>
-      new PacedStream(call, reading, request =>
-        store(call).stats.aggregateReads.watchPieces(answer(store(call), request, call))
+      new FlowControlledStream(call, reading, request =>
+        store(call).stats.aggregateReads.watchPieces(respond(store(call), request, call))
       )
   })
   const changeMethod = (name: string, change: 'add' | 'remove') =>
@@ -68,10 +68,10 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
       operation: 'APPEND_EVENT',
       kind: 'clientStream',
       place: 'leader',
-      refuseSize: (messages, bytes) => checkMessages(messages, bytes, options.limits),
+      refuseSize: (messages, bytes) => checkMessageLimits(messages, bytes, options.limits),
       repeatable(call) {
         const head = eventStore.knownHead(call.context)
-        return { mark: () => repeatMark(head), isVerdict: isConflict }
+        return { mark: () => encodeRetryMarker(head), isVerdict: isConflict }
       },
       open: call =>
         new TransactionCall(call, new TaggedTransaction(store(call), call, options), options.budget)
@@ -116,9 +116,10 @@ function positionMethod(
 
 async function* source(store: ContextStore, request: Buffer, call: ServerCall): AsyncGenerator<Buffer[]> {
   const { reads } = store.feature(dcbFeature)
-  const selection = reads.selectionOf(request)
+  const selection = reads.decodeSelection(request)
   const head = await reads.head()
-  for await (const events of reads.source(selection, head, call)) yield sequenced(events, SourceField.event)
+  for await (const events of reads.source(selection, head, call))
+    yield encodeSequenced(events, SourceField.event)
   yield [encodeInt64Fields([head], SourceField.marker)]
 }
 
@@ -128,40 +129,48 @@ async function* sourceFromSnapshot(
   call: ServerCall
 ): AsyncGenerator<Buffer[]> {
   const { reads } = store.feature(dcbFeature)
-  const { criteria } = reads.selectionOf(request)
+  const { criteria } = reads.decodeSelection(request)
   const last = await store.feature(keyedSnapshotFeature).last(readSnapshotRequest(request).key)
   if (last !== undefined) yield [wrapMessage(SnapshottedField.snapshot, last.snapshot)]
   const from = last === undefined ? 0 : Number(last.sequence) + 1
   // Reading the snapshot has already passed a read barrier.
   const head = store.lastToken() + 1
   for await (const events of reads.source({ from, criteria }, head, call))
-    yield sequenced(events, SnapshottedField.event)
+    yield encodeSequenced(events, SnapshottedField.event)
   yield [encodeInt64Fields([head], SnapshottedField.marker)]
 }
 
 /** Serves DcbEventStore.Stream until the client disconnects or the store aborts the stream. */
-function stream(store: ContextStore, call: StreamCall, options: PacedStreamOptions): StreamListener {
+function stream(store: ContextStore, call: StreamCall, options: FlowControlOptions): StreamListener {
   const { reads } = store.feature(dcbFeature)
-  const life = new AbortController()
-  const paced = new PacedStream(call, { ...options, isEndless: true }, async function* (request) {
-    for await (const piece of reads.stream(reads.selectionOf(request), life, `an application (${call.peer})`))
-      yield 'until' in piece ? piece : sequenced(piece, SourceField.event)
-  })
-  const fail = () => call.fail(life.signal.reason)
-  life.signal.addEventListener('abort', fail)
-  life.signal.addEventListener('abort', () => paced.onCancel())
+  const controller = new AbortController()
+  const responses = new FlowControlledStream(
+    call,
+    { ...options, isEndless: true },
+    async function* (request) {
+      for await (const batch of reads.stream(
+        reads.decodeSelection(request),
+        controller,
+        `an application (${call.peer})`
+      ))
+        yield 'until' in batch ? batch : encodeSequenced(batch, SourceField.event)
+    }
+  )
+  const fail = () => call.fail(controller.signal.reason)
+  controller.signal.addEventListener('abort', fail)
+  controller.signal.addEventListener('abort', () => responses.onCancel())
   return {
-    onMessage: request => paced.onMessage(request),
+    onMessage: request => responses.onMessage(request),
     onHalfClose() {},
-    onDrain: () => paced.onDrain(),
+    onDrain: () => responses.onDrain(),
     onCancel() {
-      life.signal.removeEventListener('abort', fail)
-      life.abort()
+      controller.signal.removeEventListener('abort', fail)
+      controller.abort()
     }
   }
 }
 
 /** Encodes events as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
-function sequenced(events: readonly FoundEvent[], field: number): Buffer[] {
+function encodeSequenced(events: readonly FoundEvent[], field: number): Buffer[] {
   return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
 }

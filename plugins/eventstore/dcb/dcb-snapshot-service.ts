@@ -7,8 +7,8 @@ import {
 } from '../../../src/eventstore/index.js'
 import { type GrpcMethod, type ServerCall, unaryMethod } from '../../../src/wire/grpc/index.js'
 import { FieldReader, GrpcStatus, ServerError } from '../../../src/wire/index.js'
-import { PacedStream } from '../paced-stream.js'
-import { checkReadable, type EventServiceOptions } from '../service-options.js'
+import { FlowControlledStream } from '../flow-controlled-stream.js'
+import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.dcb.DcbSnapshotStore'
 const EMPTY = Buffer.alloc(0)
@@ -22,7 +22,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       async (request, call) => {
         const { key, second: sequence, third: prune, snapshot: received } = readSnapshotRequest(request)
         const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
-        checkReadable(snapshot, options.messageBytesMax - key.length)
+        checkDeliverableSize(snapshot, options.messageBytesMax - key.length)
         const target = store(call)
         await target.stats.snapshotAppends.watch(() =>
           target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
@@ -46,7 +46,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       kind: 'serverStream',
       place: 'store',
       open: call =>
-        new PacedStream(call, { ...options, heldBytes: request => request.length }, request =>
+        new FlowControlledStream(call, { ...options, heldBytes: request => request.length }, request =>
           store(call).stats.snapshotReads.watchPieces(list(store(call), request))
         )
     },
@@ -61,13 +61,13 @@ async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffe
   const { key, second: from, third: to } = readSnapshotRequest(request)
   // Yield one snapshot at a time, because each response repeats the key.
   for await (const snapshots of store.feature(keyedSnapshotFeature).list(key, from, to))
-    for (const snapshot of snapshots) yield [snapshotAnswer(key, snapshot)]
+    for (const snapshot of snapshots) yield [encodeSnapshotResponse(key, snapshot)]
 }
 
 async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
   const { key } = readSnapshotRequest(request)
   const snapshot = await store.stats.snapshotReads.watch(() => store.feature(keyedSnapshotFeature).last(key))
-  if (snapshot !== undefined) return snapshotAnswer(key, snapshot)
+  if (snapshot !== undefined) return encodeSnapshotResponse(key, snapshot)
   throw new ServerError('AXONIQ-0001', `Context ${store.name} has no snapshot with this key`, {
     status: GrpcStatus.NOT_FOUND
   })
@@ -75,7 +75,7 @@ async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
 
 /** Protobuf tags in dcb.proto. All snapshot requests use the same fields for the key and for up to two numbers. */
 const RequestField = { key: 10, second: 16, third: 24, snapshot: 34 } as const
-const AnswerField = { key: 10, sequence: 16, snapshot: 26 } as const
+const ResponseField = { key: 10, sequence: 16, snapshot: 26 } as const
 const NOTHING: Buffer = Buffer.alloc(0)
 
 /** Any DcbSnapshotStore request. The meaning of the two numeric fields depends on the RPC. */
@@ -103,10 +103,10 @@ export function readSnapshotRequest(message: Buffer): SnapshotRequest {
 }
 
 /** Encodes a `GetLastSnapshotResponse` or `ListSnapshotsResponse`. */
-export function snapshotAnswer(key: Buffer, { sequence, snapshot }: KeyedSnapshot): Buffer {
+export function encodeSnapshotResponse(key: Buffer, { sequence, snapshot }: KeyedSnapshot): Buffer {
   const writer = new BinaryWriter()
-  writer.uint32(AnswerField.key).bytes(key)
-  writer.uint32(AnswerField.sequence).int64(sequence)
-  writer.uint32(AnswerField.snapshot).bytes(snapshot)
+  writer.uint32(ResponseField.key).bytes(key)
+  writer.uint32(ResponseField.sequence).int64(sequence)
+  writer.uint32(ResponseField.snapshot).bytes(snapshot)
   return Buffer.from(writer.finish())
 }

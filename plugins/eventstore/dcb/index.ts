@@ -38,7 +38,7 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
 function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
   const turns = store.searchTurns
-  const { conflicts, longChecks, repeats } = appends
+  const { conflicts, slowChecks: longChecks, retries: repeats } = appends
   const { tables, tableBytes, memoryBytes, unindexedEvents } = indexStats
   yield counter(
     'myelin.dcb.conflicts',

@@ -11,23 +11,23 @@ import {
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError } from '../../../src/wire/index.js'
-import { checkReadable, type EventServiceOptions } from '../service-options.js'
+import { checkDeliverableSize, type EventServiceOptions } from '../service-options.js'
 import { EVENT_BYTES_MIN, type IncomingTransaction } from '../transaction-call.js'
 
 /** The condition and the retry marker may each arrive in a message that has no events. */
-const OTHER_MESSAGES = 2
+const EXTRA_MESSAGES_MAX = 2
 /** Maximum protobuf overhead per event or condition within a message. */
 const FIELD_BYTES_MAX = 8
 
 /** Checks the count and total size of an append's messages without decoding them. The exact limits are enforced during decoding. */
-export function checkMessages(
+export function checkMessageLimits(
   messages: number,
   bytes: number,
   limits: AppendLimits
 ): ServerError | undefined {
   return checkSize(
-    messages - OTHER_MESSAGES,
-    bytes - FIELD_BYTES_MAX * (limits.eventsMax + OTHER_MESSAGES),
+    messages - EXTRA_MESSAGES_MAX,
+    bytes - FIELD_BYTES_MAX * (limits.eventsMax + EXTRA_MESSAGES_MAX),
     limits
   )
 }
@@ -48,7 +48,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     this.#request = store.feature(dcbFeature).appends.begin(received => {
       const event =
         intercept === undefined ? received : withEvent(received, intercept(withoutTags(received), call))
-      checkReadable(event, messageBytesMax)
+      checkDeliverableSize(event, messageBytesMax)
       this.#eventBytes += Math.max(event.length, EVENT_BYTES_MIN)
       return event
     })
@@ -66,7 +66,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
   add(message: Buffer): ServerError | undefined {
     this.#request.add(message)
     this.#messageBytes += message.length
-    return checkMessages(++this.#messages, this.#messageBytes, this.store.limits)
+    return checkMessageLimits(++this.#messages, this.#messageBytes, this.store.limits)
   }
 
   commit(): Promise<AppendResult> {
@@ -77,7 +77,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     )
   }
 
-  answer({ firstToken, count }: AppendResult): Buffer {
+  encodeResponse({ firstToken, count }: AppendResult): Buffer {
     return encodeInt64Fields([firstToken, count, firstToken + count])
   }
 }

@@ -13,7 +13,7 @@ import { streamMetrics, streamStatistics } from './stream-statistics.js'
 
 const PREFIX = 'axoniq.axonserver'
 /** Minimum batching delay for acknowledgements. Without it, a busy stream would fsync the journal for almost every acknowledgement. */
-const PROGRESS_PAUSE_MS = 10
+const PROGRESS_DELAY_MS = 10
 
 /** Registers the gRPC service, HTTP routes, metrics and dashboard statistics of persistent streams. */
 export function registerStreams({ services, serviceOptions, addContextMetrics }: FeatureSetup): void {
@@ -31,7 +31,7 @@ export function readStreamOptions(settings: Settings, services: Services): Strea
     clientsMax: settings.number('myelin.streams.clients-max'),
     closeMs: settings.number(`${PREFIX}.streams.segment-close-seconds`),
     lostClientMs: settings.number('myelin.streams.lost-client-wait'),
-    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_PAUSE_MS,
+    bufferMs: isBuffered ? settings.number(`${PREFIX}.streams.buffer-time-millis`) : PROGRESS_DELAY_MS,
     selector: services.all(EventSelector)[0]
   }
 }

@@ -13,7 +13,7 @@ export class OpenStreamCall implements StreamListener {
   readonly #writer: EventWriter
   #joining: Promise<void> | undefined
   #consumer: Consumer | undefined
-  #isOver = false
+  #isClosed = false
 
   constructor(
     private readonly call: StreamCall,
@@ -36,9 +36,9 @@ export class OpenStreamCall implements StreamListener {
   }
 
   onCancel(): void {
-    this.#isOver = true
-    this.#consumer?.lose()
-    this.#writer.endTurn()
+    this.#isClosed = true
+    this.#consumer?.disconnect()
+    this.#writer.releaseSlot()
   }
 
   onDrain(): void {
@@ -64,10 +64,10 @@ export class OpenStreamCall implements StreamListener {
     const streams = this.store.feature(streamFeature)
     if (initializationProperties === undefined) await streams.ready()
     else await streams.create(streamId, initializationProperties)
-    if (this.#isOver) return
+    if (this.#isClosed) return
     this.#consumer = streams.join(streamId, clientId, {
       send: signal => this.#writer.write(signal),
-      hasRoomFor: bytes => this.#writer.hasRoomFor(bytes),
+      hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
       end: error => this.#end(error)
     })
   }

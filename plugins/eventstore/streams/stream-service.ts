@@ -1,7 +1,7 @@
 import {
   type EventStore,
   type StreamStatus as Status,
-  type StreamCalls,
+  type StreamApi,
   streamFeature
 } from '../../../src/eventstore/index.js'
 import { withTimeout } from '../../../src/kernel/index.js'
@@ -30,18 +30,18 @@ import { OpenStreamCall } from './open-stream-call.js'
 const SERVICE = '/io.axoniq.axonserver.grpc.streams.PersistentStreamService'
 const CHANGING = { place: 'leader', operation: 'CHANGE_PERSISTENT_STREAM' } as const
 /** How long a node that is shutting down waits for clients to finish their batches. */
-const WITHDRAW_MS = 2000
+const REVOKE_TIMEOUT_MS = 2000
 
 /** Creates the gRPC service `io.axoniq.axonserver.grpc.streams.PersistentStreamService`. */
 export function streamService(
   eventStore: EventStore,
   { clock, readLimits }: Pick<EventServiceOptions, 'clock' | 'readLimits'>
 ): GrpcService {
-  const streamsOf = (call: ServerCall): StreamCalls => eventStore.get(call.context).feature(streamFeature)
+  const streamsOf = (call: ServerCall): StreamApi => eventStore.get(call.context).feature(streamFeature)
   const change = <Request>(
     name: string,
     codec: Codec<Request>,
-    make: (streams: StreamCalls, request: Request) => Promise<void>
+    make: (streams: StreamApi, request: Request) => Promise<void>
   ): GrpcMethod =>
     listMethod(
       `${SERVICE}/${name}`,
@@ -74,15 +74,15 @@ export function streamService(
     ],
     async leave(timeoutMs) {
       const all = eventStore.stores().map(store => store.feature(streamFeature))
-      const limit = { clock, timeoutMs: Math.min(WITHDRAW_MS, timeoutMs / 2) }
-      await withTimeout(limit, () => Promise.all(all.map(streams => streams.withdraw())))
+      const limit = { clock, timeoutMs: Math.min(REVOKE_TIMEOUT_MS, timeoutMs / 2) }
+      await withTimeout(limit, () => Promise.all(all.map(streams => streams.revokeAll())))
       await withTimeout(limit, () => Promise.all(all.map(streams => streams.flush())))
     },
     drain: () => eventStore.endStreams()
   }
 }
 
-async function create(streams: StreamCalls, request: Buffer): Promise<Buffer> {
+async function create(streams: StreamApi, request: Buffer): Promise<Buffer> {
   const { streamId, initializationProperties } = decodeMessage(CreateStreamRequest, request)
   if (initializationProperties === undefined)
     throw new ServerError(
@@ -116,9 +116,9 @@ const CONTROL_BYTES_MAX = 8
 export class OpenSegments implements FinalResponses {
   readonly #segments = new Set<number>()
 
-  note(answer: Buffer): void {
-    if (answer.length > CONTROL_BYTES_MAX) return
-    const { segment, type } = decodeMessage(StreamSignal, answer)
+  note(response: Buffer): void {
+    if (response.length > CONTROL_BYTES_MAX) return
+    const { segment, type } = decodeMessage(StreamSignal, response)
     if (type?.$case === 'open') this.#segments.add(segment)
     else if (type?.$case === 'closed') this.#segments.delete(segment)
   }

@@ -1,4 +1,8 @@
-import { type ContextStore, type PersistentStream, streamFeature } from '../../../src/eventstore/index.js'
+import {
+  type ContextStore,
+  type PersistentStreamSummary,
+  streamFeature
+} from '../../../src/eventstore/index.js'
 import { counter, gauge, type Measurement, type Tags } from '../../../src/kernel/index.js'
 
 /** Yields the persistent stream metrics of a context. Only the leader reports them, so that each series appears once per cluster. */
@@ -49,35 +53,35 @@ const TEXT_LENGTH_MAX = 300
  * Summarizes the persistent streams of the contexts that this node leads. Segment details are omitted after 2,000 segments, and streams
  * after 500.
  */
-export function streamStatistics(stores: readonly ContextStore[]): PersistentStream[] {
-  const streams: PersistentStream[] = []
-  let room = SEGMENTS_MAX
+export function streamStatistics(stores: readonly ContextStore[]): PersistentStreamSummary[] {
+  const streams: PersistentStreamSummary[] = []
+  let segmentBudget = SEGMENTS_MAX
   for (const store of stores) {
     const calls = store.feature(streamFeature)
     if (!calls.isLeader) continue
     for (const { id, name, policy, parameters, filter, clients, segments } of calls.statuses()) {
       if (streams.length === STREAMS_MAX) return streams
-      room -= segments.length
+      segmentBudget -= segments.length
       streams.push({
         context: store.name,
         id,
         name,
-        policy: brief([policy, ...parameters].join(' ')),
-        filter: brief(filter),
+        policy: truncate([policy, ...parameters].join(' ')),
+        filter: truncate(filter),
         clients,
         segmentCount: segments.length,
         lag: Math.max(...segments.map(({ lag }) => lag)),
         isInError: segments.some(({ error }) => error !== ''),
         segments:
-          room < 0
+          segmentBudget < 0
             ? []
-            : segments.map(row => ({ ...row, clientId: brief(row.clientId), error: brief(row.error) }))
+            : segments.map(row => ({ ...row, clientId: truncate(row.clientId), error: truncate(row.error) }))
       })
     }
   }
   return streams
 }
 
-function brief(text: string): string {
+function truncate(text: string): string {
   return text.length > TEXT_LENGTH_MAX ? `${text.slice(0, TEXT_LENGTH_MAX)}…` : text
 }

@@ -23,7 +23,7 @@ import {
   readEmbeddedMessage,
   ServerError
 } from '../../../src/wire/index.js'
-import { checkReadable } from '../service-options.js'
+import { checkDeliverableSize } from '../service-options.js'
 import { ChangeStream } from './change-stream.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventTransformationService'
@@ -96,20 +96,20 @@ export function transformationService(eventStore: EventStore, options: Transform
             read: message => readRequest(message, call, options)
           })
       },
-      emptyAnswer('CancelTransformation', 'PREPARE_TRANSFORMATION', (request, call) =>
+      emptyResponseMethod('CancelTransformation', 'PREPARE_TRANSFORMATION', (request, call) =>
         calls(call).cancel(decodeMessage(TransformationId, request).id)
       ),
-      emptyAnswer('ApplyTransformation', 'APPLY_TRANSFORMATION', (request, call) => {
+      emptyResponseMethod('ApplyTransformation', 'APPLY_TRANSFORMATION', (request, call) => {
         const { transformationId, lastSequence } = decodeMessage(ApplyTransformationRequest, request)
         return calls(call).apply(transformationId?.id ?? '', lastSequence, call.rights.identity.name)
       }),
-      emptyAnswer('Compact', 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
+      emptyResponseMethod('Compact', 'APPLY_TRANSFORMATION', (_, call) => calls(call).compact())
     ]
   }
 }
 
 /** Defines a method whose response is an empty stream, as the protocol specifies for these calls. */
-function emptyAnswer(
+function emptyResponseMethod(
   name: string,
   operation: Operation,
   handler: (request: Buffer, call: ServerCall) => Promise<void>
@@ -134,6 +134,6 @@ function readRequest(message: Buffer, call: ServerCall, options: TransformationO
       `Request ${sequence} of the transformation contains no change. Set either "delete_event" or "replace_event" with an event`
     )
   const replacement = options.interception?.event?.(received, call) ?? received
-  checkReadable(replacement, options.messageBytesMax)
+  checkDeliverableSize(replacement, options.messageBytesMax)
   return { id, sequence, token: request.value.token, replacement }
 }

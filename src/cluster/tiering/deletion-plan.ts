@@ -1,4 +1,4 @@
-import type { TimeMark } from '../../eventstore/index.js'
+import type { TimeWatermark } from '../../eventstore/index.js'
 import { CLOCK_TOLERANCE_MS } from './clock-quorum.js'
 import type { ClusterTime } from './cluster-clock.js'
 
@@ -24,9 +24,9 @@ export interface DeletionFacts {
   readonly activeSegment: number
   /** The token of the newest watermark. */
   readonly markedBefore: number
-  readonly lastSeal: TimeMark | undefined
+  readonly lastSeal: TimeWatermark | undefined
   /** The oldest watermark that still covers undeleted events. */
-  readonly oldestMark: TimeMark | undefined
+  readonly oldestMark: TimeWatermark | undefined
 }
 
 /** The next action of deletion by age. */

@@ -92,7 +92,7 @@ export class DeletionRound {
   async #plan(): Promise<DeletionStep> {
     const { replica, clusterClock, policyAgeMs } = this.input
     const { segments } = replica.state
-    const oldestMark = await replica.retention.oldestMark()
+    const oldestMark = await replica.retention.oldestWatermark()
     const time = await clusterClock.recent()
     return planDeletion({
       retentionMs: this.#retentionMs,
@@ -113,7 +113,7 @@ export class DeletionRound {
     const token = step.kind === 'mark' ? step.token : await this.#calls.sealSegment()
     const time = await this.input.clusterClock.fresh()
     if ('disagreement' in time || time.steadyMs < stabilityWindowMs(this.#retentionMs)) return false
-    await this.#calls.markTime({ token, atMs: time.latestMs }, step.kind === 'seal')
+    await this.#calls.recordWatermark({ token, atMs: time.latestMs }, step.kind === 'seal')
     return true
   }
 

@@ -113,7 +113,7 @@ export class ReplicaView {
       ranges.at(-1)![1] = Math.min(summary.nextToken, nextToken)
     }
     const { revision } = this.desired
-    const transformations = this.transformations.effective
+    const transformations = this.transformations.effectiveCount
     const { firstToken } = segments
     const corrupt = segments.integrity.corrupt.flatMap(({ ranges }) => ranges)
     return {

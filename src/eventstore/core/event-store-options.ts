@@ -89,7 +89,7 @@ export interface ContextDefinition {
 export interface ContextOptions extends CoreOptions, CorePorts, ContextDefinition {
   /** Path of the directory that holds the context's event files. */
   readonly directory: string
-  /** Becomes true when the context is converted. `DcbCalls.isActive` reports whether it is serving DCB calls yet. */
+  /** Becomes true when the context is converted. `DcbApi.isActive` reports whether it is serving DCB calls yet. */
   dcb?: boolean
   readonly cache: ReadCache
   readonly indexMemory: IndexMemory

@@ -64,10 +64,10 @@ for (const [state, blocked] of [
       // The superseded replica still has the old content, so the compaction is not finished on b until an operator has purged it.
       const { quarantine } = nodes.node('b').cluster
       await until('b has the transformation', () => transformationsOf('b')?.saved.version === 1)
-      t.not(transformationsOf('b')?.erased, 1)
+      t.not(transformationsOf('b')?.finishedCompactions, 1)
       for (const { id } of await quarantine.list()) await quarantine.purge(id)
       for (const name of ['a', 'b']) {
-        await until(`${name} has compacted`, () => transformationsOf(name)?.erased === 1)
+        await until(`${name} has compacted`, () => transformationsOf(name)?.finishedCompactions === 1)
         t.same(filesWithSecret(diskOf(name)), [], name)
       }
       t.same(nodes.fatals, [])

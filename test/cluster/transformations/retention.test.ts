@@ -29,7 +29,7 @@ async function compact(tiered: TieredNodes, names: readonly string[]): Promise<v
       () =>
         tiered.has(name) &&
         tiered.store(name).feature(transformationFeature).progress.oldContent === 'erased' &&
-        tiered.store(name).state.stateOf(transformationFeature).erased > 0
+        tiered.store(name).state.stateOf(transformationFeature).finishedCompactions > 0
     )
     const old = fs.paths.filter(path => fs.contentOf(path).includes('x'.repeat(100)))
     if (old.length > 0) throw new Error(`${name} has old content in ${old}`)

@@ -48,7 +48,7 @@ export async function source(store: ContextStore, selection: PlainSelection): Pr
   const { reads } = store.feature(dcbFeature)
   const ids: string[] = []
   for await (const events of reads.source(
-    reads.selectionOf(sourceRequest(selection)),
+    reads.decodeSelection(sourceRequest(selection)),
     await reads.head(),
     PATIENT
   ))

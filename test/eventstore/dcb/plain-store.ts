@@ -2,8 +2,8 @@ import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
 import {
   DcbEntry,
   decodeAppendIf,
-  decodeTagChange,
-  eventsOfAppendIf
+  decodeAppendIfEvents,
+  decodeTagChange
 } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import { AddTagsRequest, ConsistencyCondition, TaggedEvent } from '../../../src/wire/generated/dcb.js'
@@ -43,7 +43,7 @@ export class PlainStore {
       }))
       if (this.select({ from, criteria }).length > 0) return false
     }
-    for (const stored of iterateEvents(eventsOfAppendIf(entry).frames)) {
+    for (const stored of iterateEvents(decodeAppendIfEvents(entry).frames)) {
       const { event, tag } = decodeMessage(TaggedEvent, stored.subarray(1))
       this.events.push({ id: event!.identifier, name: event!.name, tags: new Set(tag.map(tagText)) })
     }

@@ -140,7 +140,7 @@ t.test('a reader gets large events one at a time, each after an empty piece', as
   const { reads } = store.feature(dcbFeature)
   for (const selection of [ODD, { from: 0, criteria: [] }]) {
     let sizes = ''
-    for await (const events of reads.source(reads.selectionOf(sourceRequest(selection)), 8, PATIENT))
+    for await (const events of reads.source(reads.decodeSelection(sourceRequest(selection)), 8, PATIENT))
       sizes += events.length
     t.equal(sizes, '01'.repeat(8))
   }

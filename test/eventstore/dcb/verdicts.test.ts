@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap'
-import { dcbFeature, repeatMark } from '../../../src/eventstore/index.js'
+import { dcbFeature, encodeRetryMarker } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, type PlainSelection, sourceRequest, tagsRequest } from '../../support/dcb-messages.js'
@@ -151,7 +151,7 @@ t.test(
 t.test('a repeated append is stored once, and answered as the first time', async t => {
   const { store } = await Member.open(dcbDisk())
   const request = appendRequest([SEAT, { ...SEAT, id: 'second' }], SEAT_IS_FREE)
-  const repeat = (message: Buffer) => commit(store, [message, repeatMark(0)])
+  const repeat = (message: Buffer) => commit(store, [message, encodeRetryMarker(0)])
   t.same(
     await Promise.all([repeat(request), commit(store, [request])]),
     [0, 0],
@@ -184,7 +184,7 @@ t.test('a stream delivers each match once while events arrive and a transfer rep
   const life = new AbortController()
   const seen: string[] = []
   const reading = (async () => {
-    for await (const events of reads.stream(reads.selectionOf(sourceRequest(SEAT_IS_FREE)), life))
+    for await (const events of reads.stream(reads.decodeSelection(sourceRequest(SEAT_IS_FREE)), life))
       if ('until' in events) await events.until
       else seen.push(...events.map(({ event }) => idOf(event)))
   })()

@@ -5,7 +5,7 @@ import { streamService } from '../../../plugins/eventstore/streams/stream-servic
 import { encodeEntry } from '../../../src/eventstore/core/entry.js'
 import { encodeOrdered } from '../../../src/eventstore/core/state/keys.js'
 import { RetentionEntry } from '../../../src/eventstore/features/retention/retention-entries.js'
-import { spread } from '../../../src/eventstore/features/streams/delivery/spread.js'
+import { assignSegments } from '../../../src/eventstore/features/streams/delivery/assign-segments.js'
 import { aggregateFeature, streamFeature } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import {
@@ -78,7 +78,7 @@ t.test('segments are spread evenly, and only those of a client that comes or goe
     let owners: (number | undefined)[] = Array(segments).fill(undefined)
     for (const client of changes) {
       if (!clients.delete(client)) clients.add(client)
-      const next = spread(owners, [...clients])
+      const next = assignSegments(owners, [...clients])
       const shares = [...clients].map(one => next.filter(owner => owner === one).length)
       assert(Math.max(...shares) - Math.min(...shares) <= 1)
       assert(clients.size === 0 || next.every(owner => clients.has(owner!)))

@@ -1,6 +1,6 @@
 import t from 'tap'
 import { asClassicEvent } from '../../../src/eventstore/core/append/event-views.js'
-import { eventAt } from '../../../src/eventstore/features/dcb/match-reader.js'
+import { readEventAt } from '../../../src/eventstore/features/dcb/match-reader.js'
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
@@ -49,7 +49,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   )
   await check(first, 'with the old index')
   t.match(store.state.stateOf(dcbFeature).index, { version: 0, stats: { unindexedEvents: 0 } })
-  const stored = await eventAt(store.state.segments, 1)
+  const stored = await readEventAt(store.state.segments, 1)
   t.same(stored.subarray(1), replacement)
   t.not(asClassicEvent(stored, 1), stored, 'it keeps its form')
   t.same(filesWithSecret(fs), [])

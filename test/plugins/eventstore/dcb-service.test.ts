@@ -1,7 +1,7 @@
 import t from 'tap'
 import { ReadLimits } from '../../../plugins/eventstore/read-limits.js'
 import { schedulerService } from '../../../plugins/eventstore/scheduler-service.js'
-import { LongChecks } from '../../../src/eventstore/features/dcb/long-checks.js'
+import { SlowCheckMonitor } from '../../../src/eventstore/features/dcb/slow-checks.js'
 import { dcbFeature } from '../../../src/eventstore/index.js'
 import { ManualClock, silentLogger, systemClock } from '../../../src/kernel/index.js'
 import {
@@ -186,9 +186,9 @@ t.test('long checks are counted, and logged at most every ten seconds', async t 
   const clock = new ManualClock()
   const lines: unknown[] = []
   const log = { ...silentLogger, info: (fields: unknown) => void lines.push(fields) }
-  const checks = new LongChecks({ clock, log, name: 'default' })
+  const checks = new SlowCheckMonitor({ clock, log, name: 'default' })
   for (const ms of [999, 1000, 2000, 8000])
-    await checks.watch({ from: 7, criteria: [] }, async () => clock.advance(ms))
+    await checks.measure({ from: 7, criteria: [] }, async () => clock.advance(ms))
   t.equal(checks.count, 3)
   t.has(lines, [{ tookMs: 1000, marker: 7 }, { tookMs: 8000 }])
 })

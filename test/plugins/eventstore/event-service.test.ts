@@ -1,6 +1,6 @@
 import { status } from '@grpc/grpc-js'
 import t from 'tap'
-import { Turns } from '../../../plugins/eventstore/turns.js'
+import { FairLimiter } from '../../../plugins/eventstore/fair-limiter.js'
 import { Event, EventWithToken } from '../../../src/wire/generated/event.js'
 import { decodeMessage, scanEvent } from '../../../src/wire/index.js'
 import { event } from '../../eventstore/store-fixture.js'
@@ -328,16 +328,16 @@ t.test('events of one context are not visible in another', async t => {
 })
 
 t.test('reads that wait are served by caller in rotation, and a cancelled one takes no turn', async t => {
-  const turns = new Turns(1)
+  const turns = new FairLimiter(1)
   const begun: string[] = []
   const tasks = new Map(
     ['a1', 'a2', 'a3', 'a4', 'b1', 'c1'].map(name => [
       name,
-      { caller: name[0]!, begin: () => begun.push(name) }
+      { caller: name[0]!, onGranted: () => begun.push(name) }
     ])
   )
-  for (const task of tasks.values()) if (turns.take('default', task)) task.begin()
-  turns.give('default', tasks.get('c1')!)
-  for (const name of begun) turns.give('default', tasks.get(name)!)
+  for (const task of tasks.values()) if (turns.acquire('default', task)) task.onGranted()
+  turns.release('default', tasks.get('c1')!)
+  for (const name of begun) turns.release('default', tasks.get(name)!)
   t.same([begun, turns.waiting], [['a1', 'a2', 'b1', 'a3', 'a4'], 0])
 })

@@ -1,6 +1,6 @@
 import type { CommittedEntry, StateMachine, StateTransfer } from '../../../src/consensus/ports.js'
-import { appendedFrames } from '../../../src/eventstore/features/aggregates/append-entry.js'
-import { eventsOfAppendIf } from '../../../src/eventstore/features/dcb/dcb-entries.js'
+import { readEventFrames } from '../../../src/eventstore/features/aggregates/append-entry.js'
+import { decodeAppendIfEvents } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 import { iterateEvents } from '../../../src/storage/index.js'
 import type { SimulatedGroup } from './simulated-group.js'
 import { NEWEST_VERSION, type SimulatedProcess } from './simulated-process.js'
@@ -51,7 +51,7 @@ function sawApply(
   const events =
     appended === undefined
       ? []
-      : [...iterateEvents(isDcb ? eventsOfAppendIf(entry.data).frames : appendedFrames(entry.data))]
+      : [...iterateEvents(isDcb ? decodeAppendIfEvents(entry.data).frames : readEventFrames(entry.data))]
   process.world.applied(
     group,
     events.map(event => group.reader.read(event))

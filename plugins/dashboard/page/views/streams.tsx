@@ -1,4 +1,4 @@
-import type { PersistentStream, State } from '../../state.js'
+import type { PersistentStreamSummary, State } from '../../state.js'
 import { DialogButton } from '../components/dialog.js'
 import { DescriptionList, Heading, NotFound, SilentNodesWarning, Status } from '../components/layout.js'
 import { Table } from '../components/table.js'
@@ -58,7 +58,7 @@ export function Streams({ state }: { state: State }) {
   )
 }
 
-function StreamTable({ streams }: { streams: readonly PersistentStream[] | undefined }) {
+function StreamTable({ streams }: { streams: readonly PersistentStreamSummary[] | undefined }) {
   return (
     <Table
       title="Streams"
@@ -80,7 +80,7 @@ function StreamTable({ streams }: { streams: readonly PersistentStream[] | undef
   )
 }
 
-function StreamActions({ stream: { id, context, segmentCount } }: { stream: PersistentStream }) {
+function StreamActions({ stream: { id, context, segmentCount } }: { stream: PersistentStreamSummary }) {
   const path = url`v1/persistent-streams/${id}`
   return (
     <>
@@ -124,7 +124,7 @@ function StreamActions({ stream: { id, context, segmentCount } }: { stream: Pers
   )
 }
 
-function statusOf({ isInError, clients }: PersistentStream) {
+function statusOf({ isInError, clients }: PersistentStreamSummary) {
   if (isInError) return <Status is="broken">Error</Status>
   return clients === 0 ? <Status is="degraded">No client</Status> : <Status is="works">Running</Status>
 }

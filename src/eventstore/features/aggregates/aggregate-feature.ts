@@ -10,13 +10,18 @@ import {
   firstRemainingSequence,
   readAggregateEvents
 } from './aggregate-reader.js'
-import { AggregateState, type AggregateStateNeeds, CONVERTED, classicEndAt } from './aggregate-state.js'
-import { AggregateEntry, appendOf, encodeAppendEntry } from './append-entry.js'
+import {
+  AggregateState,
+  type AggregateStateNeeds,
+  CONTEXT_CONVERTED,
+  classicEndAt
+} from './aggregate-state.js'
+import { AggregateEntry, encodeAppendEntry, restoreAppendEntry } from './append-entry.js'
 import { type ConditionalAppender, PositionedAppend } from './positioned-append.js'
-import { invalidSequence, type Reserved, SequenceCheck } from './sequence-check.js'
+import { invalidSequenceError, SequenceCheck, type TransactionReservations } from './sequence-check.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
-const PATIENT: Caller = { cancelled: false }
+const NEVER_CANCELLED: Caller = { cancelled: false }
 
 /** What the aggregate API uses from the snapshot and DCB features. */
 export interface AggregateNeeds {
@@ -30,7 +35,7 @@ export interface AggregateNeeds {
 }
 
 /** Implements the RPCs of the EventStore service that append and read aggregate events. */
-export class AggregateCalls {
+export class AggregateApi {
   readonly #sequences: SequenceCheck
 
   constructor(
@@ -51,7 +56,7 @@ export class AggregateCalls {
    * Appends the events atomically (EventStore.AppendEvent), and resolves once they are durable and visible. In a DCB context, the result is
    * the consistency marker: the token after the last event. Rejects with AXONIQ-2000 on a sequence number conflict.
    */
-  async append(events: readonly Buffer[], caller = PATIENT): Promise<number | undefined> {
+  async append(events: readonly Buffer[], caller = NEVER_CANCELLED): Promise<number | undefined> {
     if (events.length === 0) return undefined
     const { store, state } = this
     const { dcb } = this.needs
@@ -61,7 +66,7 @@ export class AggregateCalls {
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
     const scan = state.current.scan(entry)
     throwIfRefused(checkAggregates(scan))
-    if (scan.conflict !== undefined) throw invalidSequence(scan.conflict)
+    if (scan.conflict !== undefined) throw invalidSequenceError(scan.conflict)
     if (!dcb.isActive && (await this.#appendClassic(entry, scan))) return undefined
     return new PositionedAppend(
       { store, state, appends: dcb.appends },
@@ -74,7 +79,7 @@ export class AggregateCalls {
    * Yields an aggregate's events in batches (EventStore.ListAggregateEvents). If the request starts at 0 and allows snapshots, the newest
    * snapshot comes first and replaces the events that it covers.
    */
-  async *events(request: AggregateEventsRequest, caller = PATIENT): AsyncGenerator<Buffer[]> {
+  async *events(request: AggregateEventsRequest, caller = NEVER_CANCELLED): AsyncGenerator<Buffer[]> {
     if (!mayExist(request.aggregateId)) return
     const { store } = this
     await store.caughtUp()
@@ -117,7 +122,7 @@ export class AggregateCalls {
     await this.store.caughtUp()
     let next = fromToken
     for await (const found of this.state.readPieces(state =>
-      new TaggedAggregate(state, aggregateId, this.store.pace(PATIENT)).withTokens(next)
+      new TaggedAggregate(state, aggregateId, this.store.pace(NEVER_CANCELLED)).withTokens(next)
     )) {
       if (found.length === 0) continue
       next = found.at(-1)!.token + 1
@@ -135,13 +140,13 @@ export class AggregateCalls {
   }
 
   /** Returns an aggregate's highest sequence number, or −1 if the aggregate is unknown (EventStore.ReadHighestSequenceNr). */
-  async highestSequence(aggregateId: string, caller = PATIENT): Promise<number> {
+  async highestSequence(aggregateId: string, caller = NEVER_CANCELLED): Promise<number> {
     await this.store.caughtUp()
     if (this.needs.dcb.isActive)
       return this.readTagged(aggregateId, aggregate => aggregate.highestSequence(), caller)
     return (
       this.state.current.context.index.highestSequence(aggregateId) ??
-      this.state.read(state => state.highestClassic(aggregateId))
+      this.state.read(state => state.highestClassicSequence(aggregateId))
     )
   }
 
@@ -149,17 +154,17 @@ export class AggregateCalls {
   readTagged<T>(
     aggregateId: string,
     read: (aggregate: TaggedAggregate) => Promise<T>,
-    caller = PATIENT
+    caller = NEVER_CANCELLED
   ): Promise<T> {
     return this.state.read(state => read(new TaggedAggregate(state, aggregateId, this.store.pace(caller))))
   }
 
   /** Appends a classic transaction. Returns false, without storing anything, if the context was converted to DCB in the meantime. */
   async #appendClassic(entry: Buffer, scan: TransactionScan): Promise<boolean> {
-    let reserved: Reserved
+    let reservations: TransactionReservations
     try {
       const reserving = this.#sequences.reserve(scan)
-      reserved = reserving instanceof Promise ? await reserving : reserving
+      reservations = reserving instanceof Promise ? await reserving : reserving
     } catch (error) {
       if (this.needs.dcb.isActive) return false
       throw error
@@ -168,10 +173,10 @@ export class AggregateCalls {
     try {
       const result = await this.store.propose(entry)
       throwIfRefused(result)
-      isStored = result !== CONVERTED
+      isStored = result !== CONTEXT_CONVERTED
       return isStored
     } finally {
-      this.#sequences.release(reserved, !isStored)
+      this.#sequences.release(reservations, !isStored)
     }
   }
 }
@@ -182,8 +187,8 @@ export const aggregateFeature = defineFeature({
   entryKinds: AggregateEntry,
   open: (context, classicEnd: number | undefined, needs: AggregateStateNeeds) =>
     new AggregateState(context, classicEnd, needs),
-  serve: (store, state, needs: AggregateNeeds) => new AggregateCalls(store, state, needs),
-  restoreTransaction: appendOf,
+  serve: (store, state, needs: AggregateNeeds) => new AggregateApi(store, state, needs),
+  restoreTransaction: restoreAppendEntry,
   async recover(_lost, saved) {
     if (saved !== undefined) return undefined
     let classicEnd: number | undefined

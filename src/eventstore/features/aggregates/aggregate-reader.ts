@@ -12,7 +12,7 @@ export interface AggregateEventsRequest {
 }
 
 /** A range of one aggregate's sequence numbers. Both bounds are inclusive. */
-export interface AggregateRequest {
+export interface AggregateRange {
   readonly aggregateId: string
   readonly from: number
   readonly to: number
@@ -32,7 +32,7 @@ const BYTES_PER_READ = 512 * 1024
  */
 export async function* readAggregateEvents(
   state: AggregateSource,
-  request: AggregateRequest
+  request: AggregateRange
 ): AsyncGenerator<Buffer[]> {
   const { aggregateId, from, to } = request
   const highest = state.index.highestSequence(aggregateId)
@@ -48,7 +48,7 @@ export async function* readAggregateEvents(
     if (i >= end) continue
     if (run.part < state.segments.firstToken) {
       const remaining = await firstRemainingSequence(state, aggregateId)
-      if (run.firstSequence + i < remaining) throw beginningDeleted(aggregateId, remaining)
+      if (run.firstSequence + i < remaining) throw eventsDeletedError(aggregateId, remaining)
     }
     expected = assertContiguous(aggregateId, expected, run, i)
     const read = { from: i, to: end, atMs: state.options.clock.monotonicMs() }
@@ -97,7 +97,7 @@ export async function firstRemainingSequence(
 }
 
 /** The read must fail, because an application that received only the remaining events would silently rebuild the wrong state. */
-function beginningDeleted(aggregateId: string, remaining: number): ServerError {
+function eventsDeletedError(aggregateId: string, remaining: number): ServerError {
   return new ServerError(
     'AXONIQ-9000',
     `Retention has deleted the events of aggregate ${aggregateId} before sequence number ${remaining}. Read from that sequence number or from a snapshot`

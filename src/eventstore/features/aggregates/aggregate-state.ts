@@ -7,7 +7,7 @@ import type { AppendResult, FeatureState, StateCore, Transaction } from '../../c
 import type { Pace } from '../../core/read/pace.js'
 import type { Checked, Criteria, DeletedEvents, FoundEvent } from '../../core/tags/criteria.js'
 import type { AggregateSource } from './aggregate-reader.js'
-import { appendedCount, appendedFrames } from './append-entry.js'
+import { readEventCount, readEventFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
 
 /** What the aggregate state uses from other features in a DCB context, where aggregate events are looked up by tag. */
@@ -35,7 +35,7 @@ export interface DeletedAggregates extends DeletedEvents {
 }
 
 /** The result of a classic append that was applied after its context had been converted to DCB. Nothing was stored. */
-export const CONVERTED = 'converted'
+export const CONTEXT_CONVERTED = 'converted'
 
 /** Applies classic appends. A transaction is stored only if it continues the sequence of each of its aggregates without a gap. */
 export class AggregateState implements FeatureState<number | undefined> {
@@ -52,10 +52,13 @@ export class AggregateState implements FeatureState<number | undefined> {
     return this.prepareSequences([...this.scan(data).ranges.keys()])
   }
 
-  apply({ storedAtMs }: EntryHeader, entry: CommittedEntry): AppendResult | ServerError | typeof CONVERTED {
+  apply(
+    { storedAtMs }: EntryHeader,
+    entry: CommittedEntry
+  ): AppendResult | ServerError | typeof CONTEXT_CONVERTED {
     const scan = this.scan(entry.data)
-    if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONVERTED
-    return this.append(entry, { storedAtMs, frames: appendedFrames(entry.data), scan })
+    if (this.classicEnd !== undefined && scan.ranges.size > 0) return CONTEXT_CONVERTED
+    return this.append(entry, { storedAtMs, frames: readEventFrames(entry.data), scan })
   }
 
   eventsStored(record: TransactionRecord): void {
@@ -67,7 +70,7 @@ export class AggregateState implements FeatureState<number | undefined> {
   }
 
   /** Returns the sequence number of an aggregate's last classic event, or −1 if it has none. */
-  async highestClassic(aggregateId: string): Promise<number> {
+  async highestClassicSequence(aggregateId: string): Promise<number> {
     const { index } = this.context
     for (;;) {
       const highest = index.highestSequence(aggregateId)
@@ -95,9 +98,9 @@ export class AggregateState implements FeatureState<number | undefined> {
 
   /** Scans the events of an entry. The result is cached, so that the proposer, `prepare` and `apply` share one scan. */
   scan(entry: Buffer): TransactionScan {
-    const known = this.#scans.get(entry)
-    if (known !== undefined) return known
-    const scan = scanFrames(appendedFrames(entry), appendedCount(entry))
+    const cached = this.#scans.get(entry)
+    if (cached !== undefined) return cached
+    const scan = scanFrames(readEventFrames(entry), readEventCount(entry))
     this.#scans.set(entry, scan)
     return scan
   }

@@ -21,16 +21,16 @@ export function encodeAppendEntry(header: EntryHeader, events: readonly Buffer[]
 }
 
 /** Rebuilds the kind and body of an append entry from a transaction in a segment file. */
-export function appendOf({ count, events }: TransactionRecord): RestoredEntry {
+export function restoreAppendEntry({ count, events }: TransactionRecord): RestoredEntry {
   const head = Buffer.allocUnsafe(COUNT_BYTES)
   head.writeUInt32BE(count, 0)
   return { kind: AggregateEntry.append, body: Buffer.concat([head, events]) }
 }
 
-export function appendedCount(entry: Buffer): number {
+export function readEventCount(entry: Buffer): number {
   return entry.readUInt32BE(ENTRY_HEADER_BYTES)
 }
 
-export function appendedFrames(entry: Buffer): Buffer {
+export function readEventFrames(entry: Buffer): Buffer {
   return entry.subarray(ENTRY_HEADER_BYTES + COUNT_BYTES)
 }

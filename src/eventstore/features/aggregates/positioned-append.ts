@@ -9,8 +9,8 @@ import { throwIfRefused } from '../../core/storage-error.js'
 import { type Checked, type Condition, encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
-import { invalidSequence } from './sequence-check.js'
-import { distinct, TaggedAggregate } from './tagged-aggregate.js'
+import { invalidSequenceError } from './sequence-check.js'
+import { distinctTypes, TaggedAggregate } from './tagged-aggregate.js'
 
 /** The conditional append that the DCB feature provides. */
 export interface ConditionalAppender {
@@ -20,7 +20,7 @@ export interface ConditionalAppender {
     pace: Pace,
     since: Checked
   ): Promise<AppendResult | { readonly conflict: number }>
-  readonly conflicts: { note(token: number, marker: number): void }
+  readonly conflicts: { record(token: number, marker: number): void }
 }
 
 interface PositionedAppendNeeds {
@@ -29,14 +29,14 @@ interface PositionedAppendNeeds {
   readonly appends: ConditionalAppender
 }
 
-interface Passed {
+interface CheckPassed {
   readonly checked: Checked
   readonly condition: Condition | undefined
 }
 
-interface Refused {
+interface CheckFailed {
   readonly refusal: ServerError
-  readonly broken?: { readonly token: number; readonly marker: number }
+  readonly conflict?: { readonly token: number; readonly marker: number }
 }
 
 /**
@@ -78,7 +78,7 @@ export class PositionedAppend {
     )
   }
 
-  async #check(): Promise<Passed> {
+  async #check(): Promise<CheckPassed> {
     const { store, appends } = this.needs
     let outcome = await this.needs.state.read(state => this.#checkAll(state))
     if ('refusal' in outcome) {
@@ -87,22 +87,22 @@ export class PositionedAppend {
       outcome = await this.needs.state.read(state => this.#checkAll(state))
     }
     if (!('refusal' in outcome)) return outcome
-    if (outcome.broken) appends.conflicts.note(outcome.broken.token, outcome.broken.marker)
+    if (outcome.conflict) appends.conflicts.record(outcome.conflict.token, outcome.conflict.marker)
     throw outcome.refusal
   }
 
-  async #checkAll(state: AggregateState): Promise<Passed | Refused> {
+  async #checkAll(state: AggregateState): Promise<CheckPassed | CheckFailed> {
     const checked = state.needs.dcb.now
     const tags: { key: Buffer; value: Buffer }[] = []
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
       const aggregate = new TaggedAggregate(state, aggregateId, this.pace)
-      const stated = first === 0 ? [] : await aggregate.statedTypes()
-      const types = distinct([...stated, ...this.#types.get(aggregateId)!])
-      const refused =
+      const declared = first === 0 ? [] : await aggregate.declaredTypes()
+      const types = distinctTypes([...declared, ...this.#types.get(aggregateId)!])
+      const failure =
         (await checkSequence(aggregate, types, first)) ??
-        (first > 0 && stated.length === 0 ? await checkType(aggregate, types, first) : undefined)
-      if (refused !== undefined) return refused
+        (first > 0 && declared.length === 0 ? await checkType(aggregate, types, first) : undefined)
+      if (failure !== undefined) return failure
       for (const key of [AGGREGATE_KEY, ...types]) tags.push({ key, value: aggregate.id })
       from = Math.min(from, Math.max(first, aggregate.start))
     }
@@ -116,16 +116,16 @@ async function checkSequence(
   aggregate: TaggedAggregate,
   types: readonly Buffer[],
   first: number
-): Promise<Refused | undefined> {
+): Promise<CheckFailed | undefined> {
   const { start, head, id } = aggregate
   const refusal = (highest: number) =>
-    invalidSequence({ aggregateId: id.toString(), expected: highest + 1, actual: first })
+    invalidSequenceError({ aggregateId: id.toString(), expected: highest + 1, actual: first })
   // A sequence number beyond the head could pass the check twice. Always allow 1, because Axon Framework 5.0.0 starts at 1 even in an empty
   // context (AxonFramework#4437).
   if (first > Math.max(1, head)) return { refusal: refusal(await aggregate.highestSequence()) }
   const token = await aggregate.lastToken(types, first)
-  if (token !== undefined) return { refusal: refusal(token), broken: { token, marker: first } }
-  const highest = first < start ? await aggregate.highestClassic() : -1
+  if (token !== undefined) return { refusal: refusal(token), conflict: { token, marker: first } }
+  const highest = first < start ? await aggregate.highestClassicSequence() : -1
   return first > highest ? undefined : { refusal: refusal(highest) }
 }
 
@@ -137,7 +137,7 @@ async function checkType(
   aggregate: TaggedAggregate,
   types: readonly Buffer[],
   first: number
-): Promise<Refused | undefined> {
+): Promise<CheckFailed | undefined> {
   const { start, head, id } = aggregate
   if ((await aggregate.hasTagged(types, start, head)) || !(await aggregate.has(first - 1))) return undefined
   const [key] = await aggregate.types()

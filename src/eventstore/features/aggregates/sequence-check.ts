@@ -3,7 +3,10 @@ import type { SequenceConflict, TransactionScan } from '../../core/append/transa
 import type { AggregateIndex } from '../../core/index/aggregate-index.js'
 
 /** The sequence number reservations held by one transaction. */
-export type Reserved = readonly (readonly [aggregateId: string, reservation: Reservation])[]
+export type TransactionReservations = readonly (readonly [
+  aggregateId: string,
+  reservation: SequenceReservation
+])[]
 
 export interface SequenceCheckPorts {
   readonly index: () => AggregateIndex
@@ -23,17 +26,17 @@ export class SequenceCheck {
   /**
    * Reserves the transaction's sequence numbers. Rejects with AXONIQ-2000 if they do not directly follow those already stored or reserved.
    */
-  reserve(scan: TransactionScan): Reserved | Promise<Reserved> {
+  reserve(scan: TransactionScan): TransactionReservations | Promise<TransactionReservations> {
     const isKnown = !this.#isCold(scan)
     if (isKnown && this.#conflict(scan) === undefined) return this.#reserveAll(scan)
     return this.#reserveLater(scan)
   }
 
-  release(reserved: Reserved, failed: boolean): void {
+  release(reserved: TransactionReservations, failed: boolean): void {
     for (const [id, reservation] of reserved) this.#reservations.release(id, reservation, failed)
   }
 
-  async #reserveLater(scan: TransactionScan): Promise<Reserved> {
+  async #reserveLater(scan: TransactionScan): Promise<TransactionReservations> {
     await this.#load(scan)
     if (this.#conflict(scan) !== undefined) {
       // A follower or a new leader may not yet have applied an append that another node has already acknowledged to the client.
@@ -58,7 +61,7 @@ export class SequenceCheck {
     for (const [aggregateId, { first }] of scan.ranges) {
       const highest = this.#highest(aggregateId)
       if (highest !== undefined && first !== highest + 1)
-        return invalidSequence({ aggregateId, expected: highest + 1, actual: first })
+        return invalidSequenceError({ aggregateId, expected: highest + 1, actual: first })
     }
     return undefined
   }
@@ -67,12 +70,12 @@ export class SequenceCheck {
     return this.#reservations.highest(aggregateId) ?? this.ports.index().highestSequence(aggregateId)
   }
 
-  #reserveAll(scan: TransactionScan): Reserved {
+  #reserveAll(scan: TransactionScan): TransactionReservations {
     return [...scan.ranges].map(([id, { last }]) => [id, this.#reservations.reserve(id, last)] as const)
   }
 }
 /** The highest sequence number reserved for an aggregate, and the number of in-flight transactions that share the reservation. */
-export interface Reservation {
+export interface SequenceReservation {
   last: number
   transactions: number
 }
@@ -82,7 +85,7 @@ export interface Reservation {
  * Reservations exist only in the memory of the proposing node.
  */
 export class SequenceReservations {
-  readonly #reserved = new Map<string, Reservation>()
+  readonly #reserved = new Map<string, SequenceReservation>()
 
   get size(): number {
     return this.#reserved.size
@@ -92,7 +95,7 @@ export class SequenceReservations {
     return this.#reserved.get(aggregateId)?.last
   }
 
-  reserve(aggregateId: string, last: number): Reservation {
+  reserve(aggregateId: string, last: number): SequenceReservation {
     let reservation = this.#reserved.get(aggregateId)
     if (reservation === undefined) {
       reservation = { last, transactions: 0 }
@@ -107,7 +110,7 @@ export class SequenceReservations {
    * Releases a reservation once the transaction's outcome is known. If it failed, the transactions that build on it will fail in `apply`
    * too, so the whole reservation is dropped and later transactions are checked against the applied state.
    */
-  release(aggregateId: string, reservation: Reservation, failed: boolean): void {
+  release(aggregateId: string, reservation: SequenceReservation, failed: boolean): void {
     reservation.transactions--
     if (reservation.transactions > 0 && !failed) return
     if (this.#reserved.get(aggregateId) === reservation) this.#reserved.delete(aggregateId)
@@ -119,13 +122,13 @@ export class SequenceReservations {
  * otherwise. The check uses only applied state, so every replica reaches the same result.
  */
 export function checkSequences(scan: TransactionScan, index: AggregateIndex): ServerError | undefined {
-  if (scan.conflict !== undefined) return invalidSequence(scan.conflict)
+  if (scan.conflict !== undefined) return invalidSequenceError(scan.conflict)
   for (const [aggregateId, range] of scan.ranges) {
     const highest = index.highestSequence(aggregateId)
     if (highest === undefined)
       throw new Error(`the highest sequence number of ${aggregateId} was not prepared`)
     if (range.first !== highest + 1) {
-      return invalidSequence({ aggregateId, expected: highest + 1, actual: range.first })
+      return invalidSequenceError({ aggregateId, expected: highest + 1, actual: range.first })
     }
   }
   return undefined
@@ -135,7 +138,7 @@ export function checkSequences(scan: TransactionScan, index: AggregateIndex): Se
  * Creates the error for a sequence number conflict. Do not change its text: clients match it, and failed schedules store it in replicated
  * state.
  */
-export function invalidSequence(conflict: SequenceConflict): ServerError {
+export function invalidSequenceError(conflict: SequenceConflict): ServerError {
   return new ServerError(
     'AXONIQ-2000',
     `Invalid sequence number ${conflict.actual} for aggregate ${conflict.aggregateId}, expected ${conflict.expected}`

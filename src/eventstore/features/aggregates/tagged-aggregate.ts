@@ -69,7 +69,7 @@ export class TaggedAggregate {
 
   /** Returns the highest sequence number, including deleted events, or −1 if the aggregate is unknown. */
   async highestSequence(): Promise<number> {
-    return (await this.lastToken(await this.types(), this.start)) ?? this.highestClassic()
+    return (await this.lastToken(await this.types(), this.start)) ?? this.highestClassicSequence()
   }
 
   /** Returns the token of the last tagged event at or after `from`, even if that event has been deleted. */
@@ -87,13 +87,13 @@ export class TaggedAggregate {
 
   /** Returns whether the aggregate has an event with this sequence number. */
   async has(sequence: number): Promise<boolean> {
-    if (sequence < this.start) return sequence <= (await this.highestClassic())
+    if (sequence < this.start) return sequence <= (await this.highestClassicSequence())
     return this.hasTagged(await this.types(), sequence, Math.min(sequence + 1, this.head))
   }
 
   /** Returns the sequence number of the last classic event, or −1 if there is none. */
-  async highestClassic(): Promise<number> {
-    return this.start === 0 ? -1 : this.state.highestClassic(this.aggregateId)
+  async highestClassicSequence(): Promise<number> {
+    return this.start === 0 ? -1 : this.state.highestClassicSequence(this.aggregateId)
   }
 
   /**
@@ -101,12 +101,12 @@ export class TaggedAggregate {
    * through the aggregate API has declared a type.
    */
   async types(): Promise<Buffer[]> {
-    const stated = await this.statedTypes()
-    if (stated.length > 0) return stated
+    const declared = await this.declaredTypes()
+    if (declared.length > 0) return declared
     const range = { from: this.start, to: this.head, pace: this.pace }
     const remaining = await this.state.needs.dcb.keysWithValue(this.id, range)
     const deleted = await this.#tombstones.keysWithValue(this.id, this.start)
-    return distinct([...remaining, ...deleted])
+    return distinctTypes([...remaining, ...deleted])
       .filter(isAggregateType)
       .sort(Buffer.compare)
   }
@@ -115,11 +115,11 @@ export class TaggedAggregate {
    * Returns the types declared by the last classic event, by the first event appended through the aggregate API after it, and by the last
    * deleted event.
    */
-  async statedTypes(): Promise<Buffer[]> {
+  async declaredTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
     const types = events.map(event => event && readAggregateKey(withoutMark(event))?.type)
     if (this.#tombstones.areInForce) types.push(await this.#tombstones.aggregateType(this.id))
-    return distinct(types.filter(type => type !== undefined))
+    return distinctTypes(types.filter(type => type !== undefined))
   }
 
   get #tombstones(): DeletedAggregates {
@@ -143,7 +143,7 @@ export class TaggedAggregate {
 
   /** Returns the last classic event, or undefined if there is none or retention has deleted it. */
   async #lastClassic(): Promise<Buffer | undefined> {
-    const last = await this.highestClassic()
+    const last = await this.highestClassicSequence()
     if (last < 0 || last < (await firstRemainingSequence(this.state.context, this.aggregateId)))
       return undefined
     const request = { aggregateId: this.aggregateId, from: last, to: last }
@@ -154,6 +154,6 @@ export class TaggedAggregate {
 }
 
 /** Removes duplicates from a list of aggregate types. */
-export function distinct(types: readonly Buffer[]): Buffer[] {
+export function distinctTypes(types: readonly Buffer[]): Buffer[] {
   return [...new Map(types.map(type => [type.toString('latin1'), type])).values()]
 }

@@ -3,10 +3,10 @@ import { type AppendLimits, checkSize } from '../../core/append/append-limits.js
 import { storeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { type Condition, readSelection } from '../../core/tags/criteria.js'
-import { checkTagged, type DcbOptions } from './tag-limits.js'
+import { checkTaggedMessage, type DcbOptions } from './tag-limits.js'
 
 /** Protobuf tags of `AppendEventsRequest`. Field 10000 is not in dcb.proto; only nodes send it, to mark a retry. */
-const RequestField = { condition: 10, event: 18, repeatedFrom: 80_000 } as const
+const RequestField = { condition: 10, event: 18, retriedFrom: 80_000 } as const
 
 /** Accumulates the messages of one DcbEventStore.Append call. */
 export class AppendRequest {
@@ -14,7 +14,7 @@ export class AppendRequest {
   readonly events: Buffer[] = []
   condition: Condition | undefined
   /** Set when a node retries the call after losing the response. If the first attempt was stored, it starts at or after this token. */
-  repeatedFrom: number | undefined
+  retriedFrom: number | undefined
   #bytes = 0
   #tags = 0
 
@@ -31,13 +31,13 @@ export class AppendRequest {
     for (let field = reader.next(); field !== 0; field = reader.next()) {
       if (field === RequestField.event) this.#addEvent(reader.view())
       else if (field === RequestField.condition) this.#setCondition(reader.view())
-      else if (field === RequestField.repeatedFrom) this.repeatedFrom = Math.max(0, reader.int64())
+      else if (field === RequestField.retriedFrom) this.retriedFrom = Math.max(0, reader.int64())
       else reader.skip(field)
     }
   }
 
   #addEvent(event: Buffer): void {
-    this.#tags += checkTagged(event, this.options)
+    this.#tags += checkTaggedMessage(event, this.options)
     const { transactionTagsMax } = this.options
     if (this.#tags > transactionTagsMax)
       throw new ServerError(
@@ -67,6 +67,6 @@ export class AppendRequest {
 }
 
 /** Encodes the message that marks an append as a retry. `head` is a token that the context had reached before the first attempt. */
-export function repeatMark(head: number): Buffer {
-  return encodeInt64Fields([head], RequestField.repeatedFrom >>> 3)
+export function encodeRetryMarker(head: number): Buffer {
+  return encodeInt64Fields([head], RequestField.retriedFrom >>> 3)
 }

@@ -5,15 +5,15 @@ import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type Checked, type Condition, matchesTerms } from '../../core/tags/criteria.js'
 import { termsOf } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
-import { Conflicts } from './conflicts.js'
+import { ConflictMonitor } from './conflicts.js'
 import { DcbEntry, encodeAppendIf } from './dcb-entries.js'
 import type { Conflict, DcbState } from './dcb-state.js'
-import { findTransaction, identifierOf } from './find-transaction.js'
-import { LongChecks } from './long-checks.js'
+import { findTransaction, readEventIdentifier } from './find-transaction.js'
+import { SlowCheckMonitor } from './slow-checks.js'
 import type { DcbOptions } from './tag-limits.js'
 
 /** A slow check runs further rounds to catch up, until at most this many new events and tag changes remain for `apply` to check. */
-const LEFT_TO_APPLY_MAX = 256
+const UNCHECKED_BACKLOG_MAX = 256
 const CHECK_ROUNDS_MAX = 8
 
 /**
@@ -22,10 +22,10 @@ const CHECK_ROUNDS_MAX = 8
  * what has happened since.
  */
 export class ConditionalAppends {
-  readonly conflicts: Conflicts
-  readonly longChecks: LongChecks
+  readonly conflicts: ConflictMonitor
+  readonly slowChecks: SlowCheckMonitor
   /** Number of appends that were retried because the first response was lost. */
-  repeats = 0
+  retries = 0
 
   constructor(
     private readonly store: Pick<
@@ -35,8 +35,8 @@ export class ConditionalAppends {
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
   ) {
-    this.conflicts = new Conflicts(store.options)
-    this.longChecks = new LongChecks(store.options)
+    this.conflicts = new ConflictMonitor(store.options)
+    this.slowChecks = new SlowCheckMonitor(store.options)
   }
 
   /** Starts an empty transaction, to which the caller adds the client's messages. */
@@ -49,10 +49,10 @@ export class ConditionalAppends {
   async commit(request: AppendRequest, caller: Caller): Promise<AppendResult> {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
-    const outcome = await (request.repeatedFrom === undefined
+    const outcome = await (request.retriedFrom === undefined
       ? this.append(request, this.store.pace(caller))
-      : this.#repeat(request, caller))
-    if ('conflict' in outcome) throw this.conflicts.refuse(outcome.conflict, request.condition!.from)
+      : this.#retry(request, caller))
+    if ('conflict' in outcome) throw this.conflicts.reject(outcome.conflict, request.condition!.from)
     return outcome
   }
 
@@ -76,10 +76,10 @@ export class ConditionalAppends {
     const { now } = this.#state
     const isMet =
       condition === undefined ||
-      this.#state.isSurelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
+      this.#state.isDefinitelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
     const checked = isMet
       ? now
-      : await this.longChecks.watch(condition, () => this.#check(condition, pace, since))
+      : await this.slowChecks.measure(condition, () => this.#check(condition, pace, since))
     if ('conflict' in checked) return checked
     const entry = encodeAppendIf(
       this.store.header(DcbEntry.appendIf),
@@ -119,8 +119,8 @@ export class ConditionalAppends {
           (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), pace))
         if (conflict !== undefined) return { conflict }
         checked = now
-        const left = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
-        if (left <= LEFT_TO_APPLY_MAX || round === CHECK_ROUNDS_MAX) return checked
+        const backlog = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
+        if (backlog <= UNCHECKED_BACKLOG_MAX || round === CHECK_ROUNDS_MAX) return checked
       }
     })
   }
@@ -129,27 +129,28 @@ export class ConditionalAppends {
    * Handles a retry. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is returned.
    * Otherwise the append runs again, but only if its events violate its own condition, which guarantees that at most one attempt is stored.
    */
-  async #repeat(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
-    const { condition, events, repeatedFrom = 0 } = request
-    this.repeats++
+  async #retry(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+    const { condition, events, retriedFrom = 0 } = request
+    this.retries++
     // Without identifiers, another client's events could be mistaken for these.
-    if (condition === undefined || events.every(event => identifierOf(event) === '')) throw cannotRepeat()
+    if (condition === undefined || events.every(event => readEventIdentifier(event) === ''))
+      throw cannotRetryError()
     const head = (await this.store.currentLastToken()) + 1
-    if (condition.from > head) throw cannotRepeat()
+    if (condition.from > head) throw cannotRetryError()
     const find = (from: number) =>
       this.state.read(state => findTransaction(state, events, { from, pace: this.store.pace(caller) }))
-    const stored = await find(Math.max(condition.from, repeatedFrom))
+    const stored = await find(Math.max(condition.from, retriedFrom))
     if (stored !== undefined) return stored
-    if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRepeat()
+    if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRetryError()
     // If the marker was beyond the head at the time, the first attempt was stored below the marker, where the condition cannot detect it.
-    const below = repeatedFrom < condition.from ? await find(repeatedFrom) : undefined
-    if (below !== undefined && below.firstToken < condition.from) throw cannotRepeat()
+    const below = retriedFrom < condition.from ? await find(retriedFrom) : undefined
+    if (below !== undefined && below.firstToken < condition.from) throw cannotRetryError()
     const outcome = await this.append(request, this.store.pace(caller))
     return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
   }
 }
 
-function cannotRepeat(): ServerError {
+function cannotRetryError(): ServerError {
   return new ServerError(
     'AXONIQ-0001',
     'The append cannot be retried, because its events could be stored twice'

@@ -2,17 +2,17 @@ import { ServerError } from '../../../wire/index.js'
 import type { ContextOptions } from '../../core/event-store-options.js'
 
 /** The tests of released clients compare this exact text, so it cannot include the conflicting event. */
-const NOT_MET =
+const CONDITION_NOT_MET =
   'io.axoniq.axonserver.eventstore.api.ConsistencyConditionException: Consistency condition is not met.'
-const LOG_EVERY_MS = 1000
+const LOG_INTERVAL_MS = 1000
 
 /** Returns whether an error, from this node or another, means that an append's consistency condition was not met. */
 export function isConflict(error: unknown): boolean {
-  return error instanceof ServerError && error.description === NOT_MET
+  return error instanceof ServerError && error.description === CONDITION_NOT_MET
 }
 
 /** Counts and logs failed append conditions, so that operators can see which events caused them. */
-export class Conflicts {
+export class ConflictMonitor {
   count = 0
   /** Token of the event that caused the latest conflict, or −1 if there has been none. */
   lastToken = -1
@@ -21,23 +21,23 @@ export class Conflicts {
   constructor(private readonly options: ContextOptions) {}
 
   /** Records a conflict and returns the error for the client. */
-  refuse(token: number, marker: number): ServerError {
-    this.note(token, marker)
+  reject(token: number, marker: number): ServerError {
+    this.record(token, marker)
     return new ServerError(
       'AXONIQ-0001',
       `Event ${token} violates the append condition with marker ${marker}`,
       {
-        description: NOT_MET
+        description: CONDITION_NOT_MET
       }
     )
   }
 
   /** Records a conflict. Conflicts are routine, so at most one per second is logged at info level. */
-  note(token: number, marker: number): void {
+  record(token: number, marker: number): void {
     const { clock, log, name } = this.options
     this.count++
     this.lastToken = token
-    const isDue = clock.monotonicMs() >= this.#loggedMs + LOG_EVERY_MS
+    const isDue = clock.monotonicMs() >= this.#loggedMs + LOG_INTERVAL_MS
     if (isDue) this.#loggedMs = clock.monotonicMs()
     log[isDue ? 'info' : 'debug'](
       { context: name, event: token, marker, conflicts: this.count },

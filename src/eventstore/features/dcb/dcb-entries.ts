@@ -12,7 +12,7 @@ import type { Checked } from '../../core/tags/criteria.js'
 export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
 
 /** The condition of an `appendIf` entry, and how far the leader has checked it. */
-export interface AppendIf {
+export interface CheckedCondition {
   readonly checked: Checked
   /** An encoded `ConsistencyCondition`, or undefined for an unconditional append. */
   readonly condition: Buffer | undefined
@@ -27,7 +27,7 @@ const CONDITION_AT = LENGTH_AT + 4
 
 export function encodeAppendIf(
   header: EntryHeader,
-  { checked, condition }: AppendIf,
+  { checked, condition }: CheckedCondition,
   events: readonly Buffer[]
 ): Buffer {
   const entry = encodeEventFrames(events, CONDITION_AT + (condition?.length ?? 0))
@@ -40,7 +40,7 @@ export function encodeAppendIf(
   return entry
 }
 
-export function decodeAppendIf(entry: Buffer): AppendIf {
+export function decodeAppendIf(entry: Buffer): CheckedCondition {
   const length = entry.readInt32BE(LENGTH_AT)
   return {
     checked: { head: entry.readUIntBE(HEAD_AT, 6), tagChanges: entry.readUIntBE(CHANGES_AT, 6) },
@@ -48,7 +48,7 @@ export function decodeAppendIf(entry: Buffer): AppendIf {
   }
 }
 
-export function eventsOfAppendIf(entry: Buffer): { count: number; frames: Buffer } {
+export function decodeAppendIfEvents(entry: Buffer): { count: number; frames: Buffer } {
   const conditionBytes = Math.max(0, entry.readInt32BE(LENGTH_AT))
   const frames = entry.subarray(CONDITION_AT + conditionBytes)
   // The newest frames stay in memory. A view would also pin a large condition, which no memory limit accounts for.

@@ -4,17 +4,17 @@ import { ConditionalAppends } from './conditional-appends.js'
 import { DcbEntry } from './dcb-entries.js'
 import { DcbReads } from './dcb-reads.js'
 import { DcbState, type DcbStateNeeds } from './dcb-state.js'
-import { removeTables } from './index/table-files.js'
+import { removeTables } from './index/sstable-files.js'
 import type { TagIndexStats } from './index/tag-index.js'
-import { TagCalls } from './tag-calls.js'
+import { TagApi } from './tag-api.js'
 import { type SavedTagChanges, TagKey } from './tag-changes.js'
 import type { DcbOptions } from './tag-limits.js'
 
 /** Implements the RPCs of the DcbEventStore service. */
-export class DcbCalls {
+export class DcbApi {
   readonly appends: ConditionalAppends
   readonly reads: DcbReads
-  readonly tags: TagCalls
+  readonly tags: TagApi
 
   constructor(
     store: StoreCore,
@@ -23,7 +23,7 @@ export class DcbCalls {
   ) {
     this.appends = new ConditionalAppends(store, state, options)
     this.reads = new DcbReads(store, state, options)
-    this.tags = new TagCalls(store, state, options)
+    this.tags = new TagApi(store, state, options)
   }
 
   /**
@@ -63,6 +63,6 @@ export const dcbFeature = defineFeature({
     if (context.options.dcb === true) await state.indexes.open()
     return state
   },
-  serve: (store, state, needs: { readonly options: DcbOptions }) => new DcbCalls(store, state, needs.options),
+  serve: (store, state, needs: { readonly options: DcbOptions }) => new DcbApi(store, state, needs.options),
   removeFiles: removeTables
 })

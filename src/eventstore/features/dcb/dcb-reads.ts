@@ -5,7 +5,7 @@ import type { Caller } from '../../core/read/pace.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { type FoundEvent, readSelection, type Selection } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
-import { eventAt } from './match-reader.js'
+import { readEventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
 
 /** Yielded when a stream has reached the head. The reader must await `until` before requesting the next batch. */
@@ -34,7 +34,7 @@ export class DcbReads {
     private readonly options: DcbOptions
   ) {
     store.streamsEnded.addEventListener('abort', () => {
-      for (const stream of this.#streams) stream.abort(this.#ended())
+      for (const stream of this.#streams) stream.abort(this.#closedError())
     })
   }
 
@@ -43,7 +43,7 @@ export class DcbReads {
   }
 
   /** Decodes the start position and criteria of a read request. Throws if the criteria have too many terms. */
-  selectionOf(request: Buffer): Selection {
+  decodeSelection(request: Buffer): Selection {
     this.state.current.requireActive()
     return readSelection(request, this.options.criteriaTermsMax)
   }
@@ -69,7 +69,7 @@ export class DcbReads {
     return this.state.read(async state => {
       const token = await state.context.tokenAt(instantMs)
       if (token < 0 || token >= head) return head
-      const isExact = scanStored(await eventAt(state.segments, token)).timestampMs === instantMs
+      const isExact = scanStored(await readEventAt(state.segments, token)).timestampMs === instantMs
       return isExact || token === state.segments.firstToken ? token : token - 1
     })
   }
@@ -89,18 +89,18 @@ export class DcbReads {
    */
   async *stream(
     { from, criteria }: Selection,
-    life: AbortController,
+    controller: AbortController,
     reader = 'an application'
   ): AsyncGenerator<FoundEvent[] | Idle> {
     const { store } = this
-    if (store.streamsEnded.aborted) throw this.#ended()
-    const caller = { cancelled: life.signal.aborted }
+    if (store.streamsEnded.aborted) throw this.#closedError()
+    const caller = { cancelled: controller.signal.aborted }
     let wake = () => {}
-    life.signal.addEventListener('abort', () => {
+    controller.signal.addEventListener('abort', () => {
       caller.cancelled = true
       wake()
     })
-    this.#streams.add(life)
+    this.#streams.add(controller)
     const removeReader = store.addReader({ reader }, from)
     try {
       // The stream must see every acknowledged tag change. If there is no leader, it still delivers what this node has.
@@ -121,7 +121,7 @@ export class DcbReads {
       }
     } finally {
       store.options.tail.forget(wake)
-      this.#streams.delete(life)
+      this.#streams.delete(controller)
       removeReader()
     }
   }
@@ -147,7 +147,7 @@ export class DcbReads {
   }
 
   /** Streams never complete with OK, because clients reopen a stream only after an error. */
-  #ended(): ServerError {
+  #closedError(): ServerError {
     return new ServerError(
       'AXONIQ-1400',
       `This node no longer serves streams for context ${this.store.name}. Reopen the stream from the last position received`

@@ -15,13 +15,13 @@ import {
   readSelection,
   type Selection
 } from '../../core/tags/criteria.js'
-import { DcbEntry, decodeAppendIf, decodeTagChange, eventsOfAppendIf } from './dcb-entries.js'
+import { DcbEntry, decodeAppendIf, decodeAppendIfEvents, decodeTagChange } from './dcb-entries.js'
 import { decodeEventTags, type EventTags } from './event-tags.js'
 import { type AppliedTransformations, IndexVersions } from './index/index-versions.js'
 import type { TagIndex } from './index/tag-index.js'
 import { type SavedTagChanges, TagChanges } from './tag-changes.js'
 import { keysWithValue } from './tag-keys.js'
-import { type Searched, TagSearch } from './tag-search.js'
+import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** The result of an append whose condition is not met. `conflict` is the token of an event that violates the condition. */
 export interface Conflict {
@@ -44,7 +44,7 @@ export interface DcbStateNeeds {
 const UNINDEXED_EVENTS_MAX = 10_000
 
 /** Applies conditional appends and tag changes. Results depend only on the events and their tags, never on the state of the index. */
-export class DcbState implements FeatureState<SavedTagChanges | undefined>, Searched {
+export class DcbState implements FeatureState<SavedTagChanges | undefined>, SearchScope {
   readonly segments: EventSegments
   readonly indexes: IndexVersions
   readonly changes: TagChanges
@@ -52,7 +52,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   readonly proposed = new Map<Buffer, Selection>()
   /** The result of `prepare` for the next entry. The state does not change between `prepare` and `apply`. */
   #prepared: { readonly refusal?: Conflict; readonly tags?: EventTags | undefined } | undefined
-  readonly #life = { cancelled: false }
+  readonly #cancellation = { cancelled: false }
 
   constructor(
     readonly context: Pick<
@@ -113,7 +113,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   /**
    * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
    */
-  isSurelyMet(condition: Selection, checked: Checked): boolean {
+  isDefinitelyMet(condition: Selection, checked: Checked): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false
     const from = Math.max(condition.from, checked.head)
@@ -144,8 +144,8 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     }
     const { segments, index, changes, transformedBefore } = this
     // Events stored after a check can only have been retagged after it, so the loop above has already seen every tag added to them.
-    const searched = { segments, index, changes, transformedBefore, skipsGained: checked.head > 0 }
-    return new TagSearch(searched, criteria, pace).first(Math.max(from, checked.head), head)
+    const scope = { segments, index, changes, transformedBefore, ignoresAddedTags: checked.head > 0 }
+    return new TagSearch(scope, criteria, pace).first(Math.max(from, checked.head), head)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
@@ -171,7 +171,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   eventsDeleted(): void {
-    this.indexes.forgetDeleted()
+    this.indexes.dropDeleted()
   }
 
   eventsLost(fromToken: number): Promise<void> {
@@ -180,7 +180,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
 
   /** Called after a transformation has been applied, since it may have renamed events. */
   eventsTransformed(): void {
-    this.indexes.renew()
+    this.indexes.scheduleRebuild()
   }
 
   contextConverted(): Promise<void> {
@@ -201,7 +201,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   }
 
   close(): Promise<void> {
-    this.#life.cancelled = true
+    this.#cancellation.cancelled = true
     return this.indexes.close()
   }
 
@@ -226,22 +226,24 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
       this.#prepared = { refusal: { conflict: comparableFrom - 1, isUnchecked: true } }
       return undefined
     }
-    if (condition === undefined || this.isSurelyMet(condition, checked)) {
+    if (condition === undefined || this.isDefinitelyMet(condition, checked)) {
       this.#prepared = {}
       return undefined
     }
-    return this.findConflict(condition, checked, new Pace(this.#life, this.context.options.clock)).then(
-      conflict => {
-        if (conflict === undefined) this.#prepared = {}
-        else if (conflict < this.transformedBefore)
-          this.#prepared = { refusal: { conflict, isUnchecked: true } }
-        else this.#prepared = { refusal: { conflict } }
-      }
-    )
+    return this.findConflict(
+      condition,
+      checked,
+      new Pace(this.#cancellation, this.context.options.clock)
+    ).then(conflict => {
+      if (conflict === undefined) this.#prepared = {}
+      else if (conflict < this.transformedBefore)
+        this.#prepared = { refusal: { conflict, isUnchecked: true } }
+      else this.#prepared = { refusal: { conflict } }
+    })
   }
 
   #append(entry: CommittedEntry, storedAtMs: number): AppendResult {
-    const { count, frames } = eventsOfAppendIf(entry.data)
+    const { count, frames } = decodeAppendIfEvents(entry.data)
     return this.context.storeEvents(entry, { storedAtMs, frames, scan: scanFrames(frames, count) })
   }
 }

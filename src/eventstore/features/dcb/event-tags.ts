@@ -20,7 +20,7 @@ export interface EventTags {
 /** Returns the name and tags that an event was stored with. */
 export function storedTags(stored: Buffer): EventTags {
   const message = withoutMark(stored)
-  return { name: termsOf(stored)[0]!, tags: isTagged(stored) ? tagsIn(message) : aggregateTags(message) }
+  return { name: termsOf(stored)[0]!, tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
 }
 
 /** Returns the tags that clients can see, each as an encoded `Tag`. The internal aggregate tag is omitted. */
@@ -29,7 +29,7 @@ export function visibleTags({ tags }: EventTags): Buffer[] {
 }
 
 /** Reads the tags of an encoded `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
-export function tagsIn(message: Buffer): Map<Term, Buffer> {
+export function readTags(message: Buffer): Map<Term, Buffer> {
   const tags = new Map<Term, Buffer>()
   const reader = new FieldReader(message)
   while (reader.find(TaggedEventField.tag)) {
@@ -47,7 +47,7 @@ export function encodeEventTags({ name, tags }: EventTags): Buffer {
 
 export function decodeEventTags(bytes: Buffer): EventTags {
   const tagsAt = 1 + bytes.readUInt8(0)
-  return { name: bytes.toString('latin1', 1, tagsAt), tags: tagsIn(bytes.subarray(tagsAt)) }
+  return { name: bytes.toString('latin1', 1, tagsAt), tags: readTags(bytes.subarray(tagsAt)) }
 }
 
 function aggregateTags(event: Buffer): Map<Term, Buffer> {

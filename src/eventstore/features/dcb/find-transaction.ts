@@ -5,20 +5,20 @@ import type { AppendResult } from '../../core/feature.js'
 import type { Pace } from '../../core/read/pace.js'
 import { termsOf } from '../../core/tags/terms.js'
 import { BYTES_PER_READ } from './match-reader.js'
-import { type Searched, TagSearch } from './tag-search.js'
+import { type SearchScope, TagSearch } from './tag-search.js'
 
 /** Protobuf tag of `Event.identifier` in dcb.proto. */
 const IDENTIFIER = 10
 
 /** Returns the identifier of a stored tagged event, or an empty string if it has none. */
-export function identifierOf(stored: Buffer): string {
+export function readEventIdentifier(stored: Buffer): string {
   const reader = new FieldReader(withoutTags(stored))
   return reader.find(IDENTIFIER) ? reader.string() : ''
 }
 
 /** Finds a consecutive run of these events at or after `from`. Returns undefined if they are not stored. */
 export async function findTransaction(
-  { segments, index }: Searched,
+  { segments, index }: SearchScope,
   events: readonly Buffer[],
   { from, pace }: { readonly from: number; readonly pace: Pace }
 ): Promise<AppendResult | undefined> {
@@ -31,27 +31,31 @@ export async function findTransaction(
   )
   for await (const found of search.events(from, segments.nextToken - events.length + 1)) {
     for (const { token, event } of found) {
-      if (isSame(event, first) && (await areAt(segments, token, events)))
+      if (isSameEvent(event, first) && (await areStoredAt(segments, token, events)))
         return { firstToken: token, count: events.length }
     }
   }
   return undefined
 }
 
-async function areAt(segments: EventSegments, token: number, events: readonly Buffer[]): Promise<boolean> {
+async function areStoredAt(
+  segments: EventSegments,
+  token: number,
+  events: readonly Buffer[]
+): Promise<boolean> {
   const cursor = segments.cursor(token)
   for (let compared = 0; compared < events.length; ) {
     const run = await cursor.next(events.length - compared, BYTES_PER_READ)
-    for (const event of run.events) if (!isSame(event, events[compared++]!)) return false
+    for (const event of run.events) if (!isSameEvent(event, events[compared++]!)) return false
   }
   return true
 }
 
 /** Compares only identifier and timestamp, because an interceptor may have modified the two attempts differently. */
-function isSame(a: Buffer, b: Buffer): boolean {
+function isSameEvent(a: Buffer, b: Buffer): boolean {
   return (
     isTagged(a) &&
-    identifierOf(a) === identifierOf(b) &&
+    readEventIdentifier(a) === readEventIdentifier(b) &&
     scanStored(a).timestampMs === scanStored(b).timestampMs
   )
 }

@@ -1,20 +1,20 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
 import type { FoundEvent } from '../../core/tags/criteria.js'
-import { bytesMaxAt, type Match, positionAt } from './index/postings.js'
+import { decodeFileOffset, decodeSizeBound, type Match } from './index/posting-list.js'
 
 /** Limits of one read. A stalled reader holds at most this much memory, or a single larger event. */
 export const EVENTS_PER_READ = 128
 export const BYTES_PER_READ = 512 * 1024
 
 /** Reads the stored event with this token, which must be below the head. Throws `EventDeletedError` if it has been deleted. */
-export async function eventAt(segments: EventSegments, token: number): Promise<Buffer> {
+export async function readEventAt(segments: EventSegments, token: number): Promise<Buffer> {
   if (token < segments.firstToken) throw new EventDeletedError(token, segments.firstToken)
   return (await segments.cursor(token).next(1, 0)).events[0]!
 }
 
 /** Returns whether the event alone may exceed `BYTES_PER_READ`. */
-export function isLarge({ location }: Match): boolean {
-  return location !== undefined && bytesMaxAt(location) > BYTES_PER_READ
+export function isLargeEvent({ location }: Match): boolean {
+  return location !== undefined && decodeSizeBound(location) > BYTES_PER_READ
 }
 
 /** Reads the events of the matches from index `start` on: as many as fit in one read, and at least one. */
@@ -27,15 +27,15 @@ export async function readMatches(
   const first = next[0]!
   if (next.every((match): match is FoundEvent => match.event !== undefined)) return next
   if (first.location === undefined)
-    return [{ token: first.token, event: first.event ?? (await eventAt(segments, first.token)) }]
+    return [{ token: first.token, event: first.event ?? (await readEventAt(segments, first.token)) }]
   const { nextToken } = segments.segmentOf(first.token)
   const positions: number[] = []
   let bytes = 0
   for (const { token, location } of next) {
     if (location === undefined || token >= nextToken) break
-    bytes += bytesMaxAt(location)
+    bytes += decodeSizeBound(location)
     if (bytes > BYTES_PER_READ && positions.length > 0) break
-    positions.push(positionAt(location))
+    positions.push(decodeFileOffset(location))
   }
   const events = await segments.eventsAt(first.token, positions, 0, positions.length)
   return events.map((event, i) => ({ token: next[i]!.token, event }))

@@ -3,16 +3,16 @@ import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/ke
 import type { StateOverlay } from '../../core/state/state-overlay.js'
 import type { Term } from '../../core/tags/terms.js'
 import type { TagChange } from './dcb-entries.js'
-import { decodeEventTags, type EventTags, encodeEventTags, tagsIn } from './event-tags.js'
-import type { SearchRange } from './index/postings.js'
-import { tooManyTags } from './tag-limits.js'
+import { decodeEventTags, type EventTags, encodeEventTags, readTags } from './event-tags.js'
+import type { SearchRange } from './index/posting-list.js'
+import { tooManyTagsError } from './tag-limits.js'
 
 /** The state store key kinds that record tag changes. */
 export const TagKey = {
   /** Suffix: token of a retagged event. Value: its name and current tags. */
   current: 0x61,
   /** Bucket: one tag. Suffix: token of an event that the tag was added to (it may have been removed since). */
-  gained: 0x62,
+  added: 0x62,
   /** Suffix: zero-based change number. Value: token of the changed event. */
   change: 0x63
 } as const
@@ -26,7 +26,7 @@ export interface SavedTagChanges {
 
 /** An event's tags must fit in one response. `apply` enforces this limit on every replica, so it is not configurable. */
 const TAGS_BYTES_MAX = 1024 * 1024
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 
 /**
  * Records tags that were added or removed after an event was stored. Event files and the index are immutable, so searches also consult this
@@ -53,9 +53,9 @@ export class TagChanges implements SavedTagChanges {
   }
 
   /** Returns the tokens of the events that this tag has ever been added to, in ascending order. */
-  async gained(tag: Term, { from, to, limit }: SearchRange): Promise<number[]> {
+  async tokensWithAddedTag(tag: Term, { from, to, limit }: SearchRange): Promise<number[]> {
     const range = { gte: encodeOrdered(from), lt: encodeOrdered(to), limit }
-    return (await this.overlay.range(this.#gainedBucket(tag), range)).map(item => decodeOrdered(item.suffix))
+    return (await this.overlay.range(this.#addedBucket(tag), range)).map(item => decodeOrdered(item.suffix))
   }
 
   /** Returns the token of the event affected by a change. `change` must be less than `count`. */
@@ -65,22 +65,22 @@ export class TagChanges implements SavedTagChanges {
 
   /** Adds tags to an event whose current tags are `event`. If that would exceed a limit, changes nothing and returns AXONIQ-2001. */
   add({ token, request, tagsMax }: TagChange, event: EventTags): ServerError | undefined {
-    const added = [...tagsIn(request)].filter(([term]) => !event.tags.has(term))
+    const added = [...readTags(request)].filter(([term]) => !event.tags.has(term))
     if (added.length === 0) return undefined
-    if (event.tags.size + added.length > tagsMax) return tooManyTags(tagsMax)
+    if (event.tags.size + added.length > tagsMax) return tooManyTagsError(tagsMax)
     const value = encodeEventTags({ name: event.name, tags: new Map([...event.tags, ...added]) })
     if (value.length > TAGS_BYTES_MAX)
       return new ServerError(
         'AXONIQ-2001',
         `The tags of event ${token} would exceed ${TAGS_BYTES_MAX} bytes in total. Remove some tags first`
       )
-    for (const [term] of added) this.overlay.put(this.#gainedBucket(term), encodeOrdered(token), NOTHING)
+    for (const [term] of added) this.overlay.put(this.#addedBucket(term), encodeOrdered(token), EMPTY)
     this.#store(token, value)
     return undefined
   }
 
   remove({ token, request }: TagChange, event: EventTags): void {
-    const removed = tagsIn(request)
+    const removed = readTags(request)
     const tags = new Map([...event.tags].filter(([term]) => !removed.has(term)))
     if (tags.size < event.tags.size) this.#store(token, encodeEventTags({ name: event.name, tags }))
   }
@@ -101,7 +101,7 @@ export class TagChanges implements SavedTagChanges {
   }
 
   /** Terms are length-prefixed, so no bucket is a prefix of another. */
-  #gainedBucket(tag: Term): Buffer {
-    return Buffer.concat([this.#bucket(TagKey.gained), Buffer.from(tag, 'latin1')])
+  #addedBucket(tag: Term): Buffer {
+    return Buffer.concat([this.#bucket(TagKey.added), Buffer.from(tag, 'latin1')])
   }
 }

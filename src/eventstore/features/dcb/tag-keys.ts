@@ -1,9 +1,9 @@
 import { ServerError } from '../../../wire/index.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
 import { keyOf, type Term, termOf, termsOf } from '../../core/tags/terms.js'
-import { UnusableTableError } from './index/tag-table.js'
+import { UnusableTableError } from './index/sstable.js'
 import { BYTES_PER_READ, EVENTS_PER_READ } from './match-reader.js'
-import type { Searched } from './tag-search.js'
+import type { SearchScope } from './tag-search.js'
 
 const KEYS_MAX = 1000
 
@@ -13,7 +13,7 @@ const KEYS_MAX = 1000
  * more than 1,000 keys.
  */
 export async function keysWithValue(
-  { segments, index }: Searched,
+  { segments, index }: SearchScope,
   value: Buffer,
   { from, to, pace }: { readonly from: number; readonly to: number; readonly pace: Pace }
 ): Promise<Buffer[]> {

@@ -17,7 +17,7 @@ export interface DcbOptions {
  * Validates a `TaggedEvent` or a tag change request, which has its tags in the same field, and returns the number of tags. Throws if a
  * limit is exceeded or if clients would be unable to decode the event.
  */
-export function checkTagged(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
+export function checkTaggedMessage(message: Buffer, { eventTagsMax, tagBytesMax }: DcbOptions): number {
   const reader = new FieldReader(message)
   let tags = 0
   let events = 0
@@ -26,7 +26,7 @@ export function checkTagged(message: Buffer, { eventTagsMax, tagBytesMax }: DcbO
       if (++events > 1) throw reader.malformed('a tagged event contains more than one event')
       checkMessage(reader.message(), DCB_EVENT_SHAPE)
     } else if (field === TaggedEventField.tag) {
-      if (++tags > eventTagsMax) throw tooManyTags(eventTagsMax)
+      if (++tags > eventTagsMax) throw tooManyTagsError(eventTagsMax)
       if (tagBytes(reader.message()) > tagBytesMax)
         throw new ServerError(
           'AXONIQ-2001',
@@ -37,7 +37,7 @@ export function checkTagged(message: Buffer, { eventTagsMax, tagBytesMax }: DcbO
   return tags
 }
 
-export function tooManyTags(tagsMax: number): ServerError {
+export function tooManyTagsError(tagsMax: number): ServerError {
   return new ServerError(
     'AXONIQ-2001',
     `An event may have at most ${tagsMax} tags (myelin.dcb.max-tags-per-event). Use fewer tags or raise the limit`

@@ -2,15 +2,21 @@ import type { EventSegments } from '../../../storage/index.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
 import { type Criteria, type FoundEvent, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
 import { type Term, termsOf } from '../../core/tags/terms.js'
-import { completeUpTo, locationOf, type Match, type SearchRange, unite } from './index/postings.js'
-import { possibleIn, SourceSearch } from './index/source-search.js'
+import {
+  completeUpTo,
+  encodeLocation,
+  type Match,
+  mergeMatches,
+  type SearchRange
+} from './index/posting-list.js'
+import { PostingListSearch, pruneCriteria } from './index/posting-list-search.js'
+import { UnusableTableError } from './index/sstable.js'
 import type { TagIndex } from './index/tag-index.js'
-import { UnusableTableError } from './index/tag-table.js'
-import { BYTES_PER_READ, EVENTS_PER_READ, isLarge, readMatches } from './match-reader.js'
+import { BYTES_PER_READ, EVENTS_PER_READ, isLargeEvent, readMatches } from './match-reader.js'
 import type { TagChanges } from './tag-changes.js'
 
 /** The events, index and tag changes that a search runs over. */
-export interface Searched {
+export interface SearchScope {
   readonly segments: EventSegments
   readonly index: TagIndex
   /** Events below this token may have been renamed by a transformation. */
@@ -18,7 +24,7 @@ export interface Searched {
   /** If omitted, events are matched by the tags that they were stored with. */
   readonly changes?: TagChanges
   /** Whether to omit events that match only through an added tag. This saves one state store read per tag in the criteria. */
-  readonly skipsGained?: boolean
+  readonly ignoresAddedTags?: boolean
 }
 
 /** All matches from the start of a range up to `next` (exclusive). May be empty. */
@@ -28,12 +34,12 @@ interface Page {
 }
 
 const MATCHES_PER_PAGE = 1024
-const EVENTS_PER_TURN = 512
+const EVENTS_PER_TICK = 512
 
 /** Finds the events that match criteria, in token order. Ranges are `from` ≤ token < `to`, and `to` must not exceed the head. */
 export class TagSearch {
   constructor(
-    private readonly searched: Searched,
+    private readonly scope: SearchScope,
     private readonly criteria: Criteria,
     private readonly pace: Pace
   ) {}
@@ -46,13 +52,13 @@ export class TagSearch {
   /** Returns the first matching event, in stored form. */
   async firstEvent(from: number, to: number): Promise<Buffer | undefined> {
     const match = await this.#firstMatch(from, to)
-    return match && (await readMatches(this.searched.segments, [match], 0))[0]!.event
+    return match && (await readMatches(this.scope.segments, [match], 0))[0]!.event
   }
 
   /** Returns the token of the last match. The index can only be read forward, so this visits every earlier match. */
   async last(from: number, to: number): Promise<number | undefined> {
     let token: number | undefined
-    for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
+    for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       token = found.at(-1)?.token ?? token
       at = next
@@ -69,18 +75,18 @@ export class TagSearch {
     to: number,
     onDeleted?: (from: number) => Promise<void>
   ): AsyncGenerator<FoundEvent[]> {
-    const { segments } = this.searched
+    const { segments } = this.scope
     let delivered = 0
     for (let at = from; at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: MATCHES_PER_PAGE })
       if (at < segments.firstToken) await onDeleted?.(at)
       for (let read = 0; read < found.length; ) {
-        if (isLarge(found[read]!)) yield []
+        if (isLargeEvent(found[read]!)) yield []
         const events = await readMatches(segments, found, read)
         read += events.length
         yield events
         delivered += events.length
-        if (delivered < EVENTS_PER_TURN) continue
+        if (delivered < EVENTS_PER_TICK) continue
         // Readers with many matches only yield to the event loop. If they queued behind other searches, a large number of projections could
         // not keep up with appends.
         delivered = 0
@@ -91,7 +97,7 @@ export class TagSearch {
   }
 
   async #firstMatch(from: number, to: number): Promise<Match | undefined> {
-    for (let at = Math.max(from, this.searched.segments.firstToken); at < to; ) {
+    for (let at = Math.max(from, this.scope.segments.firstToken); at < to; ) {
       const { found, next } = await this.#page({ from: at, to, limit: 1 })
       if (found[0] !== undefined) return found[0]
       at = next
@@ -100,30 +106,30 @@ export class TagSearch {
   }
 
   async #page(range: SearchRange): Promise<Page> {
-    const { changes, segments } = this.searched
+    const { changes, segments } = this.scope
     // Retention has deleted events since the previous page.
     if (range.from < segments.firstToken) return { found: [], next: segments.firstToken }
     try {
-      const hasOldNames =
-        range.from < this.searched.index.oldNamesBefore && this.criteria.some(({ names }) => names.length > 0)
-      const page = await (hasOldNames ? this.#checkingNames(range) : this.#asStored(range))
+      const hasStaleNames =
+        range.from < this.scope.index.staleNamesBefore && this.criteria.some(({ names }) => names.length > 0)
+      const page = await (hasStaleNames ? this.#searchWithStaleNames(range) : this.#searchIndex(range))
       if (changes === undefined || range.from >= changes.unchangedFrom || this.criteria.length === 0)
         return page
-      return await this.#withChanges(changes, page.found, { ...range, to: page.next })
+      return await this.#applyTagChanges(changes, page.found, { ...range, to: page.next })
     } finally {
       this.pace.release()
     }
   }
 
   /** Queries the index by tags only, and reads the names from the events. */
-  async #checkingNames(range: SearchRange): Promise<Page> {
-    const { searched, criteria, pace } = this
+  async #searchWithStaleNames(range: SearchRange): Promise<Page> {
+    const { scope, criteria, pace } = this
     if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
     const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
-    const { found: candidates, next } = await new TagSearch(searched, byTags, pace).#asStored(range)
+    const { found: candidates, next } = await new TagSearch(scope, byTags, pace).#searchIndex(range)
     const found: Match[] = []
     for (let read = 0; read < candidates.length; ) {
-      for (const { event } of await readMatches(searched.segments, candidates, read)) {
+      for (const { event } of await readMatches(scope.segments, candidates, read)) {
         if (matchesTerms(criteria, termsOf(event))) found.push(candidates[read]!)
         read++
         if (pace.spend(Cost.event + termCount(criteria))) await pace.pause()
@@ -133,8 +139,8 @@ export class TagSearch {
   }
 
   /** Reads the event's current name. Returns undefined if no transformation can have renamed it. */
-  async #newName(match: Match): Promise<Term | undefined> {
-    const { segments, transformedBefore = 0 } = this.searched
+  async #currentName(match: Match): Promise<Term | undefined> {
+    const { segments, transformedBefore = 0 } = this.scope
     if (match.token >= transformedBefore) return undefined
     return termsOf((await readMatches(segments, [match], 0))[0]!.event)[0]
   }
@@ -142,8 +148,8 @@ export class TagSearch {
   /**
    * Matches events as they were stored. A long search ends its page after each memtable or SSTable, to free its slot for a waiting search.
    */
-  async #asStored(range: SearchRange): Promise<Page> {
-    const { index } = this.searched
+  async #searchIndex(range: SearchRange): Promise<Page> {
+    const { index } = this.scope
     let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
     if (source === undefined) return this.#scan(range)
     const found: Match[] = []
@@ -156,10 +162,10 @@ export class TagSearch {
           to: Math.min(range.to, source.nextToken),
           limit: range.limit - found.length
         }
-        const possible = possibleIn(source, this.criteria)
+        const possible = pruneCriteria(source, this.criteria)
         if (this.pace.spend(filterCost)) await this.pace.pause()
         const more =
-          possible.length === 0 ? [] : await new SourceSearch(source, this.pace).find(possible, within)
+          possible.length === 0 ? [] : await new PostingListSearch(source, this.pace).find(possible, within)
         found.push(...more)
         next = completeUpTo(more, within)
         source = index.sourceOf(next)
@@ -174,7 +180,7 @@ export class TagSearch {
   async #scan({ from, to, limit }: SearchRange): Promise<Page> {
     const { criteria, pace } = this
     const positions: number[] = []
-    const { events } = await this.searched.segments
+    const { events } = await this.scope.segments
       .cursor(from)
       .next(Math.min(to - from, EVENTS_PER_READ), BYTES_PER_READ, positions)
     const criteriaCost = termCount(criteria)
@@ -187,7 +193,7 @@ export class TagSearch {
         found.push(
           event.length < BYTES_PER_READ
             ? { token, event }
-            : { token, location: locationOf(positions[token - from]!, event.length) }
+            : { token, location: encodeLocation(positions[token - from]!, event.length) }
         )
       }
       token++
@@ -202,15 +208,15 @@ export class TagSearch {
    * Applies tag changes to a page. The candidates are the events that matched when stored, plus those that later received one of the
    * criteria's tags. Each is evaluated against its current tags.
    */
-  async #withChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
+  async #applyTagChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
     const { criteria, pace } = this
     let candidates = stored
-    const wanted = this.searched.skipsGained ? [] : criteria.flatMap(({ tags }) => tags)
-    for (const tag of new Set(wanted)) {
-      const gained = await changes.gained(tag, { ...range, to: completeUpTo(candidates, range) })
-      candidates = unite(
+    const requestedTags = this.scope.ignoresAddedTags ? [] : criteria.flatMap(({ tags }) => tags)
+    for (const tag of new Set(requestedTags)) {
+      const added = await changes.tokensWithAddedTag(tag, { ...range, to: completeUpTo(candidates, range) })
+      candidates = mergeMatches(
         candidates,
-        gained.map(token => ({ token })),
+        added.map(token => ({ token })),
         range.limit
       )
       if (pace.spend(Cost.key)) await pace.pause()
@@ -219,7 +225,7 @@ export class TagSearch {
     const found: Match[] = []
     for (const candidate of candidates) {
       const now = await changes.current(candidate.token)
-      const name = now && ((await this.#newName(candidate)) ?? now.name)
+      const name = now && ((await this.#currentName(candidate)) ?? now.name)
       if (now === undefined || matches(criteria, term => term === name || now.tags.has(term)))
         found.push(candidate)
       if (pace.spend(cost)) await pace.pause()

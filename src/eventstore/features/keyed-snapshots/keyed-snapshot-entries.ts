@@ -15,7 +15,7 @@ const ID_BYTES = 32
 const SIGN = 2n ** 63n
 
 /** Returns the SHA-256 of a snapshot key. Keys can be of any length, so the state stores this hash as their id. */
-export function idOf(key: Buffer): Buffer {
+export function hashSnapshotKey(key: Buffer): Buffer {
   return createHash('sha256').update(key).digest()
 }
 

@@ -4,7 +4,7 @@ import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { encodeSequence, idOf, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
+import { encodeSequence, hashSnapshotKey, KeyedSnapshotEntry } from './keyed-snapshot-entries.js'
 import { type KeyedSnapshot, KeyedSnapshotKey, KeyedSnapshotState } from './keyed-snapshot-state.js'
 
 const SNAPSHOTS_PER_READ = 16
@@ -16,7 +16,7 @@ export interface KeyedSnapshotNeeds {
 }
 
 /** Implements the RPCs of the DcbSnapshotStore service. */
-export class KeyedSnapshotCalls {
+export class KeyedSnapshotApi {
   constructor(
     private readonly store: Pick<StoreCore, 'limits' | 'header' | 'propose' | 'caughtUp'>,
     private readonly state: LiveState<KeyedSnapshotState>,
@@ -28,7 +28,7 @@ export class KeyedSnapshotCalls {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
     throwIfRefused(checkSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
-    const isDone = await this.#propose(kind, idOf(key), encodeSequence(sequence), snapshot)
+    const isDone = await this.#propose(kind, hashSnapshotKey(key), encodeSequence(sequence), snapshot)
     if (!isDone) await this.delete(key, sequence)
   }
 
@@ -38,14 +38,15 @@ export class KeyedSnapshotCalls {
    */
   async delete(key: Buffer, to: bigint): Promise<void> {
     let isDone = false
-    while (!isDone) isDone = await this.#propose(KeyedSnapshotEntry.delete, idOf(key), encodeSequence(to))
+    while (!isDone)
+      isDone = await this.#propose(KeyedSnapshotEntry.delete, hashSnapshotKey(key), encodeSequence(to))
   }
 
   /** Returns the snapshot with the highest sequence (GetLast). */
   async last(key: Buffer): Promise<KeyedSnapshot | undefined> {
     this.needs.dcb.requireActive()
     await this.store.caughtUp()
-    return this.state.read(state => state.newest(idOf(key)))
+    return this.state.read(state => state.newest(hashSnapshotKey(key)))
   }
 
   /** Yields the snapshots with `from` ≤ sequence < `to` in batches, in descending order (List). */
@@ -56,7 +57,7 @@ export class KeyedSnapshotCalls {
     let limit = 1
     for (let below = newest.sequence < to ? newest.sequence : to; from < below; ) {
       const range = { from, to: below, limit }
-      const older = await this.state.read(state => state.older(idOf(key), range))
+      const older = await this.state.read(state => state.older(hashSnapshotKey(key), range))
       if (older.length > 0) yield older
       if (older.length < limit) return
       limit = older.every(({ snapshot }) => snapshot.length <= SMALL_SNAPSHOT_BYTES) ? SNAPSHOTS_PER_READ : 1
@@ -76,5 +77,5 @@ export const keyedSnapshotFeature = defineFeature({
   entryKinds: KeyedSnapshotEntry,
   keyKinds: KeyedSnapshotKey,
   open: (context: StateCore) => new KeyedSnapshotState(context.overlay, context.keySpace),
-  serve: (store, state, needs: KeyedSnapshotNeeds) => new KeyedSnapshotCalls(store, state, needs)
+  serve: (store, state, needs: KeyedSnapshotNeeds) => new KeyedSnapshotApi(store, state, needs)
 })

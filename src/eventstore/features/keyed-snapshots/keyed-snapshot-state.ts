@@ -28,13 +28,13 @@ export interface KeyedSnapshot {
   readonly snapshot: Buffer
 }
 
-interface Newest extends KeyedSnapshot {
+interface NewestSnapshot extends KeyedSnapshot {
   readonly hasOlder: boolean
 }
 
 /** Maximum number of older snapshots that one entry deletes. `apply` depends on it, so it must be the same on every replica. */
 const DELETIONS_MAX = 1000
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 
 /**
  * Stores snapshots by key. Clients almost always prune, which just overwrites one value, so it needs no range read and deleted keys do not
@@ -42,14 +42,14 @@ const NOTHING = Buffer.alloc(0)
  */
 export class KeyedSnapshotState implements FeatureState {
   /** The result of `prepare`. If the next entry deletes snapshots, `lowest` holds up to `DELETIONS_MAX + 1` of the lowest sequences. */
-  #prepared: { readonly newest: Newest | undefined; readonly lowest: readonly bigint[] } | undefined
+  #prepared: { readonly newest: NewestSnapshot | undefined; readonly lowest: readonly bigint[] } | undefined
 
   constructor(
     private readonly overlay: StateOverlay,
     private readonly keySpace: number
   ) {}
 
-  async newest(id: Buffer): Promise<Newest | undefined> {
+  async newest(id: Buffer): Promise<NewestSnapshot | undefined> {
     return decodeNewest(await this.overlay.get(this.#bucket(KeyedSnapshotKey.newest), id))
   }
 
@@ -100,13 +100,13 @@ export class KeyedSnapshotState implements FeatureState {
   }
 
   /** Returns the newest snapshot after the change. */
-  #add(id: Buffer, added: KeyedSnapshot, newest: Newest | undefined): Newest {
+  #add(id: Buffer, added: KeyedSnapshot, newest: NewestSnapshot | undefined): NewestSnapshot {
     if (newest === undefined || newest.sequence === added.sequence)
       return { ...added, hasOlder: newest?.hasOlder ?? false }
     const [lower, higher] = added.sequence < newest.sequence ? [added, newest] : [newest, added]
     const suffix = encodeSequence(lower.sequence)
     this.overlay.put(this.#bucket(KeyedSnapshotKey.older, id), suffix, lower.snapshot)
-    this.overlay.put(this.#bucket(KeyedSnapshotKey.olderSequence, id), suffix, NOTHING)
+    this.overlay.put(this.#bucket(KeyedSnapshotKey.olderSequence, id), suffix, EMPTY)
     return { ...higher, hasOlder: true }
   }
 
@@ -115,16 +115,16 @@ export class KeyedSnapshotState implements FeatureState {
       this.overlay.delete(this.#bucket(kind, id), encodeSequence(sequence))
   }
 
-  #bucket(kind: number, id: Buffer = NOTHING): Buffer {
+  #bucket(kind: number, id: Buffer = EMPTY): Buffer {
     return Buffer.concat([contextBucket(kind, this.keySpace), id])
   }
 }
 
-function encodeNewest({ sequence, hasOlder, snapshot }: Newest): Buffer {
+function encodeNewest({ sequence, hasOlder, snapshot }: NewestSnapshot): Buffer {
   return Buffer.concat([encodeSequence(sequence), Buffer.of(hasOlder ? 1 : 0), snapshot])
 }
 
-function decodeNewest(value: Buffer | null | undefined): Newest | undefined {
+function decodeNewest(value: Buffer | null | undefined): NewestSnapshot | undefined {
   if (!value) return undefined
   return {
     sequence: decodeSequence(value),

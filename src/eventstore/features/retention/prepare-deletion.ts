@@ -2,9 +2,9 @@ import assert from 'node:assert'
 import { isTagged } from '../../core/append/stored-event.js'
 import { Cost, type Pace } from '../../core/read/pace.js'
 import { type Term, termsOf } from '../../core/tags/terms.js'
-import type { Deletion } from './retention-entries.js'
+import type { DeletionStep } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'
-import { type Tombstone, tombstoneOf } from './tombstones.js'
+import { createTombstone, type Tombstone } from './tombstones.js'
 
 /** A deletion entry ends at the event that reaches one of these limits. A tombstone typically takes 25 bytes, and at most 422. */
 const TOMBSTONES_MAX = 2048
@@ -16,24 +16,28 @@ const BYTES_PER_READ = 512 * 1024
  * Prepares the next step of deleting the events before a token, by reading the oldest remaining events and deriving their tombstones.
  * Classic contexts get tombstones too, because they may be converted later. Rejects if an event cannot be read.
  */
-export async function prepareDeletion(state: RetentionState, before: number, pace: Pace): Promise<Deletion> {
+export async function prepareDeletion(
+  state: RetentionState,
+  before: number,
+  pace: Pace
+): Promise<DeletionStep> {
   const { segments } = state.context
   const { dcb, transformations } = state.needs
   const from = segments.firstToken
   assert(before <= segments.nextToken, 'only stored events can be deleted')
-  const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effective }
+  const seen = { from, tagChanges: dcb.changes.count, transformations: transformations.effectiveCount }
   if (state.ignoresDeleted) return { ...seen, to: before, tombstones: [] }
   const last = new Map<Term, readonly [token: number, typeTag: Term | undefined]>()
   const cursor = segments.cursor(from)
   let to = from
   let bytes = 0
-  const hasRoom = () => to < before && last.size < TOMBSTONES_MAX && bytes < EVENT_BYTES_MAX
+  const hasCapacity = () => to < before && last.size < TOMBSTONES_MAX && bytes < EVENT_BYTES_MAX
   const tombstones: Tombstone[] = []
   try {
-    while (hasRoom()) {
+    while (hasCapacity()) {
       const { events } = await cursor.next(Math.min(before - to, EVENTS_PER_READ), BYTES_PER_READ)
       for (const event of events) {
-        if (!hasRoom()) break
+        if (!hasCapacity()) break
         const stored = termsOf(event)
         const [name, typeTag, aggregateTag] = stored
         const changed = to < dcb.changes.unchangedFrom ? await dcb.changes.current(to) : undefined
@@ -45,7 +49,7 @@ export async function prepareDeletion(state: RetentionState, before: number, pac
       }
     }
     for (const [term, found] of last) {
-      tombstones.push(tombstoneOf(term, ...found))
+      tombstones.push(createTombstone(term, ...found))
       if (pace.spend(Cost.block)) await pace.pause()
     }
   } finally {

@@ -12,7 +12,7 @@ export const RetentionEntry = {
   /** No body. Seals the active segment on every replica, unless it is empty. */
   seal: 22,
   /** Body: `u48 token, u48 atMs, u8 isSeal`. */
-  timeMark: 23,
+  watermark: 23,
   /** Body: `u48 from, u48 to, u48 tagChanges, u48 transformations`, then for each tombstone `u8 length, key, u8 length, value`. */
   delete: 24,
   /** Body: `u8` (1 or 0). Sets whether reads and conditions ignore deleted events. */
@@ -20,14 +20,14 @@ export const RetentionEntry = {
 } as const
 
 /** Records that all events before `token` were stored no later than `atMs`, according to the clocks of a majority of the nodes. */
-export interface TimeMark {
+export interface TimeWatermark {
   readonly token: number
   /** Milliseconds since the epoch. */
   readonly atMs: number
 }
 
 /** One deletion step: it deletes the events with `from` ≤ token < `to` and stores their tombstones. */
-export interface Deletion {
+export interface DeletionStep {
   readonly from: number
   readonly to: number
   /** The number of tag changes and transformations that the leader had applied when it started reading the events. */
@@ -39,15 +39,15 @@ export interface Deletion {
 const U48_BYTES = 6
 const DELETION_HEAD_BYTES = 4 * U48_BYTES
 
-export function encodeTimeMark({ token, atMs }: TimeMark, isSeal: boolean): Buffer {
+export function encodeWatermark({ token, atMs }: TimeWatermark, isSeal: boolean): Buffer {
   return Buffer.concat([encodeNumbers(token, atMs), Buffer.of(Number(isSeal))])
 }
 
-export function decodeTimeMark(body: Buffer): { readonly mark: TimeMark; readonly isSeal: boolean } {
+export function decodeWatermark(body: Buffer): { readonly mark: TimeWatermark; readonly isSeal: boolean } {
   return { mark: { token: numberAt(body, 0), atMs: numberAt(body, 1) }, isSeal: body[2 * U48_BYTES] === 1 }
 }
 
-export function encodeDeletion({ from, to, tagChanges, transformations, tombstones }: Deletion): Buffer {
+export function encodeDeletion({ from, to, tagChanges, transformations, tombstones }: DeletionStep): Buffer {
   const fields = [encodeNumbers(from, to, tagChanges, transformations)]
   for (const { key, value } of tombstones)
     fields.push(Buffer.of(key.length), key, Buffer.of(value.length), value)
@@ -55,7 +55,7 @@ export function encodeDeletion({ from, to, tagChanges, transformations, tombston
 }
 
 /** Decodes a `delete` entry. The tombstones are views into `body` and can be iterated only once. */
-export function decodeDeletion(body: Buffer): Deletion {
+export function decodeDeletion(body: Buffer): DeletionStep {
   return {
     from: numberAt(body, 0),
     to: numberAt(body, 1),

@@ -6,17 +6,17 @@ import type { SavedFeatures } from '../../core/state-schema.js'
 import { prepareDeletion } from './prepare-deletion.js'
 import {
   DELETION_FEATURE_VERSION,
-  type Deletion,
+  type DeletionStep,
   encodeDeletion,
-  encodeTimeMark,
+  encodeWatermark,
   RetentionEntry,
-  type TimeMark
+  type TimeWatermark
 } from './retention-entries.js'
 import {
-  deletedWithoutTrace,
   RetentionKey,
   RetentionState,
   type RetentionStateNeeds,
+  retentionAfterStateLoss,
   type SavedRetention
 } from './retention-state.js'
 
@@ -28,14 +28,14 @@ const RETENTION_FEATURE_VERSION = 3
 /** A live view of a context's retention state. It follows the log until a state transfer replaces the state. */
 export type RetentionProgress = Pick<
   RetentionState,
-  'expiredBefore' | 'markedBefore' | 'lastSeal' | 'tombstonesWritten' | 'ignoresDeleted' | 'oldestMark'
+  'expiredBefore' | 'markedBefore' | 'lastSeal' | 'tombstonesWritten' | 'ignoresDeleted' | 'oldestWatermark'
 >
 
 /**
  * Proposes the replicated steps of retention; `src/cluster/tiering` decides when to take them. A step is rejected while any member runs a
  * release that does not support it.
  */
-export class RetentionCalls {
+export class RetentionApi {
   constructor(
     private readonly store: Pick<
       StoreCore,
@@ -67,14 +67,14 @@ export class RetentionCalls {
    * Records a watermark. Its time must have been read after the events before it were stored. Set `isSeal` if the token came from
    * `sealSegment`.
    */
-  async markTime(mark: TimeMark, isSeal: boolean): Promise<void> {
-    await this.#propose(RetentionEntry.timeMark, encodeTimeMark(mark, isSeal))
+  async recordWatermark(watermark: TimeWatermark, isSeal: boolean): Promise<void> {
+    await this.#propose(RetentionEntry.watermark, encodeWatermark(watermark, isSeal))
   }
 
   /**
    * Prepares a bounded step toward deleting the events before this token, without changing anything. Rejects if the events cannot be read.
    */
-  prepareDeletion(before: number): Promise<Deletion> {
+  prepareDeletion(before: number): Promise<DeletionStep> {
     const { streamsEnded } = this.store
     const caller = {
       get cancelled() {
@@ -85,7 +85,7 @@ export class RetentionCalls {
   }
 
   /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if they have changed since `prepareDeletion`. */
-  async delete(deletion: Deletion): Promise<boolean> {
+  async delete(deletion: DeletionStep): Promise<boolean> {
     return (await this.#propose(RetentionEntry.delete, encodeDeletion(deletion))) === true
   }
 
@@ -115,12 +115,12 @@ export const retentionFeature = defineFeature({
   manifestFormat: 3,
   open: (context, saved: SavedRetention | undefined, needs: RetentionStateNeeds) =>
     new RetentionState(context, saved, needs),
-  serve: (store, state) => new RetentionCalls(store, state),
+  serve: (store, state) => new RetentionApi(store, state),
   firstToken: saved => saved?.deletedBefore ?? 0,
-  recoverDeleted: deletedWithoutTrace
+  recoverDeleted: retentionAfterStateLoss
 })
 
 /** Returns the first undeleted token of a checkpoint or manifest. Intended for tools that run without an event store. */
-export function firstTokenOf(saved: SavedFeatures | undefined): number {
+export function savedFirstToken(saved: SavedFeatures | undefined): number {
   return (saved?.[NAME] as SavedRetention | undefined)?.deletedBefore ?? 0
 }

@@ -4,18 +4,18 @@ import type { FeatureState, MemberServices, StateCore } from '../../core/feature
 import { contextBucket, decodeOrdered, encodeOrdered } from '../../core/state/keys.js'
 import type { Term } from '../../core/tags/terms.js'
 import {
-  type Deletion,
+  type DeletionStep,
   decodeDeletion,
-  decodeTimeMark,
+  decodeWatermark,
   RetentionEntry,
-  type TimeMark
+  type TimeWatermark
 } from './retention-entries.js'
 import { TOMBSTONE_KEY_KIND, Tombstones } from './tombstones.js'
 
 /** The state store key kinds of the retention feature. */
 export const RetentionKey = {
   /** Suffix: token of a watermark that still covers undeleted events. Value: its time. */
-  timeMark: 0x72,
+  watermark: 0x72,
   tombstone: TOMBSTONE_KEY_KIND
 } as const
 
@@ -28,7 +28,7 @@ export interface SavedRetention {
   /** Token of the newest time watermark. */
   readonly markedBefore?: number
   /** The newest watermark that is a segment boundary on every replica. */
-  readonly lastSeal?: TimeMark
+  readonly lastSeal?: TimeWatermark
   /** Number of tombstones written. A tag or name is counted once per entry that has a tombstone for it. */
   readonly tombstonesWritten?: number
   /** The tombstones for events before this token were lost with an earlier state, so those events may have had any name and tags. */
@@ -44,13 +44,13 @@ const UNUSED: SavedRetention = { expiredBefore: 0, deletedBefore: 0 }
 const OVERLAY_BYTES_MAX = 16 * 1024 * 1024
 
 /** Returns the checkpoint value for a context that has lost everything but its event files, which start at this token. */
-export function deletedWithoutTrace(token: number): SavedRetention {
+export function retentionAfterStateLoss(token: number): SavedRetention {
   return { expiredBefore: token, deletedBefore: token, tombstonesLostBefore: token }
 }
 
 /** A tombstone records an event's name and tags, so retention depends on the two features that can change them. */
 export interface RetentionStateNeeds {
-  readonly transformations: { readonly effective: number }
+  readonly transformations: { readonly effectiveCount: number }
   readonly dcb: {
     readonly changes: {
       readonly count: number
@@ -65,7 +65,7 @@ export interface RetentionStateNeeds {
 export class RetentionState implements FeatureState<SavedRetention | undefined> {
   readonly tombstones: Tombstones
   /** Cache for `oldestWatermark`. Cleared whenever an entry is applied. */
-  #oldestMark: Promise<TimeMark | undefined> | undefined
+  #oldestWatermark: Promise<TimeWatermark | undefined> | undefined
   /** Set by `prepare` if an event that the next entry deletes was retagged after the leader read it. */
   #wasRetagged = false
   #services: MemberServices | undefined
@@ -89,7 +89,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved.markedBefore ?? 0
   }
 
-  get lastSeal(): TimeMark | undefined {
+  get lastSeal(): TimeWatermark | undefined {
     return this.saved.lastSeal
   }
 
@@ -106,19 +106,19 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   /** Returns the oldest watermark that still covers undeleted events. */
-  async oldestMark(): Promise<TimeMark | undefined> {
+  async oldestWatermark(): Promise<TimeWatermark | undefined> {
     const { segments, overlay } = this.context
     if (this.markedBefore <= segments.firstToken) return undefined
-    this.#oldestMark ??= overlay
-      .range(this.#marks, { gte: encodeOrdered(segments.firstToken + 1), limit: 1 })
+    this.#oldestWatermark ??= overlay
+      .range(this.#watermarkBucket, { gte: encodeOrdered(segments.firstToken + 1), limit: 1 })
       .then(
         ([item]) => item && { token: decodeOrdered(item.suffix), atMs: decodeOrdered(item.value) },
         (error: unknown) => {
-          this.#oldestMark = undefined
+          this.#oldestWatermark = undefined
           throw error
         }
       )
-    return this.#oldestMark
+    return this.#oldestWatermark
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {
@@ -127,7 +127,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
 
   apply({ kind }: EntryHeader, entry: CommittedEntry): unknown {
     const body = entryBody(entry.data)
-    this.#oldestMark = undefined
+    this.#oldestWatermark = undefined
     switch (kind) {
       case RetentionEntry.expireBefore:
         return this.#expireBefore(decodeOrdered(body))
@@ -135,8 +135,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
         return this.#deleteBefore(decodeOrdered(body))
       case RetentionEntry.seal:
         return this.#seal()
-      case RetentionEntry.timeMark:
-        return this.#mark(decodeTimeMark(body))
+      case RetentionEntry.watermark:
+        return this.#recordWatermark(decodeWatermark(body))
       case RetentionEntry.delete:
         return this.#delete(decodeDeletion(body))
       default:
@@ -157,8 +157,8 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     this.#services = undefined
   }
 
-  get #marks(): Buffer {
-    return contextBucket(RetentionKey.timeMark, this.context.keySpace)
+  get #watermarkBucket(): Buffer {
+    return contextBucket(RetentionKey.watermark, this.context.keySpace)
   }
 
   #seal(): number {
@@ -167,14 +167,14 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return nextToken
   }
 
-  #mark({ mark, isSeal }: ReturnType<typeof decodeTimeMark>): void {
+  #recordWatermark({ mark, isSeal }: ReturnType<typeof decodeWatermark>): void {
     if (mark.token < this.markedBefore) return
     if (mark.token > Math.max(this.markedBefore, this.saved.deletedBefore))
-      this.context.overlay.put(this.#marks, encodeOrdered(mark.token), encodeOrdered(mark.atMs))
+      this.context.overlay.put(this.#watermarkBucket, encodeOrdered(mark.token), encodeOrdered(mark.atMs))
     this.saved = { ...this.saved, markedBefore: mark.token, ...(isSeal && { lastSeal: mark }) }
   }
 
-  async #findRetagged({ from, to, tagChanges }: Deletion): Promise<void> {
+  async #findRetagged({ from, to, tagChanges }: DeletionStep): Promise<void> {
     const { changes } = this.needs.dcb
     this.#wasRetagged = false
     if (from >= changes.unchangedFrom) return
@@ -185,9 +185,9 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
   }
 
   /** Applies a deletion. Returns false, and deletes nothing, if the events have changed since the leader derived the tombstones. */
-  #delete({ from, to, transformations, tombstones }: Deletion): boolean {
+  #delete({ from, to, transformations, tombstones }: DeletionStep): boolean {
     const { segments, overlay } = this.context
-    const isCurrent = !this.#wasRetagged && transformations === this.needs.transformations.effective
+    const isCurrent = !this.#wasRetagged && transformations === this.needs.transformations.effectiveCount
     if (!isCurrent || from !== segments.firstToken || to <= from) return false
     let { tombstonesWritten } = this
     for (const tombstone of tombstones) {
@@ -195,7 +195,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
       tombstonesWritten++
     }
     this.saved = { ...this.saved, tombstonesWritten }
-    overlay.delete(this.#marks, encodeOrdered(to))
+    overlay.delete(this.#watermarkBucket, encodeOrdered(to))
     // From now on, an append whose check stopped before the end of these events is returned to the leader, which consults the tombstones.
     this.#expireBefore(to)
     this.#deleteBefore(to)

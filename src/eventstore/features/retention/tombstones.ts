@@ -25,7 +25,7 @@ const TOKEN_BYTES = 6
 const KEYS_MAX = 1001
 
 /** Creates the tombstone for a term. If the term's key is `AGGREGATE_KEY`, `typeTag` is the tag that holds the aggregate type. */
-export function tombstoneOf(term: Term, token: number, typeTag?: Term): Tombstone {
+export function createTombstone(term: Term, token: number, typeTag?: Term): Tombstone {
   const value = Buffer.allocUnsafe(TOKEN_BYTES)
   value.writeUIntBE(token, 0, TOKEN_BYTES)
   return {

@@ -26,7 +26,7 @@ export interface ScheduleNeeds {
 }
 
 /** Implements the RPCs of the EventScheduler and DcbEventScheduler services. */
-export class ScheduleCalls {
+export class ScheduleApi {
   constructor(
     private readonly store: Pick<StoreCore, 'options' | 'limits' | 'stats' | 'header' | 'propose'>,
     private readonly state: LiveState<ScheduleState>,
@@ -54,7 +54,7 @@ export class ScheduleCalls {
   }
 
   /** Like `schedule`, but for DcbEventScheduler: takes a dcb.proto `Event`, which is published without tags. */
-  async scheduleTagless(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
+  async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     this.needs.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
     throwIfRefused(checkSize(1, event.length, this.store.limits))
@@ -107,7 +107,7 @@ export const scheduleFeature = defineFeature({
   eventKeyKinds: [ScheduleKey.schedule],
   initial: 0,
   open: (context, count: number, needs: ScheduleStateNeeds) => new ScheduleState(context, count, needs),
-  serve: (store, state, needs: ScheduleNeeds) => new ScheduleCalls(store, state, needs),
+  serve: (store, state, needs: ScheduleNeeds) => new ScheduleApi(store, state, needs),
   lead: ({ store, state, api }) => new Scheduler(store, state, token => api.fire(token)),
   recover: recoverSchedules
 })

@@ -17,13 +17,13 @@ export async function recoverSchedules(
   const schedules = new ScheduleStore({ keySpace: lost.keySpace, state: lost.overlay }, count)
   for await (const { data } of lost.remaining()) await replay(schedules, data)
   if (schedules.count === 0) return undefined
-  const waiting = await tokensByEvent(schedules, lost.newestAtMs)
+  const pending = await tokensByEvent(schedules, lost.newestAtMs)
   const published: string[] = []
   return {
     claim(record) {
       // A schedule publishes exactly one event.
       const [event] = record.count === 1 ? iterateEvents(record.events) : []
-      const token = event === undefined ? undefined : waiting.get(withoutTime(event))?.shift()
+      const token = event === undefined ? undefined : pending.get(fingerprint(event))?.shift()
       if (token === undefined) return undefined
       published.push(token)
       return { kind: ScheduleEntry.fire, body: encodeTokenBody(token) }
@@ -59,7 +59,7 @@ async function tokensByEvent(
     await schedules.prepare(token)
     const scheduled = schedules.find(token)
     if (scheduled === undefined) continue
-    const event = withoutTime(scheduled.event)
+    const event = fingerprint(scheduled.event)
     const same = tokens.get(event)
     if (same === undefined) tokens.set(event, [token])
     else same.push(token)
@@ -74,7 +74,7 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
 }
 
 /** Hashes an event without its timestamp and format marker, because those may be added only at publication. */
-function withoutTime(event: Buffer): string {
+function fingerprint(event: Buffer): string {
   return createHash('sha256')
     .update(withoutMark(publishedAt(event, 0)))
     .digest('base64')

@@ -24,12 +24,12 @@ export class ScheduleStore {
 
   constructor(
     private readonly options: { readonly keySpace: number; readonly state: StateOverlay },
-    private waiting: number
+    private pendingCount: number
   ) {}
 
   /** Number of events waiting to be published. */
   get count(): number {
-    return this.waiting
+    return this.pendingCount
   }
 
   /**
@@ -40,7 +40,7 @@ export class ScheduleStore {
     if (token === '') return undefined
     const value = this.options.state.peek(this.#bucket(), Buffer.from(token, 'utf8'))
     if (value === undefined) return this.#load(token)
-    this.#keep(token, value)
+    this.#cache(token, value)
     return undefined
   }
 
@@ -55,8 +55,8 @@ export class ScheduleStore {
   put(scheduled: ScheduledEvent): void {
     this.options.state.put(this.#bucket(), Buffer.from(scheduled.token, 'utf8'), encode(scheduled))
     if (scheduled.failure !== '') return
-    this.options.state.put(this.#dueBucket(), dueSuffix(scheduled), NOTHING)
-    this.waiting++
+    this.options.state.put(this.#dueBucket(), dueSuffix(scheduled), EMPTY)
+    this.pendingCount++
   }
 
   /** Removes and returns a prepared schedule. Returns undefined if the token is unknown, or was already published or cancelled. */
@@ -66,7 +66,7 @@ export class ScheduleStore {
     if (scheduled === undefined) return undefined
     this.options.state.delete(this.#bucket(), Buffer.from(token, 'utf8'))
     this.options.state.delete(this.#dueBucket(), dueSuffix(scheduled))
-    this.waiting--
+    this.pendingCount--
     return scheduled
   }
 
@@ -76,9 +76,9 @@ export class ScheduleStore {
    */
   replace({ token, replaces, dueMs, event }: ScheduleBody, keepsEvent: boolean): boolean {
     const replaced = replaces === '' ? undefined : this.remove(replaces)
-    const kept = keepsEvent ? replaced?.event : event
-    if (kept !== undefined) this.put({ token, dueMs, event: kept, failure: '' })
-    return kept !== undefined
+    const toStore = keepsEvent ? replaced?.event : event
+    if (toStore !== undefined) this.put({ token, dueMs, event: toStore, failure: '' })
+    return toStore !== undefined
   }
 
   fail(scheduled: ScheduledEvent, failure: string): void {
@@ -96,10 +96,10 @@ export class ScheduleStore {
   }
 
   async #load(token: string): Promise<void> {
-    this.#keep(token, await this.options.state.get(this.#bucket(), Buffer.from(token, 'utf8')))
+    this.#cache(token, await this.options.state.get(this.#bucket(), Buffer.from(token, 'utf8')))
   }
 
-  #keep(token: string, value: Buffer | null | undefined): void {
+  #cache(token: string, value: Buffer | null | undefined): void {
     this.#loaded.clear()
     this.#loaded.set(token, value ? decode(token, value) : undefined)
   }
@@ -113,7 +113,7 @@ export class ScheduleStore {
   }
 }
 
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 /** Maximum length of the stored failure message, which may contain a long aggregate identifier. */
 const FAILURE_CHARACTERS_MAX = 1000
 

@@ -5,8 +5,8 @@ import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import {
-  CHECK_IN_ENTRY,
-  invalidSnapshot,
+  ENTRY_CHECK_FEATURE_VERSION,
+  invalidSnapshotError,
   SnapshotEntry,
   type SnapshotOptions,
   SnapshotState,
@@ -30,7 +30,7 @@ export interface SnapshotNeeds {
 }
 
 /** Implements the snapshot RPCs of the EventStore service. */
-export class SnapshotCalls {
+export class SnapshotApi {
   constructor(
     private readonly store: Pick<StoreCore, 'limits' | 'featureVersion' | 'header' | 'propose' | 'caughtUp'>,
     private readonly state: LiveState<SnapshotState>,
@@ -52,7 +52,8 @@ export class SnapshotCalls {
     const { options } = this.needs
     const isDcb = this.needs.dcb.isActive
     if (isDcb && options.checkSnapshotSequence) await this.#checkPosition(head)
-    const isChecked = !isDcb && (options.checkSnapshotSequence || store.featureVersion < CHECK_IN_ENTRY)
+    const isChecked =
+      !isDcb && (options.checkSnapshotSequence || store.featureVersion < ENTRY_CHECK_FEATURE_VERSION)
     const kind = isChecked ? SnapshotEntry.checked : SnapshotEntry.unchecked
     throwIfRefused(await store.propose(encodeEntry(store.header(kind), event)))
   }
@@ -104,7 +105,7 @@ export class SnapshotCalls {
     await this.store.caughtUp()
     await this.needs.aggregates.readTagged(head.aggregateIdentifier, async aggregate => {
       if (!(await aggregate.has(head.sequenceNumber)))
-        throw invalidSnapshot(head, await aggregate.highestSequence())
+        throw invalidSnapshotError(head, await aggregate.highestSequence())
     })
   }
 }
@@ -115,8 +116,8 @@ export const snapshotFeature = defineFeature({
   entryKinds: SnapshotEntry,
   keyKinds: SnapshotKey,
   eventKeyKinds: [SnapshotKey.snapshot],
-  featureVersion: CHECK_IN_ENTRY,
+  featureVersion: ENTRY_CHECK_FEATURE_VERSION,
   initial: 0,
   open: (context, count: number, needs: SnapshotStateNeeds) => new SnapshotState(context, count, needs),
-  serve: (store, state, needs: SnapshotNeeds) => new SnapshotCalls(store, state, needs)
+  serve: (store, state, needs: SnapshotNeeds) => new SnapshotApi(store, state, needs)
 })

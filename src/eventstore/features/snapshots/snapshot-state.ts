@@ -21,7 +21,7 @@ export const SnapshotEntry = {
  * The feature version from which the entry kind determines whether a snapshot's sequence number is checked. In earlier versions, each
  * replica used its own setting.
  */
-export const CHECK_IN_ENTRY = 2
+export const ENTRY_CHECK_FEATURE_VERSION = 2
 
 export interface SnapshotOptions {
   /** axoniq.axonserver.check-sequence-nr-for-snapshots */
@@ -76,17 +76,18 @@ export class SnapshotState implements FeatureState<number> {
 
   #check({ aggregateIdentifier, sequenceNumber }: EventHead): ServerError | undefined {
     const { featureVersion, index } = this.context
-    if (featureVersion < CHECK_IN_ENTRY && !this.needs.options.checkSnapshotSequence) return undefined
+    if (featureVersion < ENTRY_CHECK_FEATURE_VERSION && !this.needs.options.checkSnapshotSequence)
+      return undefined
     const highest = index.highestSequence(aggregateIdentifier)
     assert(highest !== undefined, 'prepared before apply')
     return sequenceNumber <= highest
       ? undefined
-      : invalidSnapshot({ aggregateIdentifier, sequenceNumber }, highest)
+      : invalidSnapshotError({ aggregateIdentifier, sequenceNumber }, highest)
   }
 }
 
 /** Creates the error for an invalid snapshot sequence number. The tests of released clients compare this exact text. */
-export function invalidSnapshot(
+export function invalidSnapshotError(
   { aggregateIdentifier, sequenceNumber }: Pick<EventHead, 'aggregateIdentifier' | 'sequenceNumber'>,
   highest: number
 ): ServerError {

@@ -27,8 +27,8 @@ const PRESENT = Buffer.alloc(0)
 /** Stores the aggregate snapshots of a context. A new snapshot replaces an existing one with the same sequence number. */
 export class SnapshotStore {
   /** Caches whether an aggregate has any snapshots. The oldest entry is evicted first. */
-  readonly #known = new Map<string, boolean>()
-  readonly #emptyKnown = () => this.#known.clear()
+  readonly #presenceCache = new Map<string, boolean>()
+  readonly #clearPresenceCache = () => this.#presenceCache.clear()
   readonly #watchers = new Set<(aggregateId: string, sequenceNumber: number) => void>()
 
   constructor(
@@ -75,7 +75,7 @@ export class SnapshotStore {
   /** Returns the newest snapshot with a sequence number of at most `to`. */
   async newest(aggregateId: string, to: number): Promise<StoredSnapshot | undefined> {
     if (this.stored === 0) return undefined
-    const present = this.#known.get(aggregateId) ?? (await this.#loadPresence(aggregateId))
+    const present = this.#presenceCache.get(aggregateId) ?? (await this.#loadPresence(aggregateId))
     if (!present) return undefined
     const [newest] = await this.range(aggregateId, { from: 0, to, limit: 1 })
     return newest
@@ -95,7 +95,7 @@ export class SnapshotStore {
   }
 
   close(): void {
-    this.options.budget.remove(this.#emptyKnown)
+    this.options.budget.remove(this.#clearPresenceCache)
   }
 
   /** Uses a point read, so that the state store's Bloom filter can rule out the many aggregates that have no snapshots. */
@@ -111,12 +111,12 @@ export class SnapshotStore {
   }
 
   #remember(aggregateId: string, present: boolean): void {
-    this.#known.delete(aggregateId)
-    this.#known.set(aggregateId, present)
-    this.options.budget.update(this.#emptyKnown, this.#known.size)
-    if (this.#known.size <= this.options.knownMax) return
-    for (const oldest of this.#known.keys()) {
-      this.#known.delete(oldest)
+    this.#presenceCache.delete(aggregateId)
+    this.#presenceCache.set(aggregateId, present)
+    this.options.budget.update(this.#clearPresenceCache, this.#presenceCache.size)
+    if (this.#presenceCache.size <= this.options.knownMax) return
+    for (const oldest of this.#presenceCache.keys()) {
+      this.#presenceCache.delete(oldest)
       return
     }
   }

@@ -1,16 +1,16 @@
 import { crc32 } from 'node:zlib'
 import type { PayloadPath } from '../../../search/index.js'
 import { FieldReader, readTypedMap } from '../../../wire/index.js'
-import { invalidRequest, quoted } from './stream-errors.js'
+import { invalidRequestError, quote } from './stream-errors.js'
 
 /** Returns the CRC-32 of an `Event`'s sequence key. Stored positions depend on the result, so it must never change. */
-type HashOf = (event: Buffer, token: number) => number
+type HashFunction = (event: Buffer, token: number) => number
 
 /** Determines which events must be handled in order: those with the same sequence key. */
 export interface SequencingPolicy {
   readonly paths: readonly PayloadPath[]
   /** The fallback for events in which no path finds a value. */
-  readonly hashOf: HashOf
+  readonly hashOf: HashFunction
 }
 
 const BY_PROPERTY = 'PropertySequencingPolicy'
@@ -20,7 +20,7 @@ const IDENTIFIER_TAG = 10
 const AGGREGATE_TAG = 18
 const META_DATA_FIELD = 7
 
-const POLICIES = new Map<string, (parameters: readonly string[]) => HashOf>([
+const POLICIES = new Map<string, (parameters: readonly string[]) => HashFunction>([
   [BY_AGGREGATE, () => (event, token) => hashOfField(event, AGGREGATE_TAG) ?? byEvent(event, token)],
   ['MetaDataSequencingPolicy', byMetaData],
   ['MetadataSequencingPolicy', byMetaData],
@@ -32,44 +32,45 @@ const POLICIES = new Map<string, (parameters: readonly string[]) => HashOf>([
  * Creates the named policy; an empty name selects SequentialPerAggregatePolicy. Throws AXONIQ-2311 for an unknown name or invalid
  * parameters.
  */
-export function sequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
+export function createSequencingPolicy(name: string, parameters: readonly string[]): SequencingPolicy {
   if (name === BY_PROPERTY) return byProperty(parameters)
   return { paths: [], hashOf: policyNamed(name)(parameters) }
 }
 
-function policyNamed(name: string): (parameters: readonly string[]) => HashOf {
+function policyNamed(name: string): (parameters: readonly string[]) => HashFunction {
   const policy = POLICIES.get(name || BY_AGGREGATE)
   if (policy !== undefined) return policy
-  throw invalidRequest(
-    `Unknown sequencing policy ${quoted(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
+  throw invalidRequestError(
+    `Unknown sequencing policy ${quote(name)}. Use one of ${[...POLICIES.keys(), BY_PROPERTY].join(', ')}`
   )
 }
 
 /** Parameters come in groups of four. Only the last group's fallback policy is used, and any remaining values are its parameters. */
 function byProperty([
-  written = '',
+  formatName = '',
   payloadType,
   path,
   fallback = '',
   ...rest
 ]: readonly string[]): SequencingPolicy {
-  const format = formatOf(written)
+  const format = formatOf(formatName)
   if (format === undefined || !payloadType || !path)
-    throw invalidRequest(
+    throw invalidRequestError(
       `${BY_PROPERTY} requires groups of four parameters: JSON or XML, a payload type, a JSONPath or XPath, and a fallback policy for all other events`
     )
   if (fallback !== BY_PROPERTY) policyNamed(fallback)
-  const others = formatOf(rest[0] ?? '') === undefined ? sequencingPolicy(fallback, rest) : byProperty(rest)
+  const others =
+    formatOf(rest[0] ?? '') === undefined ? createSequencingPolicy(fallback, rest) : byProperty(rest)
   return { paths: [{ format, payloadType, path }, ...others.paths], hashOf: others.hashOf }
 }
 
-function formatOf(written: string): PayloadPath['format'] | undefined {
-  return (['JSON', 'XML'] as const).find(format => format === written.toUpperCase())
+function formatOf(formatName: string): PayloadPath['format'] | undefined {
+  return (['JSON', 'XML'] as const).find(format => format === formatName.toUpperCase())
 }
 
-function byMetaData(parameters: readonly string[]): HashOf {
+function byMetaData(parameters: readonly string[]): HashFunction {
   if (parameters.length === 0)
-    throw invalidRequest('MetaDataSequencingPolicy requires at least one metadata key as a parameter')
+    throw invalidRequestError('MetaDataSequencingPolicy requires at least one metadata key as a parameter')
   const keys = [...new Set(parameters)]
   return event => {
     const metaData = readTypedMap(event, META_DATA_FIELD)

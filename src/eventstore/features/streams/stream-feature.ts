@@ -8,9 +8,9 @@ import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type LeaderWork, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import type { Consumer, ConsumerSink } from './delivery/consumer.js'
-import { Deliveries } from './delivery/deliveries.js'
-import { EventHashes } from './event-hashes.js'
-import { invalidRequest } from './stream-errors.js'
+import { DeliveryManager } from './delivery/delivery-manager.js'
+import { EventPartitioner } from './event-partitioner.js'
+import { invalidRequestError } from './stream-errors.js'
 import type { StreamOptions } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 import {
@@ -21,7 +21,7 @@ import {
   StreamState
 } from './stream-state.js'
 import { type StreamStatus, streamStatuses } from './stream-status.js'
-import type { PersistentStream } from './stream-summary.js'
+import type { PersistentStreamSummary } from './stream-summary.js'
 
 /** The initial position that the Java connector sends to request only new events. */
 const HEAD = -99
@@ -31,8 +31,8 @@ const DEFINITION_LENGTH_MAX = 32_768
 /**
  * Implements the RPCs of PersistentStreamService. Invalid input fails with AXONIQ-2311, and an unparsable filter or path with AXONIQ-2511.
  */
-export class StreamCalls {
-  readonly #deliveries: Deliveries
+export class StreamApi {
+  readonly #deliveries: DeliveryManager
 
   constructor(
     private readonly store: Pick<
@@ -51,7 +51,7 @@ export class StreamCalls {
     private readonly state: LiveState<StreamState>,
     readonly options: StreamOptions
   ) {
-    this.#deliveries = new Deliveries(store, state, options, change => this.propose(change))
+    this.#deliveries = new DeliveryManager(store, state, options, change => this.propose(change))
   }
 
   /** Whether this node delivers the context's streams. */
@@ -65,7 +65,7 @@ export class StreamCalls {
   }
 
   /** Counters since the context was opened on this node. */
-  get stats(): Readonly<Deliveries['counts']> {
+  get stats(): Readonly<DeliveryManager['counts']> {
     return this.#deliveries.counts
   }
 
@@ -83,8 +83,8 @@ export class StreamCalls {
   }
 
   /** Revokes all leases before the node shuts down. Resolves once they have been released. */
-  withdraw(): Promise<void> {
-    return this.#deliveries.withdraw()
+  revokeAll(): Promise<void> {
+    return this.#deliveries.revokeAll()
   }
 
   /** Stores the progress that clients have reported on all streams. Never rejects. */
@@ -110,15 +110,15 @@ export class StreamCalls {
     await this.ready()
     const existing = this.state.current.records.get(id)
     if (existing !== undefined) {
-      this.#compare(id, existing.definition, definition)
+      this.#warnIfDifferent(id, existing.definition, definition)
       return false
     }
     // Read the head first, so that events appended while the filter is being validated are included in the stream.
-    const position = initialPosition === HEAD ? this.store.lastToken() : before(initialPosition)
+    const position = initialPosition === HEAD ? this.store.lastToken() : positionBefore(initialPosition)
     checkName('id', id)
     this.#checkSegments(segments)
     checkDefinition(definition)
-    await new EventHashes(definition, this.options.selector).check()
+    await new EventPartitioner(definition, this.options.selector).check()
     return this.#administer({
       kind: 'create',
       id,
@@ -134,19 +134,19 @@ export class StreamCalls {
     if (name !== '') checkName('name', name)
     if (segments !== 0) this.#checkSegments(segments)
     await this.ready()
-    await this.#deliveries.of(id)?.progress.flush()
+    await this.#deliveries.get(id)?.progress.flush()
     await this.#administer({ kind: 'update', id, name, segments })
   }
 
   /** Moves all segments of a stream to the head, the tail, a position or a time. */
   async reset(id: string, target: ResetStreamConfiguration['type']): Promise<void> {
     if (target === undefined)
-      throw invalidRequest('A reset requires a target: head, tail, a time or a position')
+      throw invalidRequestError('A reset requires a target: head, tail, a time or a position')
     await this.ready()
     let position = -1
     if (target.$case === 'head') position = this.store.lastToken()
-    else if (target.$case === 'position') position = before(target.value)
-    else if (target.$case === 'datetime') position = before(await this.store.tokenAt(target.value))
+    else if (target.$case === 'position') position = positionBefore(target.value)
+    else if (target.$case === 'datetime') position = positionBefore(await this.store.tokenAt(target.value))
     await this.#administer({ kind: 'reset', id, position })
   }
 
@@ -198,13 +198,13 @@ export class StreamCalls {
   #checkSegments(segments: number): void {
     const { segmentsMax } = this.options
     if (segments < 1 || segments > segmentsMax)
-      throw invalidRequest(
+      throw invalidRequestError(
         `A persistent stream must have 1 to ${segmentsMax} segments (myelin.streams.segments-max), but ${segments} were requested`
       )
   }
 
-  #compare(id: string, stored: StreamDefinition, asked: StreamDefinition): void {
-    if (rulesOf(stored) === rulesOf(asked)) return
+  #warnIfDifferent(id: string, stored: StreamDefinition, requested: StreamDefinition): void {
+    if (serializeSelection(stored) === serializeSelection(requested)) return
     this.store.options.log.warn(
       { context: this.store.name, stream: id },
       'a client requested a different filter or sequencing policy for an existing persistent stream, which is left unchanged; delete the stream or use another id'
@@ -213,25 +213,25 @@ export class StreamCalls {
 }
 
 /** Returns the position of a segment whose next event has this token. */
-function before(token: number): number {
+function positionBefore(token: number): number {
   return Math.max(token, 0) - 1
 }
 
-function rulesOf({ policy, parameters, filter }: StreamDefinition): string {
+function serializeSelection({ policy, parameters, filter }: StreamDefinition): string {
   return JSON.stringify([policy, parameters, filter])
 }
 
 function checkDefinition(definition: StreamDefinition): void {
   checkName('name', definition.name)
-  if (rulesOf(definition).length > DEFINITION_LENGTH_MAX)
-    throw invalidRequest(
+  if (serializeSelection(definition).length > DEFINITION_LENGTH_MAX)
+    throw invalidRequestError(
       `The filter and sequencing policy of a persistent stream may have at most ${DEFINITION_LENGTH_MAX} characters in total`
     )
 }
 
 function checkName(what: 'id' | 'name', text: string): void {
   if (text === '' || text.length > NAME_LENGTH_MAX)
-    throw invalidRequest(
+    throw invalidRequestError(
       `The ${what} of a persistent stream must have 1 to ${NAME_LENGTH_MAX} characters, but has ${text.length}`
     )
 }
@@ -244,9 +244,9 @@ export const streamFeature = defineFeature({
   featureVersion: STREAM_FEATURE_VERSION,
   open: (context, generation: number | undefined) => StreamState.open(context, generation),
   serve: (store, state, needs: { readonly options: StreamOptions }) =>
-    new StreamCalls(store, state, needs.options),
+    new StreamApi(store, state, needs.options),
   lead: ({ api }) => api.lead()
 })
 
 /** Summarizes the streams of the contexts that this node leads, for the dashboard. */
-export const StreamStatistics = token<() => PersistentStream[]>('eventstore/StreamStatistics@1')
+export const StreamStatistics = token<() => PersistentStreamSummary[]>('eventstore/StreamStatistics@1')

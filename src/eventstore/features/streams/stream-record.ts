@@ -8,7 +8,7 @@ export interface StreamDefinition {
 }
 
 /** One partitioning of a stream into segments. Every reset or resize starts a new generation. */
-export interface Generation {
+export interface StreamGeneration {
   /** Unique within the context, so that progress is never credited to another generation or to a later stream with the same id. */
   readonly generation: number
   /** For each segment, the token up to which its events have been handled. */
@@ -16,13 +16,13 @@ export interface Generation {
 }
 
 /** A generation that a reset or resize has superseded. */
-export interface EarlierGeneration extends Generation {
+export interface EarlierGeneration extends StreamGeneration {
   /** How to treat the events that this generation has handled: they are skipped after a resize, and marked as replays after a reset. */
   readonly handled: 'skip' | 'replay'
 }
 
 /** The replicated state of a persistent stream. Stored as JSON. */
-export interface StreamRecord extends Generation {
+export interface StreamRecord extends StreamGeneration {
   readonly id: string
   readonly definition: StreamDefinition
   /** Superseded generations, retained until all current segments have passed their positions. */
@@ -32,7 +32,7 @@ export interface StreamRecord extends Generation {
 }
 
 /** A position update for one segment. Stored as JSON in log entries. */
-export interface Progress {
+export interface SegmentProgress {
   readonly generation: number
   readonly segment: number
   readonly position: number
@@ -43,13 +43,13 @@ export interface Progress {
 const EARLIER_MAX = 8
 
 /** Returns the record with a new segment count. The new segments start at the lowest old position, so that no event is lost. */
-export function resized(record: StreamRecord, segments: number, generation: number): StreamRecord {
+export function resizeStream(record: StreamRecord, segments: number, generation: number): StreamRecord {
   const positions = Array<number>(segments).fill(Math.min(...record.positions))
   return { ...record, generation, positions, errors: {}, earlier: allGenerations(record) }
 }
 
 /** Returns the record with all segments moved to `position`. Events that were already handled are delivered again as replays. */
-export function reset(
+export function resetStream(
   record: StreamRecord,
   { position, generation, lastToken }: { position: number; generation: number; lastToken: number }
 ): StreamRecord {
@@ -65,13 +65,13 @@ export function reset(
 /**
  * Returns the record with the progress applied. Positions never decrease. `earlier` and `errors` keep their identity unless they change.
  */
-export function withProgress(record: StreamRecord, progress: readonly Progress[]): StreamRecord {
+export function withProgress(record: StreamRecord, progress: readonly SegmentProgress[]): StreamRecord {
   const current = progress.filter(({ generation }) => generation === record.generation)
-  const positions = raised(record, current)
+  const positions = advancePositions(record, current)
   let { earlier, errors } = record
   if (current.length < progress.length)
-    earlier = earlier.map(old => ({ ...old, positions: raised(old, progress) }))
-  const isAhead = (old: Generation) => highest(old) > Math.min(...positions)
+    earlier = earlier.map(old => ({ ...old, positions: advancePositions(old, progress) }))
+  const isAhead = (old: StreamGeneration) => highest(old) > Math.min(...positions)
   if (current.length > 0 && !earlier.every(isAhead)) earlier = earlier.filter(isAhead)
   for (const { segment, error } of current)
     if (error !== undefined && error !== (errors[segment] ?? '')) errors = { ...errors, [segment]: error }
@@ -82,7 +82,7 @@ export function withProgress(record: StreamRecord, progress: readonly Progress[]
  * Returns whether to skip or replay an event that an earlier generation has handled, or undefined if the event is new. `hash` is the hash
  * of its sequence key.
  */
-export function treatmentOf(
+export function classifyRedelivery(
   earlier: readonly EarlierGeneration[],
   token: number,
   hash: number
@@ -99,17 +99,17 @@ export function treatmentOf(
 
 /** Returns the earlier generations plus the current one. At the limit, the least advanced is dropped, and its events may be redelivered. */
 function allGenerations({ earlier, generation, positions }: StreamRecord): EarlierGeneration[] {
-  const kept = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)
-  return [...kept, { generation, positions, handled: 'skip' }]
+  const retained = [...earlier].sort((a, b) => highest(b) - highest(a)).slice(0, EARLIER_MAX - 1)
+  return [...retained, { generation, positions, handled: 'skip' }]
 }
 
-function raised(of: Generation, progress: readonly Progress[]): number[] {
-  const positions = [...of.positions]
+function advancePositions(target: StreamGeneration, progress: readonly SegmentProgress[]): number[] {
+  const positions = [...target.positions]
   for (const { generation, segment, position } of progress)
-    if (generation === of.generation && position > positions[segment]!) positions[segment] = position
+    if (generation === target.generation && position > positions[segment]!) positions[segment] = position
   return positions
 }
 
-function highest({ positions }: Generation): number {
+function highest({ positions }: StreamGeneration): number {
   return Math.max(...positions)
 }

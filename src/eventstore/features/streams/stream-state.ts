@@ -3,11 +3,11 @@ import { ServerError } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateCore } from '../../core/feature.js'
 import { contextBucket } from '../../core/state/keys.js'
-import { unknownStream } from './stream-errors.js'
+import { unknownStreamError } from './stream-errors.js'
 import {
-  type Progress,
-  reset,
-  resized,
+  resetStream,
+  resizeStream,
+  type SegmentProgress,
   type StreamDefinition,
   type StreamRecord,
   withProgress
@@ -34,7 +34,7 @@ export type StreamChange = { readonly id: string } & (
     }
   | { readonly kind: 'update'; readonly name: string; readonly segments: number }
   | { readonly kind: 'reset'; readonly position: number }
-  | { readonly kind: 'progress'; readonly progress: readonly Progress[] }
+  | { readonly kind: 'progress'; readonly progress: readonly SegmentProgress[] }
   | { readonly kind: 'delete' }
 )
 
@@ -78,7 +78,7 @@ export class StreamState implements FeatureState<number | undefined> {
     if (before === undefined)
       return change.kind === 'delete' || change.kind === 'progress'
         ? false
-        : unknownStream(this.context.options.name, change.id)
+        : unknownStreamError(this.context.options.name, change.id)
     if (change.kind === 'delete') this.#delete(change.id)
     else this.#put(this.#changed(before, change), before)
     if (this.records.get(change.id)?.generation !== before.generation) this.onChanged?.(change.id)
@@ -110,13 +110,13 @@ export class StreamState implements FeatureState<number | undefined> {
     if (change.kind === 'progress') return withProgress(record, change.progress)
     if (change.kind === 'reset') {
       const lastToken = this.context.segments.nextToken - 1
-      return reset(record, { position: change.position, generation: ++this.generation, lastToken })
+      return resetStream(record, { position: change.position, generation: ++this.generation, lastToken })
     }
     const { name, segments } = change
     const named = name === '' ? record : { ...record, definition: { ...record.definition, name } }
     return segments === 0 || segments === record.positions.length
       ? named
-      : resized(named, segments, ++this.generation)
+      : resizeStream(named, segments, ++this.generation)
   }
 
   #put(record: StreamRecord, before?: StreamRecord): void {

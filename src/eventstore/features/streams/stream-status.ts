@@ -1,5 +1,5 @@
 import type { StoreCore } from '../../core/feature.js'
-import type { Deliveries } from './delivery/deliveries.js'
+import type { DeliveryManager } from './delivery/delivery-manager.js'
 import type { StreamDefinition } from './stream-record.js'
 import type { StreamState } from './stream-state.js'
 import type { SegmentStatus } from './stream-summary.js'
@@ -15,16 +15,16 @@ export interface StreamStatus extends StreamDefinition {
 export function streamStatuses(
   store: Pick<StoreCore, 'firstToken' | 'lastToken'>,
   state: StreamState,
-  deliveries: Pick<Deliveries, 'of'>
+  deliveries: Pick<DeliveryManager, 'get'>
 ): StreamStatus[] {
   const records = [...state.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
   return records.map(({ id, definition, generation, positions, errors }) => {
-    const delivery = deliveries.of(id)
+    const delivery = deliveries.get(id)
     const segments = positions.map((position, segment) => {
       const found = delivery?.leases.get(segment)
       const lease = found?.generation === generation ? found : undefined
       const passed = Math.max(lease?.passedToken ?? position, store.firstToken() - 1)
-      const clientId = lease === undefined || lease.consumer.isGone ? '' : lease.consumer.clientId
+      const clientId = lease === undefined || lease.consumer.isDisconnected ? '' : lease.consumer.clientId
       return {
         segment,
         position,

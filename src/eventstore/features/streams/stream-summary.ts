@@ -12,7 +12,7 @@ export interface SegmentStatus {
 }
 
 /** A summary of a persistent stream for operators. Nodes exchange it as JSON. */
-export interface PersistentStream {
+export interface PersistentStreamSummary {
   readonly context: string
   readonly id: string
   readonly name: string

@@ -3,7 +3,7 @@ import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
 
 /** A transformation that this replica has not finished processing. */
-export interface Unfinished {
+export interface BacklogItem {
   transformation: Transformation
   /** This replica's segment files contain all of the transformation's changes below this token. */
   rewrittenTo: number
@@ -14,8 +14,8 @@ export interface Unfinished {
  * changes of applied transformations from the state store. A replica that is slow, was offline or has a full disk therefore never serves
  * old content, and does not delay the others.
  */
-export class Backlog implements Corrections {
-  readonly items: Unfinished[] = []
+export class TransformationBacklog implements Corrections {
+  readonly items: BacklogItem[] = []
 
   constructor(private readonly stored: TransformationStore) {}
 
@@ -53,7 +53,7 @@ export class Backlog implements Corrections {
   }
 }
 
-function needsCorrections({ transformation, rewrittenTo }: Unfinished, from: number, to: number): boolean {
+function needsCorrections({ transformation, rewrittenTo }: BacklogItem, from: number, to: number): boolean {
   return (
     transformation.state === 'APPLIED' && Math.max(from, rewrittenTo) < Math.min(to, transformation.extent.to)
   )

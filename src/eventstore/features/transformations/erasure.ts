@@ -1,7 +1,7 @@
 import { ReturnedSegments } from '../../core/preserved/returned-segments.js'
 import { quarantineBeside } from '../../core/removal/quarantine.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../core/state/keys.js'
-import type { Workplace } from './rewriting.js'
+import type { WorkerEnvironment } from './segment-rewrite.js'
 
 /**
  * Erases old event content outside the segment files: in the journal, in interrupted transfers and in the state store. Also waits until
@@ -13,7 +13,7 @@ export async function eraseOldContent({
   checkpointer,
   isCopying,
   discardReceived
-}: Workplace): Promise<void> {
+}: WorkerEnvironment): Promise<void> {
   const { keySpace, options, segments } = context
   const isErased = await options.sequencer.beginErasure?.(options.group)
   await waits.until(

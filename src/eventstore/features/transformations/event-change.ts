@@ -2,9 +2,9 @@ import { Event } from '../../../wire/generated/event.js'
 import { checkEvents, decodeMessage, replaceFields, scanEvent, wrapMessage } from '../../../wire/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
 import { isPositioned, isTagged, storePositioned } from '../../core/append/stored-event.js'
-import { FOOTER_BYTES_PER_CHANGE } from './space.js'
-import { type ChangeBounds, refusal } from './transformation.js'
-import type { Change } from './transformation-store.js'
+import { FOOTER_BYTES_PER_CHANGE } from './disk-space.js'
+import { type ChangeBounds, transformationError } from './transformation.js'
+import type { EventChange } from './transformation-store.js'
 
 /**
  * Field number of `Event.payload` in event.proto. It is preceded by identifier, aggregate id, sequence number, aggregate type and
@@ -13,7 +13,7 @@ import type { Change } from './transformation-store.js'
 const PAYLOAD_FIELD = 6
 /** Clients recognize a deleted event by this payload type. */
 const EMPTY_PAYLOAD = wrapMessage(PAYLOAD_FIELD, wrapMessage(1, Buffer.from('empty')))
-const NOTHING = Buffer.alloc(0)
+const EMPTY = Buffer.alloc(0)
 const FIXED_FIELDS = [
   ['aggregateIdentifier', 'aggregate identifier'],
   ['aggregateType', 'aggregate type'],
@@ -21,7 +21,7 @@ const FIXED_FIELDS = [
 ] as const
 
 /** A validated change, with its bounds. */
-export interface CheckedChange extends Change {
+export interface CheckedChange extends EventChange {
   readonly bounds: ChangeBounds
 }
 
@@ -29,9 +29,9 @@ export interface CheckedChange extends Change {
  * Builds the change that replaces a stored event with `replacement`, an encoded `Event`. Without a replacement, the change removes the
  * payload and metadata. Throws if the change is not allowed.
  */
-export function changeOf(token: number, stored: Buffer, replacement: Buffer | undefined): CheckedChange {
+export function prepareChange(token: number, stored: Buffer, replacement: Buffer | undefined): CheckedChange {
   if (isTagged(stored))
-    throw refusal(
+    throw transformationError(
       `Event ${token} was appended with tags (DCB), and the protocol cannot transform such events. Omit it from the transformation`
     )
   const before = asClassicEvent(stored, token)
@@ -51,11 +51,11 @@ export function changeOf(token: number, stored: Buffer, replacement: Buffer | un
 
 function checkReplacement(token: number, original: Buffer, replacement: Buffer): void {
   checkEvents([replacement])
-  const before = decodeMessage(Event, withContent(original, NOTHING))
-  const after = decodeMessage(Event, withContent(replacement, NOTHING))
+  const before = decodeMessage(Event, withContent(original, EMPTY))
+  const after = decodeMessage(Event, withContent(replacement, EMPTY))
   for (const [field, name] of FIXED_FIELDS) {
     if (before[field] === after[field]) continue
-    throw refusal(
+    throw transformationError(
       `The replacement for event ${token} has the ${name} "${String(after[field]).slice(0, 200)}", which differs from the stored event. A transformation cannot change this field. Check the token, and copy the field from the stored event`
     )
   }

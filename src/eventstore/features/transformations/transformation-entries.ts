@@ -2,7 +2,7 @@ import { encodeEventFrames, iterateEvents } from '../../../storage/index.js'
 import { encodeEntry, entryBody } from '../../core/entry.js'
 import type { StoreCore } from '../../core/feature.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import type { ChangeBounds, Expectation } from './transformation.js'
+import type { ChangeBounds, RequestPrecondition } from './transformation.js'
 
 /** The feature version that introduced transformations. */
 export const TRANSFORMATION_FEATURE_VERSION = 3
@@ -11,7 +11,7 @@ export const TRANSFORMATION_FEATURE_VERSION = 3
 export const TransformationEntry = { step: 50 } as const
 
 /** One step in the lifecycle of a transformation. Stored as JSON in log entries. */
-export type Step =
+export type TransformationStep =
   /**
    * `filesVersion` is the highest version among the leader's segments, which may have outlived the state that recorded their
    * transformations.
@@ -23,13 +23,13 @@ export type Step =
       readonly description: string
     }
   /** The entry carries one replacement event per token. */
-  | (Expectation & {
+  | (RequestPrecondition & {
       readonly kind: 'change'
       readonly tokens: readonly number[]
       readonly extent: ChangeBounds
     })
-  | (Expectation & { readonly kind: 'cancel' })
-  | (Expectation & { readonly kind: 'apply'; readonly requester: string })
+  | (RequestPrecondition & { readonly kind: 'cancel' })
+  | (RequestPrecondition & { readonly kind: 'apply'; readonly requester: string })
   /** The leader has finished rewriting its segments. */
   | { readonly kind: 'applied'; readonly id: string }
   | { readonly kind: 'compact' }
@@ -39,7 +39,7 @@ const LENGTH_BYTES = 4
 /** Proposes a step, and resolves once it is durable and applied on this node. Throws if `apply` rejects it. */
 export async function proposeStep(
   store: Pick<StoreCore, 'header' | 'propose'>,
-  step: Step,
+  step: TransformationStep,
   events: readonly Buffer[] = []
 ): Promise<void> {
   const text = Buffer.from(JSON.stringify(step), 'utf8')
@@ -48,11 +48,14 @@ export async function proposeStep(
   throwIfRefused(await store.propose(encodeEntry(store.header(TransformationEntry.step), body)))
 }
 
-export function decodeStep(entry: Buffer): { readonly step: Step; readonly events: readonly Buffer[] } {
+export function decodeStep(entry: Buffer): {
+  readonly step: TransformationStep
+  readonly events: readonly Buffer[]
+} {
   const body = entryBody(entry)
   const framesAt = LENGTH_BYTES + body.readUInt32BE()
   return {
-    step: JSON.parse(body.toString('utf8', LENGTH_BYTES, framesAt)) as Step,
+    step: JSON.parse(body.toString('utf8', LENGTH_BYTES, framesAt)) as TransformationStep,
     events: [...iterateEvents(body.subarray(framesAt))]
   }
 }

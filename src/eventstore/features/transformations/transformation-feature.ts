@@ -3,15 +3,15 @@ import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { type CheckedChange, changeOf } from './event-change.js'
-import { removeNewFile } from './rewriting.js'
-import { checkSpaceToApply } from './space.js'
+import { checkSpaceToApply } from './disk-space.js'
+import { type CheckedChange, prepareChange } from './event-change.js'
+import { removeTemporaryFile } from './segment-rewrite.js'
 import {
+  checkPrecondition,
   mergeChangeBounds,
   NO_CHANGE_BOUNDS,
-  refusal,
-  refuseUnexpected,
-  type Transformation
+  type Transformation,
+  transformationError
 } from './transformation.js'
 import { proposeStep, TRANSFORMATION_FEATURE_VERSION, TransformationEntry } from './transformation-entries.js'
 import {
@@ -37,12 +37,12 @@ export type TransformationProgress = Pick<
   | 'newest'
   | 'list'
   | 'appliedCount'
-  | 'effective'
+  | 'effectiveCount'
   | 'eventsLeft'
   | 'isCompacting'
   | 'oldContent'
   | 'obstacle'
-  | 'stall'
+  | 'stallReason'
 >
 
 const DESCRIPTION_CHARACTERS_MAX = 2000
@@ -51,10 +51,10 @@ const ENTRY_CHANGES_MAX = 16
 const ENTRY_BYTES_MAX = 256 * 1024
 /** How long a request waits for a running compaction. Most finish sooner, and the protocol does not notify clients when one completes. */
 const COMPACTION_WAIT_MS = 5000
-const LOOK_AGAIN_MS = 20
+const POLL_INTERVAL_MS = 20
 
 /** Implements the RPCs of EventTransformationService. All except `list` require the leader. A rejected request changes nothing. */
-export class TransformationCalls {
+export class TransformationApi {
   readonly #throttle: Throttle
 
   constructor(
@@ -81,7 +81,7 @@ export class TransformationCalls {
   /** Starts a transformation and returns its id. */
   async start(description: string): Promise<string> {
     if (description.length > DESCRIPTION_CHARACTERS_MAX)
-      throw refusal(
+      throw transformationError(
         `The description of a transformation may have at most ${DESCRIPTION_CHARACTERS_MAX} characters, but has ${description.length}`
       )
     await this.#awaitReadiness()
@@ -99,11 +99,11 @@ export class TransformationCalls {
     const expected = { id, lastSequence: sequence - 1 }
     const { clock } = this.store.options
     await this.#throttle.wait()
-    const beganMs = clock.monotonicMs()
+    const startedMs = clock.monotonicMs()
     await this.store.caughtUp()
-    throwIfRefused(refuseUnexpected(this.#state.saved.newest, expected))
+    throwIfRefused(checkPrecondition(this.#state.saved.newest, expected))
     const changes = await this.state.read(({ context }) =>
-      checkFirst(context, requests.slice(0, ENTRY_CHANGES_MAX))
+      prepareChanges(context, requests.slice(0, ENTRY_CHANGES_MAX))
     )
     const tokens = changes.map(({ token }) => token)
     const bounds = changes.map(change => change.bounds).reduce(mergeChangeBounds, NO_CHANGE_BOUNDS)
@@ -112,13 +112,13 @@ export class TransformationCalls {
       { kind: 'change', ...expected, tokens, extent: bounds },
       changes.map(({ event }) => event)
     )
-    this.#throttle.charge(clock.monotonicMs() - beganMs)
+    this.#throttle.charge(clock.monotonicMs() - startedMs)
     return changes.length
   }
 
   async cancel(id: string): Promise<void> {
     await this.store.caughtUp()
-    throwIfRefused(refuseUnexpected(this.#state.saved.newest, { id }))
+    throwIfRefused(checkPrecondition(this.#state.saved.newest, { id }))
     await proposeStep(this.store, { kind: 'cancel', id })
   }
 
@@ -126,7 +126,7 @@ export class TransformationCalls {
   async apply(id: string, lastSequence: number, requester: string): Promise<void> {
     await this.store.caughtUp()
     const { newest } = this.#state.saved
-    throwIfRefused(refuseUnexpected(newest, { id, lastSequence }))
+    throwIfRefused(checkPrecondition(newest, { id, lastSequence }))
     await checkSpaceToApply(this.#state.context, newest!)
     await proposeStep(this.store, { kind: 'apply', id, lastSequence, requester })
   }
@@ -144,18 +144,18 @@ export class TransformationCalls {
   async #awaitReadiness(): Promise<void> {
     const { store } = this
     await store.requireFeatureVersion(TRANSFORMATION_FEATURE_VERSION, 'Transformations')
-    for (let waitedMs = 0; this.#state.isCompacting; waitedMs += LOOK_AGAIN_MS) {
+    for (let waitedMs = 0; this.#state.isCompacting; waitedMs += POLL_INTERVAL_MS) {
       if (waitedMs >= COMPACTION_WAIT_MS)
-        throw refusal(
+        throw transformationError(
           `Context ${store.name} is being compacted: ${this.#state.obstacle ?? 'try again later'}`
         )
-      await sleep(store.options.clock, LOOK_AGAIN_MS)
+      await sleep(store.options.clock, POLL_INTERVAL_MS)
     }
   }
 }
 
 /** Validates a prefix of the requests, stopping before the first invalid one. The next call starts with that request and throws. */
-async function checkFirst(
+async function prepareChanges(
   context: Pick<StateCore, 'segments' | 'options'>,
   requests: readonly ChangeRequest[]
 ): Promise<CheckedChange[]> {
@@ -165,7 +165,7 @@ async function checkFirst(
   for (const { id, sequence, token, replacement } of requests) {
     if (id !== first.id || sequence !== first.sequence + changes.length || bytes >= ENTRY_BYTES_MAX) break
     try {
-      changes.push(changeOf(token, await storedEvent(context, token), replacement))
+      changes.push(prepareChange(token, await storedEvent(context, token), replacement))
     } catch (error) {
       if (changes.length === 0) throw error
       break
@@ -181,7 +181,7 @@ async function storedEvent(
 ): Promise<Buffer> {
   const { firstToken, events } = await segments.cursor(token).next(1, 0)
   if (firstToken === token && events[0] !== undefined) return events[0]
-  throw refusal(
+  throw transformationError(
     `Context ${options.name} has no event with token ${token}. The token must be at least ${segments.firstToken} and less than ${segments.nextToken}`
   )
 }
@@ -195,11 +195,11 @@ export const transformationFeature = defineFeature({
   featureVersion: TRANSFORMATION_FEATURE_VERSION,
   async open(context, saved: SavedTransformations | undefined, needs: TransformationStateNeeds) {
     const state = new TransformationState(context, saved, needs)
-    if (saved !== undefined) await removeNewFile(context.options)
+    if (saved !== undefined) await removeTemporaryFile(context.options)
     await state.load()
     return state
   },
-  serve: (store, state) => new TransformationCalls(store, state),
+  serve: (store, state) => new TransformationApi(store, state),
   lead({ state }) {
     state.isLeading = true
     state.wake()
@@ -209,7 +209,7 @@ export const transformationFeature = defineFeature({
       }
     }
   },
-  removeFiles: removeNewFile
+  removeFiles: removeTemporaryFile
 })
 
 /** Summarizes the transformations of each context on this node that has any, for the dashboard. */

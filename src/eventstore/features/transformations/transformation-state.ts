@@ -2,18 +2,18 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import type { ServerError } from '../../../wire/index.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { FeatureState, MemberServices, StateCore } from '../../core/feature.js'
-import { Backlog } from './backlog.js'
+import { TransformationBacklog } from './backlog.js'
 import {
   type ChangeBounds,
+  checkIdle,
+  checkPrecondition,
   mergeChangeBounds,
   NO_CHANGE_BOUNDS,
-  refuseUnexpected,
-  refuseUnlessIdle,
   type Transformation
 } from './transformation.js'
-import { decodeStep, type Step } from './transformation-entries.js'
+import { decodeStep, type TransformationStep } from './transformation-entries.js'
 import { TransformationStore } from './transformation-store.js'
-import { TransformationWork } from './transformation-work.js'
+import { TransformationWorker } from './transformation-worker.js'
 
 /** The checkpoint value of the transformation feature. Stored as JSON. */
 export interface SavedTransformations {
@@ -37,12 +37,12 @@ export interface TransformationStateNeeds {
 /** The replicated state of transformations. It defines the content of the events; `TransformationWorker` updates the files to match. */
 export class TransformationState implements FeatureState<SavedTransformations | undefined> {
   readonly stored: TransformationStore
-  readonly backlog: Backlog
+  readonly backlog: TransformationBacklog
   /** The number of the last compaction that this replica has finished. */
-  erased = 0
+  finishedCompactions = 0
   isLeading = false
   #services: MemberServices | undefined
-  #work: TransformationWork | undefined
+  #worker: TransformationWorker | undefined
 
   constructor(
     readonly context: Pick<
@@ -53,14 +53,14 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     private readonly needs: TransformationStateNeeds
   ) {
     this.stored = new TransformationStore(context)
-    this.backlog = new Backlog(this.stored)
+    this.backlog = new TransformationBacklog(this.stored)
     context.segments.versions.correctWith(this.backlog)
   }
 
   /** Loads the work that remains for this replica. */
   async load(): Promise<void> {
     const { newest, compactions } = this.saved
-    if (compactions > 0 && (await this.stored.hasErased(compactions))) this.erased = compactions
+    if (compactions > 0 && (await this.stored.hasErased(compactions))) this.finishedCompactions = compactions
     if (newest === undefined) return
     const oldest = await this.stored.oldestWithChanges()
     if (oldest === undefined && newest.state !== 'APPLYING') return
@@ -96,14 +96,14 @@ export class TransformationState implements FeatureState<SavedTransformations | 
   }
 
   /** Number of transformations whose changes readers may see: those that are applied or being applied. */
-  get effective(): number {
+  get effectiveCount(): number {
     const { newest, version } = this.saved
     return newest?.state === 'APPLYING' ? newest.version : version
   }
 
   /** Whether `Compact` has been accepted but old content may still be on this replica's disks. */
   get isCompacting(): boolean {
-    return this.erased < this.saved.compactions
+    return this.finishedCompactions < this.saved.compactions
   }
 
   /** The state of all transformations' old content on this replica's disks. */
@@ -121,12 +121,12 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   /** Why this replica's worker is blocked, or undefined if it is making progress or has finished. */
   get obstacle(): string | undefined {
-    return this.#work?.obstacle
+    return this.#worker?.obstacle
   }
 
   /** Like `obstacle`, but set only if the problem is unlikely to resolve itself. */
-  get stall(): string | undefined {
-    return this.#work?.stall
+  get stallReason(): string | undefined {
+    return this.#worker?.stallReason
   }
 
   prepare(): undefined {}
@@ -138,9 +138,9 @@ export class TransformationState implements FeatureState<SavedTransformations | 
       if (newest?.id === step.id && newest.state === 'APPLYING') this.#finish(newest, storedAtMs)
     } else {
       const isNew = step.kind === 'start' || step.kind === 'compact'
-      const refused = isNew ? refuseUnlessIdle(newest) : refuseUnexpected(newest, step)
-      if (refused !== undefined) return refused
-      this.#take(step, events)
+      const error = isNew ? checkIdle(newest) : checkPrecondition(newest, step)
+      if (error !== undefined) return error
+      this.#applyStep(step, events)
     }
     this.wake()
     return undefined
@@ -157,15 +157,15 @@ export class TransformationState implements FeatureState<SavedTransformations | 
 
   wake(): void {
     if (this.#services === undefined || this.saved === UNUSED) return
-    this.#work ??= new TransformationWork(this, this.#services)
-    this.#work.wake()
+    this.#worker ??= new TransformationWorker(this, this.#services)
+    this.#worker.wake()
   }
 
   async close(): Promise<void> {
-    await this.#work?.stop()
+    await this.#worker?.stop()
   }
 
-  #take(step: Exclude<Step, { kind: 'applied' }>, events: readonly Buffer[]): void {
+  #applyStep(step: Exclude<TransformationStep, { kind: 'applied' }>, events: readonly Buffer[]): void {
     const active = this.saved.newest!
     switch (step.kind) {
       case 'start':
@@ -197,9 +197,9 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     }
   }
 
-  #start({ id, description, filesVersion }: Extract<Step, { kind: 'start' }>): void {
+  #start({ id, description, filesVersion }: Extract<TransformationStep, { kind: 'start' }>): void {
     const { newest, version } = this.saved
-    if (newest !== undefined) this.stored.putEnded(newest)
+    if (newest !== undefined) this.stored.putFinished(newest)
     this.#enter({
       number: Math.max(newest?.number ?? 0, filesVersion) + 1,
       id,

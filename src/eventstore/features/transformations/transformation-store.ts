@@ -15,7 +15,7 @@ const Section = {
 } as const
 
 /** The replacement for one stored event. */
-export interface Change {
+export interface EventChange {
   readonly token: number
   /** The new event, in stored form. */
   readonly event: Buffer
@@ -23,7 +23,7 @@ export interface Change {
 
 /** All changes from the start of a range up to the token `next` (exclusive). */
 export interface ChangePage {
-  readonly changes: readonly Change[]
+  readonly changes: readonly EventChange[]
   readonly next: number
 }
 
@@ -37,7 +37,7 @@ const PAGE_BYTES_MAX = 1024 * 1024
 export class TransformationStore {
   constructor(private readonly context: Pick<StateCore, 'options' | 'overlay' | 'keySpace'>) {}
 
-  putEnded(ended: Transformation): void {
+  putFinished(ended: Transformation): void {
     this.context.overlay.put(
       this.#bucket(Section.ended),
       encodeOrdered(ended.number),
@@ -74,7 +74,7 @@ export class TransformationStore {
   }
 
   /** Deletes changes from the state store. A checkpoint must have flushed them first. */
-  deleteChanges({ number }: Transformation, changes: readonly Change[]): Promise<void> {
+  deleteChanges({ number }: Transformation, changes: readonly EventChange[]): Promise<void> {
     const bucket = this.#bucket(Section.change)
     const batch = this.context.options.store.batch()
     for (const { token } of changes) batch.delete(Buffer.concat([bucket, changeSuffix(number, token)]))
@@ -83,19 +83,19 @@ export class TransformationStore {
 
   async hasErased(compaction: number): Promise<boolean> {
     const mark = await this.context.options.store.get(this.#bucket(Section.erased))
-    return mark?.equals(this.#erasureMark(compaction)) === true
+    return mark?.equals(this.#erasureMarker(compaction)) === true
   }
 
   putErased(compaction: number): Promise<void> {
     const batch = this.context.options.store.batch()
-    batch.put(this.#bucket(Section.erased), this.#erasureMark(compaction))
+    batch.put(this.#bucket(Section.erased), this.#erasureMarker(compaction))
     return batch.write({ sync: true })
   }
 
   /**
    * The marker includes the journal's identity, because a state transfer copies the sender's marker, which says nothing about this disk.
    */
-  #erasureMark(compaction: number): Buffer {
+  #erasureMarker(compaction: number): Buffer {
     const { keySpace, options } = this.context
     return Buffer.from([compaction, keySpace, options.sequencer.recoveredLog?.identity].join())
   }

@@ -27,11 +27,11 @@ export interface ChangeBounds {
   readonly growthBytes: number
   readonly eventBytesMax: number
   /** Set if any event gets a later timestamp. */
-  readonly postdated?: Postdated | undefined
+  readonly postdated?: PostdatedEvents | undefined
 }
 
 /** The lowest token and the latest new timestamp among the events whose timestamps were moved forward. */
-export interface Postdated {
+export interface PostdatedEvents {
   readonly token: number
   readonly timestampMs: number
 }
@@ -59,40 +59,40 @@ export function mergeChangeBounds(a: ChangeBounds, b: ChangeBounds): ChangeBound
 }
 
 /** Creates a generic error (AXONIQ-0001), since the protocol has no error codes specific to transformations. */
-export function refusal(words: string): ServerError {
-  return new ServerError('AXONIQ-0001', words)
+export function transformationError(message: string): ServerError {
+  return new ServerError('AXONIQ-0001', message)
 }
 
 /** Returns an error if the newest transformation is still active or being applied. */
-export function refuseUnlessIdle(newest: Transformation | undefined): ServerError | undefined {
+export function checkIdle(newest: Transformation | undefined): ServerError | undefined {
   if (newest?.state !== 'ACTIVE' && newest?.state !== 'APPLYING') return undefined
   const advice = newest.state === 'ACTIVE' ? 'apply or cancel it first' : 'wait until it is APPLIED'
-  return refusal(
+  return transformationError(
     `Transformation ${newest.id} is ${newest.state}, and a context can run only one at a time: ${advice}`
   )
 }
 
 /** The precondition of a request: this transformation is active and, if `lastSequence` is given, its last request has that sequence. */
-export interface Expectation {
+export interface RequestPrecondition {
   readonly id: string
   readonly lastSequence?: number
 }
 
 /** Returns an error if the newest transformation does not meet the precondition. */
-export function refuseUnexpected(
+export function checkPrecondition(
   newest: Transformation | undefined,
-  { id, lastSequence }: Expectation
+  { id, lastSequence }: RequestPrecondition
 ): ServerError | undefined {
   if (newest?.id !== id)
-    return refusal(
+    return transformationError(
       `Transformation ${id.slice(0, 100)} is unknown in this context or has finished. Start a new one`
     )
   if (newest.state !== 'ACTIVE')
-    return refusal(
+    return transformationError(
       `Transformation ${id} is ${newest.state}. Only an ACTIVE transformation can be changed, cancelled or applied`
     )
   if (lastSequence === undefined || lastSequence === newest.sequence) return undefined
-  return refusal(
+  return transformationError(
     `Wrong sequence: the last stored request of transformation ${id} has sequence ${newest.sequence}, not ${lastSequence}. Continue with sequence ${newest.sequence + 1}`
   )
 }

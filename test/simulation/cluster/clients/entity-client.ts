@@ -140,7 +140,9 @@ export async function readEntity({ store, history }: Replica, entity: string) {
     return { found, marker: 0 }
   }
   const { reads } = store.feature(dcbFeature)
-  const selection = reads.selectionOf(sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] }))
+  const selection = reads.decodeSelection(
+    sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] })
+  )
   const marker = await reads.head()
   for await (const events of reads.source(selection, marker, PATIENT)) found.push(...events)
   return { found, marker }

@@ -45,7 +45,7 @@ export async function watchCompaction(
       const replica = replicaOn(server, history.name)
       if (
         replica?.history !== history ||
-        replica.store.state.stateOf(transformationFeature).erased < compaction
+        replica.store.state.stateOf(transformationFeature).finishedCompactions < compaction
       )
         continue
       checked.add(server.machine)

@@ -1,6 +1,6 @@
 import { BackgroundTask, reasonOf } from '../../../../kernel/index.js'
 import type { StateCore } from '../../../core/feature.js'
-import { removeTables, tableVersions } from './table-files.js'
+import { listIndexVersions, removeTables } from './sstable-files.js'
 import { TagIndex } from './tag-index.js'
 
 /** What the tag index needs to know about transformations. */
@@ -20,13 +20,13 @@ export class IndexVersions {
   /** The index that is being built. */
   next: TagIndex | undefined
   #opening: Promise<void> | undefined
-  #renewal: BackgroundTask | undefined
+  #rebuild: BackgroundTask | undefined
 
   constructor(
     private readonly context: Pick<StateCore, 'options' | 'segments'>,
     private readonly transformations: AppliedTransformations
   ) {
-    this.current = this.#create(this.#wanted)
+    this.current = this.#create(this.#desiredVersion)
   }
 
   /** Starts indexing. It is idempotent and may be called at any time. Until then, the index is empty and uses no resources. */
@@ -39,16 +39,16 @@ export class IndexVersions {
   }
 
   /** Schedules a rebuild. Called when a transformation has been applied. */
-  renew(): void {
-    if (this.current.version < this.#wanted)
-      this.current.oldNamesBefore = this.transformations.transformedBefore
-    this.#renewal?.wake()
+  scheduleRebuild(): void {
+    if (this.current.version < this.#desiredVersion)
+      this.current.staleNamesBefore = this.transformations.transformedBefore
+    this.#rebuild?.wake()
   }
 
-  forgetDeleted(): void {
-    this.current.forgetDeleted()
-    this.next?.forgetDeleted()
-    this.#renewal?.wake()
+  dropDeleted(): void {
+    this.current.dropDeleted()
+    this.next?.dropDeleted()
+    this.#rebuild?.wake()
   }
 
   /** Reindexes the events from this token on. Used when their content changes without a transformation. */
@@ -59,28 +59,28 @@ export class IndexVersions {
 
   async close(): Promise<void> {
     await this.#opening?.catch(() => {})
-    await this.#renewal?.stop()
+    await this.#rebuild?.stop()
     await this.next?.close()
     await this.current.close()
   }
 
-  get #wanted(): number {
+  get #desiredVersion(): number {
     return this.transformations.appliedCount
   }
 
   #create(version: number): TagIndex {
-    const onCaughtUp = () => this.#renewal?.wake()
+    const onCaughtUp = () => this.#rebuild?.wake()
     return new TagIndex(this.context.options, this.context.segments, { version, onCaughtUp })
   }
 
   async #open(): Promise<void> {
     const { options } = this.context
-    const oldest = Math.min(this.#wanted, ...(await tableVersions(options)))
-    await removeTables(options, [oldest, this.#wanted])
+    const oldest = Math.min(this.#desiredVersion, ...(await listIndexVersions(options)))
+    await removeTables(options, [oldest, this.#desiredVersion])
     this.current = this.#create(oldest)
-    this.renew()
+    this.scheduleRebuild()
     await this.current.open()
-    this.#renewal = new BackgroundTask({
+    this.#rebuild = new BackgroundTask({
       clock: options.clock,
       step: () => this.#nextStep(),
       onError: error =>
@@ -89,24 +89,24 @@ export class IndexVersions {
           'failed to rebuild the tag index after a transformation; searches by name will be slow until a retry succeeds'
         )
     })
-    this.#renewal.wake()
+    this.#rebuild.wake()
   }
 
   #nextStep(): Promise<void> | undefined {
-    if (this.current.version === this.#wanted) return undefined
-    if (this.next?.version !== this.#wanted) return this.#beginNext()
+    if (this.current.version === this.#desiredVersion) return undefined
+    if (this.next?.version !== this.#desiredVersion) return this.#startNext()
     return this.next.stats.unindexedEvents === 0 ? this.#switchTo(this.next) : undefined
   }
 
-  async #beginNext(): Promise<void> {
-    const overtaken = this.next
+  async #startNext(): Promise<void> {
+    const superseded = this.next
     this.next = undefined
-    await overtaken?.close()
-    const next = this.#create(this.#wanted)
+    await superseded?.close()
+    const next = this.#create(this.#desiredVersion)
     await removeTables(this.context.options, [this.current.version, next.version])
     await next.open()
     this.next = next
-    next.forgetDeleted()
+    next.dropDeleted()
   }
 
   async #switchTo(next: TagIndex): Promise<void> {

@@ -12,19 +12,19 @@ import {
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import { Cost, Pace } from '../../../core/read/pace.js'
 import { type Criteria, matches } from '../../../core/tags/criteria.js'
-import type { PostingSource } from './postings.js'
-import { RecentTags } from './recent-tags.js'
-import { TableFiles } from './table-files.js'
-import { type TagTable, UnusableTableError } from './tag-table.js'
+import { Memtable } from './memtable.js'
+import type { PostingSource } from './posting-list.js'
+import { type SSTable, UnusableTableError } from './sstable.js'
+import { SSTableFiles } from './sstable-files.js'
 
 /** Maximum number of full memtables waiting to be flushed. At this limit, indexing of new events is postponed. */
-const WAITING_MAX = 2
-const TABLES_PER_MERGE = 8
+const IMMUTABLE_MEMTABLES_MAX = 2
+const TABLES_PER_COMPACTION = 8
 const TABLE_BYTES_MAX = 1024 * 1024 * 1024
 const EVENTS_PER_STEP = 256
 const BYTES_PER_STEP = 128 * 1024
 
-interface Edition {
+interface IndexVersion {
   /** The number of applied transformations that this index reflects. */
   readonly version: number
   readonly onCaughtUp: () => void
@@ -49,30 +49,30 @@ export interface TagIndexStats {
  */
 export class TagIndex {
   /** The indexed names of events below this token may be stale (see `index-versions.ts`). */
-  oldNamesBefore = 0
-  #tables: TagTable[] = []
+  staleNamesBefore = 0
+  #tables: SSTable[] = []
   /** Full memtables waiting to be flushed, oldest first. */
-  #waiting: RecentTags[] = []
-  #active: RecentTags
-  #unusable: TagTable[] = []
+  #immutable: Memtable[] = []
+  #active: Memtable
+  #obsolete: SSTable[] = []
   /** The next token as of the last checkpoint. A restart deletes tables beyond it, so only the tables below it are compacted. */
   #durableToken: number
   #isOpen = false
-  readonly #files: TableFiles
+  readonly #files: SSTableFiles
   readonly #tasks: readonly BackgroundTask[]
-  readonly #life = { cancelled: false }
+  readonly #cancellation = { cancelled: false }
   readonly #catchUpPace: Pace
 
   constructor(
     private readonly options: ContextOptions,
     private readonly segments: EventSegments,
-    private readonly edition: Edition
+    private readonly indexVersion: IndexVersion
   ) {
-    this.#catchUpPace = new Pace(this.#life, options.clock)
-    this.#files = new TableFiles(options, segments, edition.version)
-    this.#active = new RecentTags(segments.firstToken)
+    this.#catchUpPace = new Pace(this.#cancellation, options.clock)
+    this.#files = new SSTableFiles(options, segments, indexVersion.version)
+    this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
-    const steps = [() => this.#nextCatchUp(), () => this.#nextWrite(), () => this.#nextMerge()]
+    const steps = [() => this.#nextCatchUp(), () => this.#nextFlush(), () => this.#nextCompaction()]
     this.#tasks = steps.map(
       step => new BackgroundTask({ clock: options.clock, step, onError: error => this.#failed(error) })
     )
@@ -81,13 +81,13 @@ export class TagIndex {
   /** Opens the tables and starts indexing. Until then, the index is empty and uses no resources. */
   async open(): Promise<void> {
     this.#tables = await this.#files.openAll()
-    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
+    this.#active = new Memtable(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
     this.#isOpen = true
     this.#wake()
   }
 
   get version(): number {
-    return this.edition.version
+    return this.indexVersion.version
   }
 
   get stats(): TagIndexStats {
@@ -95,7 +95,7 @@ export class TagIndex {
       tables: this.#tables.length,
       tableBytes: bytesOf(this.#tables),
       memoryBytes:
-        this.#waiting.reduce((sum, recent) => sum + recent.memoryBytes, this.#active.memoryBytes) +
+        this.#immutable.reduce((sum, memtable) => sum + memtable.memoryBytes, this.#active.memoryBytes) +
         this.#tables.reduce((sum, { filter }) => sum + filter.bytes, 0),
       unindexedEvents: this.#unindexed,
       isBusy: this.#tasks.some(task => task.isRunning)
@@ -106,7 +106,7 @@ export class TagIndex {
   sourceOf(token: number): PostingSource | undefined {
     if (token >= this.#active.firstToken) return token < this.#active.nextToken ? this.#active : undefined
     const reaches = (source: PostingSource) => token < source.nextToken
-    return this.#tables.find(reaches) ?? this.#waiting.find(reaches)
+    return this.#tables.find(reaches) ?? this.#immutable.find(reaches)
   }
 
   /**
@@ -116,7 +116,7 @@ export class TagIndex {
   rulesOut(criteria: Criteria, from: number): boolean {
     const active = this.#active
     return (
-      from >= Math.max(active.firstToken, this.oldNamesBefore) &&
+      from >= Math.max(active.firstToken, this.staleNamesBefore) &&
       this.#unindexed === 0 &&
       !matches(criteria, term => active.has(term, from))
     )
@@ -129,7 +129,7 @@ export class TagIndex {
       if (!this.#add(event, position)) break
       position += FRAME_HEADER_BYTES + event.length
     }
-    if (this.#waiting.length > 0) this.#wake()
+    if (this.#immutable.length > 0) this.#wake()
   }
 
   checkpointed(nextToken: number): void {
@@ -138,13 +138,13 @@ export class TagIndex {
   }
 
   /** Drops the memtables and SSTables that cover only deleted events. */
-  forgetDeleted(): void {
+  dropDeleted(): void {
     const { firstToken } = this.segments
-    const isLeft = ({ nextToken }: PostingSource) => nextToken > firstToken
-    this.#unusable.push(...this.#tables.filter(table => !isLeft(table)))
-    this.#tables = this.#tables.filter(isLeft)
-    this.#waiting = this.#waiting.filter(isLeft)
-    if (!isLeft(this.#active)) this.#active = new RecentTags(firstToken)
+    const isLive = ({ nextToken }: PostingSource) => nextToken > firstToken
+    this.#obsolete.push(...this.#tables.filter(table => !isLive(table)))
+    this.#tables = this.#tables.filter(isLive)
+    this.#immutable = this.#immutable.filter(isLive)
+    if (!isLive(this.#active)) this.#active = new Memtable(firstToken)
     this.#wake()
   }
 
@@ -156,9 +156,9 @@ export class TagIndex {
       { context: this.options.name, reason: message },
       'a tag index table is corrupt; searches will be slower until it is rebuilt from the event files'
     )
-    this.#unusable.push(...this.#tables.splice(at))
-    this.#waiting = []
-    this.#active = new RecentTags(Math.max(table.firstToken, this.segments.firstToken))
+    this.#obsolete.push(...this.#tables.splice(at))
+    this.#immutable = []
+    this.#active = new Memtable(Math.max(table.firstToken, this.segments.firstToken))
     this.#wake()
   }
 
@@ -176,16 +176,16 @@ export class TagIndex {
   discardFrom(token: number): Promise<void> {
     const tables = this.#tables.filter(table => table.nextToken > token)
     this.#tables = this.#tables.filter(table => table.nextToken <= token)
-    this.#waiting = []
-    this.#active = new RecentTags(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
+    this.#immutable = []
+    this.#active = new Memtable(this.#tables.at(-1)?.nextToken ?? this.segments.firstToken)
     return this.#files.remove(tables).finally(() => this.#wake())
   }
 
   async close(): Promise<void> {
-    this.#life.cancelled = true
+    this.#cancellation.cancelled = true
     await Promise.all(this.#tasks.map(task => task.stop()))
-    const tables = [...this.#tables.splice(0), ...this.#unusable.splice(0)]
-    this.#active = new RecentTags(this.segments.firstToken)
+    const tables = [...this.#tables.splice(0), ...this.#obsolete.splice(0)]
+    this.#active = new Memtable(this.segments.firstToken)
     for (const table of tables) await table.close()
   }
 
@@ -199,18 +199,20 @@ export class TagIndex {
 
   /** Indexes one event. Returns false if too many memtables are waiting to be flushed. */
   #add(event: Buffer, position: number): boolean {
-    if (this.#waiting.length >= WAITING_MAX) return false
+    if (this.#immutable.length >= IMMUTABLE_MEMTABLES_MAX) return false
     const active = this.#active
     active.add(event, position)
     if (Math.max(active.memoryBytes, active.eventBytes) >= (this.options.extentBytes ?? EXTENT_BYTES)) {
-      this.#waiting.push(active)
-      this.#active = new RecentTags(active.nextToken)
+      this.#immutable.push(active)
+      this.#active = new Memtable(active.nextToken)
     }
     return true
   }
 
   #nextCatchUp(): Promise<void> | undefined {
-    return this.#unindexed > 0 && this.#waiting.length < WAITING_MAX ? this.#catchUp() : undefined
+    return this.#unindexed > 0 && this.#immutable.length < IMMUTABLE_MEMTABLES_MAX
+      ? this.#catchUp()
+      : undefined
   }
 
   /** Indexes one batch plus as many events as were appended during the last pause, so that the lag shrinks under any load. */
@@ -227,38 +229,38 @@ export class TagIndex {
       )
         break
     } while (this.#unindexed > goal)
-    if (this.#unindexed === 0) this.edition.onCaughtUp()
+    if (this.#unindexed === 0) this.indexVersion.onCaughtUp()
     this.#wake()
   }
 
   /** Deletes obsolete tables before flushing, because a new table may reuse one of their file names. */
-  #nextWrite(): Promise<void> | undefined {
-    if (this.#unusable.length > 0) return this.#files.remove(this.#unusable.splice(0))
-    return this.#waiting[0] && this.#write(this.#waiting[0])
+  #nextFlush(): Promise<void> | undefined {
+    if (this.#obsolete.length > 0) return this.#files.remove(this.#obsolete.splice(0))
+    return this.#immutable[0] && this.#flush(this.#immutable[0])
   }
 
-  async #write(recent: RecentTags): Promise<void> {
-    const range = { firstToken: recent.firstToken, nextToken: recent.nextToken, level: 0 }
-    const table = await this.#files.write(range, new Pace(this.#life, this.options.clock), writer =>
-      writer.addRecent(recent)
+  async #flush(memtable: Memtable): Promise<void> {
+    const range = { firstToken: memtable.firstToken, nextToken: memtable.nextToken, level: 0 }
+    const table = await this.#files.write(range, new Pace(this.#cancellation, this.options.clock), writer =>
+      writer.addMemtable(memtable)
     )
-    if (this.#waiting[0] !== recent) return this.#files.remove([table])
-    this.#waiting.shift()
+    if (this.#immutable[0] !== memtable) return this.#files.remove([table])
+    this.#immutable.shift()
     this.#tables.push(table)
     this.#wake()
   }
 
-  #nextMerge(): Promise<void> | undefined {
+  #nextCompaction(): Promise<void> | undefined {
     const durable = this.#tables.filter(table => table.nextToken <= this.#durableToken)
-    for (let at = 0; at + TABLES_PER_MERGE <= durable.length; at++) {
-      const tables = durable.slice(at, at + TABLES_PER_MERGE)
+    for (let at = 0; at + TABLES_PER_COMPACTION <= durable.length; at++) {
+      const tables = durable.slice(at, at + TABLES_PER_COMPACTION)
       const isOneLevel = tables.every(table => table.level === durable[at]!.level)
-      if (isOneLevel && bytesOf(tables) <= TABLE_BYTES_MAX) return this.#merge(tables)
+      if (isOneLevel && bytesOf(tables) <= TABLE_BYTES_MAX) return this.#compact(tables)
     }
     return undefined
   }
 
-  async #merge(tables: readonly TagTable[]): Promise<void> {
+  async #compact(tables: readonly SSTable[]): Promise<void> {
     const { fs, directory, freeBytesMin } = this.options
     if ((await fs.freeBytes(directory)) - bytesOf(tables) < freeBytesMin)
       throw new Error(
@@ -267,7 +269,7 @@ export class TagIndex {
     const first = tables[0]!
     const last = tables.at(-1)!
     const range = { firstToken: first.firstToken, nextToken: last.nextToken, level: first.level + 1 }
-    const merged = await this.#files.write(range, new Pace(this.#life, this.options.clock), writer =>
+    const merged = await this.#files.write(range, new Pace(this.#cancellation, this.options.clock), writer =>
       writer.addMerged(tables)
     )
     if (!this.#tables.includes(first) || !this.#tables.includes(last)) return this.#files.remove([merged])
@@ -284,6 +286,6 @@ export class TagIndex {
   }
 }
 
-function bytesOf(tables: readonly TagTable[]): number {
+function bytesOf(tables: readonly SSTable[]): number {
   return tables.reduce((sum, table) => sum + table.bytes, 0)
 }

@@ -7,7 +7,7 @@ export interface ConsumerSink {
   /** Sends one encoded `StreamSignal`. Returns false to apply backpressure: further events must wait for `resume`. */
   send(signal: Buffer): boolean
   /** Returns whether an event of this size can be sent now. If not, it must wait for `resume` or for a `send` that returns true. */
-  hasRoomFor(bytes: number): boolean
+  hasCapacityFor(bytes: number): boolean
   /** Closes the call with an error, or with OK if `error` is undefined. */
   end(error?: unknown): void
 }
@@ -23,14 +23,14 @@ interface JoinedStream {
 }
 
 /** A lease that expired before its client released it. The timer delays an acknowledgement that may still belong to that lease. */
-interface Doubt {
+interface ExpiredLease {
   readonly overdue: Lease
   timer?: Timer
 }
 
 /** The Java connector acknowledges this special position when it has finished processing a closed segment. */
 const PENDING_WORK_DONE = -45
-const DOUBT_MS = 1000
+const AMBIGUOUS_ACK_DELAY_MS = 1000
 const TEXT_BYTES_MAX = 1000
 
 /**
@@ -40,15 +40,15 @@ const TEXT_BYTES_MAX = 1000
 export class Consumer implements LeaseHolder {
   readonly clientId: string
   isBlocked = false
-  isGone = false
-  readonly #doubts = new Map<number, Doubt>()
+  isDisconnected = false
+  readonly #expiredLeases = new Map<number, ExpiredLease>()
 
   constructor(
     private readonly delivery: JoinedStream,
     clientId: string,
     private readonly sink: ConsumerSink
   ) {
-    this.clientId = shortened(clientId)
+    this.clientId = truncate(clientId)
   }
 
   addPermits(segment: number, count: number): void {
@@ -62,15 +62,15 @@ export class Consumer implements LeaseHolder {
     const lease = this.#leaseOf(segment)
     if (position === PENDING_WORK_DONE) {
       // The client sends this once per lease, so it settles either a closing lease or an earlier expired one, but not both.
-      if (lease?.closing === undefined) this.#endDoubt(segment)
+      if (lease?.revocationTimer === undefined) this.#forgetExpiredLease(segment)
       else this.delivery.release(lease)
-    } else if (lease !== undefined && position <= lease.sentToken && !this.#holdBack(lease, position))
+    } else if (lease !== undefined && position <= lease.sentToken && !this.#delayIfAmbiguous(lease, position))
       this.#accept(lease, position)
   }
 
   reportError(segment: number, error: string): void {
     const lease = this.#leaseOf(segment)
-    if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, shortened(error))
+    if (lease !== undefined) this.delivery.progress.report(lease, lease.reportedToken, truncate(error))
   }
 
   /** Resumes delivery after backpressure has cleared. */
@@ -87,33 +87,33 @@ export class Consumer implements LeaseHolder {
   }
 
   /** Handles a broken call. The client may still be processing events, so its leases are released only after a grace period. */
-  lose(): void {
+  disconnect(): void {
     this.delivery.remove(this, 'lost')
   }
 
   send(signal: Buffer): void {
-    if (this.isGone) return
+    if (this.isDisconnected) return
     if (!this.sink.send(signal)) this.isBlocked = true
     else if (this.isBlocked) this.resume()
   }
 
-  hasRoomFor(bytes: number): boolean {
-    if (!this.isGone && this.sink.hasRoomFor(bytes)) return true
+  hasCapacityFor(bytes: number): boolean {
+    if (!this.isDisconnected && this.sink.hasCapacityFor(bytes)) return true
     this.isBlocked = true
     return false
   }
 
   end(error?: unknown): void {
-    if (this.isGone) return
-    this.lose()
+    if (this.isDisconnected) return
+    this.disconnect()
     this.sink.end(error)
   }
 
   /** Records that the client did not release a lease in time. */
-  doubt(overdue: Lease): void {
+  leaseExpired(overdue: Lease): void {
     if (overdue.acknowledgedToken === overdue.sentToken) return
-    this.#endDoubt(overdue.segment)
-    this.#doubts.set(overdue.segment, { overdue })
+    this.#forgetExpiredLease(overdue.segment)
+    this.#expiredLeases.set(overdue.segment, { overdue })
   }
 
   #accept(lease: Lease, position: number): void {
@@ -128,21 +128,21 @@ export class Consumer implements LeaseHolder {
    * from before a reset after its client has been given the segment again. A stale one is immediately followed by "pending work done", so
    * the acknowledgement is accepted only if that does not arrive.
    */
-  #holdBack(lease: Lease, position: number): boolean {
-    const doubt = this.#doubts.get(lease.segment)
+  #delayIfAmbiguous(lease: Lease, position: number): boolean {
+    const doubt = this.#expiredLeases.get(lease.segment)
     if (doubt === undefined) return false
     const { generation, acknowledgedToken, sentToken } = doubt.overdue
     if (generation === lease.generation || position <= acknowledgedToken || position > sentToken) return false
     doubt.timer?.cancel()
-    doubt.timer = this.delivery.clock.after(DOUBT_MS, () => {
+    doubt.timer = this.delivery.clock.after(AMBIGUOUS_ACK_DELAY_MS, () => {
       if (this.#leaseOf(lease.segment) === lease) this.#accept(lease, position)
     })
     return true
   }
 
-  #endDoubt(segment: number): void {
-    this.#doubts.get(segment)?.timer?.cancel()
-    this.#doubts.delete(segment)
+  #forgetExpiredLease(segment: number): void {
+    this.#expiredLeases.get(segment)?.timer?.cancel()
+    this.#expiredLeases.delete(segment)
   }
 
   #leaseOf(segment: number): Lease | undefined {
@@ -152,6 +152,6 @@ export class Consumer implements LeaseHolder {
 }
 
 /** Truncates by copying, because a slice would keep the whole string in memory. */
-function shortened(text: string): string {
+function truncate(text: string): string {
   return Buffer.from(text.slice(0, TEXT_BYTES_MAX)).toString('utf8', 0, TEXT_BYTES_MAX)
 }

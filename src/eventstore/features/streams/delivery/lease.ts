@@ -4,11 +4,11 @@ import type { Timer } from '../../../../kernel/index.js'
 export interface LeaseHolder {
   readonly clientId: string
   readonly isBlocked: boolean
-  readonly isGone: boolean
+  readonly isDisconnected: boolean
   send(signal: Buffer): void
-  hasRoomFor(bytes: number): boolean
+  hasCapacityFor(bytes: number): boolean
   end(error?: unknown): void
-  doubt(overdue: Lease): void
+  leaseExpired(overdue: Lease): void
 }
 
 /** One client's exclusive hold on a segment, from the `open` signal until the client releases it. */
@@ -23,7 +23,7 @@ export class Lease {
   /** The highest position that has been passed to the progress writer. */
   reportedToken: number
   /** Set once the lease is being revoked and no more events are sent. The timer ends the lease unless the client releases it first. */
-  closing: Timer | undefined
+  revocationTimer: Timer | undefined
 
   constructor(
     readonly consumer: LeaseHolder,
@@ -37,8 +37,8 @@ export class Lease {
     this.reportedToken = position
   }
 
-  get wantsEvents(): boolean {
-    return this.permits > 0 && this.closing === undefined && !this.consumer.isBlocked
+  get canReceive(): boolean {
+    return this.permits > 0 && this.revocationTimer === undefined && !this.consumer.isBlocked
   }
 
   /** The token up to which (inclusive) the segment has no unprocessed events. */

@@ -1,7 +1,7 @@
 import { DelayedTask } from '../../../../kernel/index.js'
 import type { StoreCore } from '../../../core/feature.js'
 import type { StreamOptions } from '../stream-options.js'
-import type { Progress } from '../stream-record.js'
+import type { SegmentProgress } from '../stream-record.js'
 import type { StreamChange } from '../stream-state.js'
 import type { Lease } from './lease.js'
 
@@ -13,7 +13,7 @@ export interface ProgressWriterNeeds {
 }
 
 /** The stream whose progress a `ProgressWriter` stores. */
-export interface WrittenStream {
+export interface ProgressSource {
   readonly id: string
   readonly leases: ReadonlyMap<number, Lease>
   /** Called when all reported progress has been stored. */
@@ -28,7 +28,7 @@ const SKIPPED_INTERVAL_MS = 10_000
  */
 export class ProgressWriter {
   /** Progress that is not stored yet, keyed by generation and segment. */
-  readonly #unstored = new Map<string, Progress>()
+  readonly #pending = new Map<string, SegmentProgress>()
   #writing: Promise<void> | undefined
   readonly #nextWrite: DelayedTask
   readonly #skippedCheck: DelayedTask
@@ -36,7 +36,7 @@ export class ProgressWriter {
 
   constructor(
     private readonly needs: ProgressWriterNeeds,
-    private readonly stream: WrittenStream
+    private readonly stream: ProgressSource
   ) {
     const { clock } = needs.store.options
     this.#nextWrite = new DelayedTask(clock, () => void this.#write())
@@ -46,21 +46,21 @@ export class ProgressWriter {
     })
   }
 
-  get unstored(): Progress[] {
-    return [...this.#unstored.values()]
+  get pending(): SegmentProgress[] {
+    return [...this.#pending.values()]
   }
 
   report(lease: Lease, position: number, error?: string): void {
     const { generation, segment } = lease
     const key = `${generation}/${segment}`
     lease.reportedToken = Math.max(lease.reportedToken, position)
-    this.#unstored.set(key, {
+    this.#pending.set(key, {
       generation,
       segment,
       position: lease.reportedToken,
-      error: error ?? this.#unstored.get(key)?.error
+      error: error ?? this.#pending.get(key)?.error
     })
-    this.#plan()
+    this.#scheduleWrite()
   }
 
   /**
@@ -82,7 +82,7 @@ export class ProgressWriter {
     this.#skippedCheck.stop()
   }
 
-  #plan(): void {
+  #scheduleWrite(): void {
     if (this.#writing !== undefined || this.#nextWrite.isStopped) return
     const delayMs = this.#hasFailed ? RETRY_MS : this.needs.options.bufferMs
     if (delayMs === 0) void this.#write()
@@ -91,10 +91,10 @@ export class ProgressWriter {
 
   #write(): Promise<void> | undefined {
     this.#nextWrite.cancel()
-    if (this.#unstored.size === 0 || this.#nextWrite.isStopped) return undefined
+    if (this.#pending.size === 0 || this.#nextWrite.isStopped) return undefined
     this.#writing ??= this.#propose().then(() => {
       this.#writing = undefined
-      if (this.#unstored.size > 0) this.#plan()
+      if (this.#pending.size > 0) this.#scheduleWrite()
       else this.stream.progressStored()
     })
     return this.#writing
@@ -103,11 +103,11 @@ export class ProgressWriter {
   async #propose(): Promise<void> {
     const { stream } = this
     const { store, counts } = this.needs
-    const written = [...this.#unstored]
+    const written = [...this.#pending]
     try {
-      await this.needs.propose({ kind: 'progress', id: stream.id, progress: this.unstored })
+      await this.needs.propose({ kind: 'progress', id: stream.id, progress: this.pending })
       for (const [key, progress] of written)
-        if (this.#unstored.get(key) === progress) this.#unstored.delete(key)
+        if (this.#pending.get(key) === progress) this.#pending.delete(key)
       this.#hasFailed = false
     } catch (error) {
       counts.failedWrites++

@@ -2,7 +2,7 @@ import { sleep, type Throttle } from '../../../kernel/index.js'
 import { appendAwareThrottle } from '../../core/append/append-aware-throttle.js'
 import type { StoreCore } from '../../core/feature.js'
 
-const LOOK_AGAIN_MS = 500
+const POLL_INTERVAL_MS = 500
 const REPORT_AFTER_MS = 5000
 const OVERDUE_MS = 60_000
 
@@ -10,7 +10,7 @@ const OVERDUE_MS = 60_000
  * Polls and throttles on behalf of the transformation worker. The work must complete eventually, so a long wait is reported instead of
  * timing out.
  */
-export class Waits {
+export class Waiter {
   /** Why the worker is blocked, as a message for operators. */
   obstacle: string | undefined
   /** Whether the current wait has lasted a minute or more. */
@@ -43,13 +43,13 @@ export class Waits {
   /** Polls `attempt` until it returns true. `reason` is reported as the obstacle if that takes more than five seconds. */
   async until(reason: string, attempt: () => boolean | Promise<boolean>): Promise<void> {
     this.throwIfStopped()
-    for (let waitedMs = 0; !(await attempt()); waitedMs += LOOK_AGAIN_MS) {
+    for (let waitedMs = 0; !(await attempt()); waitedMs += POLL_INTERVAL_MS) {
       this.isOverdue = waitedMs >= OVERDUE_MS
       if (waitedMs === REPORT_AFTER_MS) {
         this.obstacle = reason
         this.store.options.log.warn({ context: this.store.name, reason }, 'a transformation is blocked')
       }
-      await this.#sleep(LOOK_AGAIN_MS)
+      await this.#sleep(POLL_INTERVAL_MS)
     }
     this.obstacle = undefined
     this.isOverdue = false

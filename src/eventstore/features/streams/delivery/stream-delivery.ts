@@ -1,15 +1,15 @@
 import type { Clock, Timer } from '../../../../kernel/index.js'
 import { StreamSignal } from '../../../../wire/generated/persistent-streams.js'
 import { encodeMessage, ServerError } from '../../../../wire/index.js'
-import { quoted } from '../stream-errors.js'
+import { quote } from '../stream-errors.js'
 import { type StreamRecord, withProgress } from '../stream-record.js'
+import { assignSegments } from './assign-segments.js'
 import { Consumer, type ConsumerSink } from './consumer.js'
-import { Feed, type FeedNeeds } from './feed.js'
+import { EventFeed, type EventFeedNeeds } from './event-feed.js'
 import { Lease } from './lease.js'
 import { ProgressWriter, type ProgressWriterNeeds } from './progress-writer.js'
-import { spread } from './spread.js'
 
-export type DeliveryNeeds = FeedNeeds &
+export type StreamDeliveryNeeds = EventFeedNeeds &
   ProgressWriterNeeds & {
     readonly counts: { opened: number; overdue: number }
     /** Called when a delivery has closed. */
@@ -17,7 +17,7 @@ export type DeliveryNeeds = FeedNeeds &
   }
 
 /** Delivers one persistent stream to its clients, on the leader. Each segment is leased to at most one client at a time. */
-export class Delivery {
+export class StreamDelivery {
   readonly id: string
   readonly clock: Clock
   /** The current leases, by segment. All belong to the same generation. */
@@ -26,27 +26,27 @@ export class Delivery {
   readonly #consumers = new Set<Consumer>()
   /** The desired owner of each segment. */
   #owners: (Consumer | undefined)[] = []
-  #feed: Feed
-  #firstWait: Timer | undefined
+  #feed: EventFeed
+  #initialDelay: Timer | undefined
   /** Set during shutdown. Called once all leases have been released. */
-  #onWithdrawn: (() => void) | undefined
-  #isSettling = false
+  #onAllReleased: (() => void) | undefined
+  #isReconcilePending = false
   #isEnded = false
 
   /** No segment is leased during the first `waitMs`. */
   constructor(
-    private readonly needs: DeliveryNeeds,
+    private readonly needs: StreamDeliveryNeeds,
     record: StreamRecord,
     waitMs: number
   ) {
     this.id = record.id
     this.clock = needs.store.options.clock
     this.progress = new ProgressWriter(needs, this)
-    this.#feed = new Feed(needs, this, record)
+    this.#feed = new EventFeed(needs, this, record)
     if (waitMs <= 0) return
-    this.#firstWait = this.clock.after(waitMs, () => {
-      this.#firstWait = undefined
-      this.settle()
+    this.#initialDelay = this.clock.after(waitMs, () => {
+      this.#initialDelay = undefined
+      this.reconcile()
     })
   }
 
@@ -59,31 +59,31 @@ export class Delivery {
     if (this.clients >= clientsMax)
       throw new ServerError(
         'AXONIQ-1900',
-        `The persistent stream ${quoted(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
+        `The persistent stream ${quote(this.id)} may have at most ${clientsMax} clients. Stop a client or raise myelin.streams.clients-max`
       )
     const consumer = new Consumer(this, clientId, sink)
     this.#consumers.add(consumer)
-    this.settle()
+    this.reconcile()
     return consumer
   }
 
   remove(consumer: Consumer, how: 'finished' | 'lost'): void {
     if (!this.#consumers.delete(consumer)) return
-    consumer.isGone = true
+    consumer.isDisconnected = true
     const { lostClientMs } = this.needs.options
     for (const lease of this.leases.values()) {
       if (lease.consumer !== consumer) continue
-      lease.closing?.cancel()
+      lease.revocationTimer?.cancel()
       if (how === 'finished') this.release(lease)
-      else lease.closing = this.clock.after(lostClientMs, () => this.release(lease))
+      else lease.revocationTimer = this.clock.after(lostClientMs, () => this.release(lease))
     }
-    this.settle()
+    this.reconcile()
   }
 
   release(lease: Lease): void {
-    lease.closing?.cancel()
+    lease.revocationTimer?.cancel()
     this.leases.delete(lease.segment)
-    this.settle()
+    this.reconcile()
   }
 
   wake(): void {
@@ -91,27 +91,27 @@ export class Delivery {
   }
 
   progressStored(): void {
-    if (this.clients === 0) this.settle()
+    if (this.clients === 0) this.reconcile()
   }
 
   /**
    * Reconciles the leases with the current clients and the stream record. Runs in a microtask, after the caller has finished its changes.
    */
-  settle(): void {
-    if (this.#isSettling) return
-    this.#isSettling = true
+  reconcile(): void {
+    if (this.#isReconcilePending) return
+    this.#isReconcilePending = true
     queueMicrotask(() => {
-      this.#isSettling = false
+      this.#isReconcilePending = false
       const record = this.needs.state.current.records.get(this.id)
       if (!this.#isEnded && record !== undefined) this.#assign(record)
     })
   }
 
   /** Revokes all leases and grants no new ones. Resolves once they have all been released. */
-  withdraw(): Promise<void> {
-    this.settle()
+  revokeAll(): Promise<void> {
+    this.reconcile()
     return new Promise(resolve => {
-      this.#onWithdrawn = resolve
+      this.#onAllReleased = resolve
     })
   }
 
@@ -119,54 +119,54 @@ export class Delivery {
   end(error?: ServerError): void {
     this.#isEnded = true
     this.needs.forget(this.id)
-    this.#firstWait?.cancel()
+    this.#initialDelay?.cancel()
     this.#feed.stop()
     this.progress.stop()
     for (const lease of this.leases.values()) {
       // Without this signal, Axon Framework would keep processing its buffered events.
-      this.#close(lease)
+      this.#revoke(lease)
       this.release(lease)
     }
     for (const consumer of this.#consumers) consumer.end(error)
-    this.#onWithdrawn?.()
+    this.#onAllReleased?.()
   }
 
   #assign(record: StreamRecord): void {
     const owners = record.positions.map((_, segment) => this.#owners[segment])
-    this.#owners = spread(owners, this.#onWithdrawn === undefined ? [...this.#consumers] : [])
+    this.#owners = assignSegments(owners, this.#onAllReleased === undefined ? [...this.#consumers] : [])
     const isOutdated = this.#feed.record.generation !== record.generation
     for (const lease of this.leases.values())
-      if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#close(lease)
+      if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#revoke(lease)
     // A sequence key may now map to a different segment, so all old leases must end before a new one is granted.
     if (isOutdated && this.leases.size > 0) return
-    const { unstored } = this.progress
-    if (this.#firstWait === undefined) this.#openFree(withProgress(record, unstored))
+    const { pending: unstored } = this.progress
+    if (this.#initialDelay === undefined) this.#grantLeases(withProgress(record, unstored))
     if (this.leases.size > 0) return
-    this.#onWithdrawn?.()
+    this.#onAllReleased?.()
     if (this.clients === 0 && unstored.length === 0) this.end()
   }
 
-  #openFree(record: StreamRecord): void {
+  #grantLeases(record: StreamRecord): void {
     const { generation, positions } = record
     if (this.#feed.record.generation !== generation) {
       this.#feed.stop()
-      this.#feed = new Feed(this.needs, this, record)
+      this.#feed = new EventFeed(this.needs, this, record)
     }
     for (const [segment, owner] of this.#owners.entries()) {
-      if (owner === undefined || owner.isGone || this.leases.has(segment)) continue
+      if (owner === undefined || owner.isDisconnected || this.leases.has(segment)) continue
       this.leases.set(segment, new Lease(owner, { segment, generation, position: positions[segment]! }))
       this.needs.counts.opened++
       owner.send(encodeMessage(StreamSignal, { segment, type: { $case: 'open', value: {} } }))
     }
   }
 
-  #close(lease: Lease): void {
-    if (lease.closing !== undefined) return
+  #revoke(lease: Lease): void {
+    if (lease.revocationTimer !== undefined) return
     const { segment, consumer } = lease
     const { options, counts } = this.needs
-    lease.closing = this.clock.after(options.closeMs, () => {
+    lease.revocationTimer = this.clock.after(options.closeMs, () => {
       counts.overdue++
-      consumer.doubt(lease)
+      consumer.leaseExpired(lease)
       this.release(lease)
     })
     consumer.send(encodeMessage(StreamSignal, { segment, type: { $case: 'closed', value: true } }))

@@ -1,15 +1,15 @@
 import { Cost, type Pace } from '../../../core/read/pace.js'
 import { keyPiece, type Term, termsOf } from '../../../core/tags/terms.js'
-import { locationOf, type PostingSource, type Postings } from './postings.js'
+import { encodeLocation, type PostingList, type PostingSource } from './posting-list.js'
 
 /** Estimated memory overhead of a term beyond its characters, and of one number in a growing array. */
 const TERM_BYTES = 120
 const NUMBER_BYTES = 12
 /** Sorting this many terms takes about a millisecond. */
-const SORTED_AT_ONCE = 2048
+const SORT_BATCH_TERMS = 2048
 
 /** The in-memory level of the tag index. It holds the posting lists for a range of recent events. */
-export class RecentTags implements PostingSource {
+export class Memtable implements PostingSource {
   readonly cost = Cost.term
   memoryBytes = 0
   /** Total size of the indexed events, which a restart must read to rebuild this memtable. */
@@ -30,7 +30,7 @@ export class RecentTags implements PostingSource {
 
   /** Indexes the next event. `position` is the byte offset of its frame in the segment file. */
   add(stored: Buffer, position: number): void {
-    const event = this.#locations.push(locationOf(position, stored.length)) - 1
+    const event = this.#locations.push(encodeLocation(position, stored.length)) - 1
     const terms = termsOf(stored)
     for (const term of terms) {
       const events = this.#events.get(term)
@@ -49,11 +49,11 @@ export class RecentTags implements PostingSource {
     return events !== undefined && this.firstToken + events[events.length - 1]! >= from
   }
 
-  mayHave(term: Term): boolean {
+  mayContain(term: Term): boolean {
     return this.#events.has(term)
   }
 
-  postings(term: Term, from: number): Postings | undefined {
+  postings(term: Term, from: number): PostingList | undefined {
     if (!this.has(term, from)) return undefined
     const events = this.#events.get(term)!
     return {
@@ -78,7 +78,7 @@ export class RecentTags implements PostingSource {
 
 /** A merge sort that yields to the event loop, because a single `sort` of 100,000 terms would block all calls for 50 ms. */
 async function sortInSlices(terms: Term[], pace: Pace): Promise<Term[]> {
-  if (terms.length <= SORTED_AT_ONCE) {
+  if (terms.length <= SORT_BATCH_TERMS) {
     if (pace.spend(terms.length * Cost.term)) await pace.pause()
     return terms.sort()
   }

@@ -2,9 +2,9 @@ import { InFlight, reasonOf } from '../../../../kernel/index.js'
 import { type BeforeRead, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
 import { Cost } from '../../../core/read/pace.js'
 import type { Term } from '../../../core/tags/terms.js'
-import type { PostingSource, Postings } from './postings.js'
-import { BLOCK_BYTES, TableBlock } from './table-block.js'
-import { TermFilter } from './term-filter.js'
+import type { PostingList, PostingSource } from './posting-list.js'
+import { BLOCK_BYTES, SSTableBlock } from './sstable-block.js'
+import { TermBloomFilter } from './term-bloom-filter.js'
 
 /** Block number of the root of an SSTable. */
 export const ROOT_BLOCK = 0
@@ -12,14 +12,14 @@ const BLOCKS_PER_READ = 64
 const BLOCKS_PER_CHECK = 16
 
 /** The events that an SSTable covers (`firstToken` ≤ token < `nextToken`), and its level in the LSM tree. */
-export interface TableRange {
+export interface SSTableRange {
   readonly firstToken: number
   readonly nextToken: number
   /** Number of compactions that the table's content has been through. */
   readonly level: number
 }
 
-export interface TableOptions extends TableRange {
+export interface SSTableOptions extends SSTableRange {
   readonly file: OpenFile
   readonly blocks: number
   /** Each block's checksum is seeded with this value plus the block number. */
@@ -35,7 +35,7 @@ export interface TableOptions extends TableRange {
 /** Thrown when a table is corrupt or was closed during a read. No data is lost, because tables can be rebuilt from the event files. */
 export class UnusableTableError extends Error {
   constructor(
-    readonly table: TagTable,
+    readonly table: SSTable,
     cause: unknown
   ) {
     super(`${table.path}: ${reasonOf(cause)}`, { cause })
@@ -43,34 +43,36 @@ export class UnusableTableError extends Error {
 }
 
 /** An immutable file that holds the posting lists for a range of events, sorted by term. Failed reads throw `UnusableTableError`. */
-export class TagTable implements PostingSource, TableRange {
+export class SSTable implements PostingSource, SSTableRange {
   readonly cost = Cost.block
   readonly firstToken: number
   readonly nextToken: number
   readonly level: number
   readonly #cacheId: number
   readonly #reads = new InFlight()
-  #root!: TableBlock
-  #filter!: TermFilter
+  #root!: SSTableBlock
+  #filter!: TermBloomFilter
   #isClosed = false
 
-  private constructor(private readonly options: TableOptions) {
+  private constructor(private readonly options: SSTableOptions) {
     this.firstToken = options.firstToken
     this.nextToken = options.nextToken
     this.level = options.level
     this.#cacheId = options.cache.newId()
   }
 
-  static async open(options: TableOptions): Promise<TagTable> {
-    const table = new TagTable(options)
+  static async open(options: SSTableOptions): Promise<SSTable> {
+    const table = new SSTable(options)
     table.#root = await table.#readBlock(ROOT_BLOCK)
-    table.#filter = await TermFilter.read(options.file, table.bytes, options.seed).catch((error: unknown) => {
-      throw new UnusableTableError(table, error)
-    })
+    table.#filter = await TermBloomFilter.read(options.file, table.bytes, options.seed).catch(
+      (error: unknown) => {
+        throw new UnusableTableError(table, error)
+      }
+    )
     return table
   }
 
-  get filter(): TermFilter {
+  get filter(): TermBloomFilter {
     return this.#filter
   }
 
@@ -82,15 +84,15 @@ export class TagTable implements PostingSource, TableRange {
     return this.options.blocks * BLOCK_BYTES
   }
 
-  mayHave(term: Term): boolean {
-    return this.#filter.mayHave(term)
+  mayContain(term: Term): boolean {
+    return this.#filter.mayContain(term)
   }
 
   postings(
     term: Term,
     from: number,
     block = this.#root
-  ): Postings | undefined | Promise<Postings | undefined> {
+  ): PostingList | undefined | Promise<PostingList | undefined> {
     const entry = block.find(term, from)
     if (entry === block.count) return undefined
     if (block.height === 0) return block.compare(entry, term) === 0 ? block.postings(entry) : undefined
@@ -107,7 +109,7 @@ export class TagTable implements PostingSource, TableRange {
   }
 
   /** Yields all leaf blocks in order, bypassing the cache. */
-  async *leaves(): AsyncGenerator<TableBlock, undefined> {
+  async *leaves(): AsyncGenerator<SSTableBlock, undefined> {
     const { blocks, cache } = this.options
     for (let first = 0; first < blocks; first += BLOCKS_PER_READ) {
       const read = await cache.limiter.run(() => this.#read(first, Math.min(BLOCKS_PER_READ, blocks - first)))
@@ -139,13 +141,13 @@ export class TagTable implements PostingSource, TableRange {
     return this.#termAfter(term, await this.#cached(block.postings(entry).location(0)))
   }
 
-  #cached(number: number): TableBlock | Promise<TableBlock> {
+  #cached(number: number): SSTableBlock | Promise<SSTableBlock> {
     const { cache } = this.options
     const key = cacheKey(this.#cacheId, number)
-    return cache.get<TableBlock>(key) ?? cache.load(key, () => this.#readBlock(number))
+    return cache.get<SSTableBlock>(key) ?? cache.load(key, () => this.#readBlock(number))
   }
 
-  #readNow(number: number): TableBlock {
+  #readNow(number: number): SSTableBlock {
     try {
       const bytes = Buffer.allocUnsafe(BLOCK_BYTES)
       return this.#verified(bytes, this.#file.readNow(bytes, number * BLOCK_BYTES), number)[0]!
@@ -154,11 +156,11 @@ export class TagTable implements PostingSource, TableRange {
     }
   }
 
-  async #readBlock(number: number): Promise<TableBlock> {
+  async #readBlock(number: number): Promise<SSTableBlock> {
     return (await this.#read(number, 1))[0]!
   }
 
-  async #read(first: number, count: number): Promise<TableBlock[]> {
+  async #read(first: number, count: number): Promise<SSTableBlock[]> {
     try {
       const bytes = Buffer.allocUnsafeSlow(count * BLOCK_BYTES)
       const reading = this.#file.read(bytes, first * BLOCK_BYTES)
@@ -173,12 +175,12 @@ export class TagTable implements PostingSource, TableRange {
     return this.options.file
   }
 
-  #verified(bytes: Buffer, readBytes: number, first: number): TableBlock[] {
+  #verified(bytes: Buffer, readBytes: number, first: number): SSTableBlock[] {
     if (readBytes < bytes.length) throw new Error('the file is truncated')
-    const blocks: TableBlock[] = []
+    const blocks: SSTableBlock[] = []
     for (let at = 0; at < bytes.length; at += BLOCK_BYTES) {
       const number = first + blocks.length
-      const block = new TableBlock(bytes.subarray(at, at + BLOCK_BYTES))
+      const block = new SSTableBlock(bytes.subarray(at, at + BLOCK_BYTES))
       if (!block.isValid(this.options.seed + number)) throw new Error(`checksum mismatch in block ${number}`)
       blocks.push(block)
     }

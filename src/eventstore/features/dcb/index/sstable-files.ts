@@ -5,19 +5,19 @@ import { type EventSegments, StorageCorruptionError } from '../../../../storage/
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import type { Pace } from '../../../core/read/pace.js'
 import type { SegmentPlace } from '../../../core/state-schema.js'
-import { eventAt } from '../match-reader.js'
-import { TableWriter } from './table-writer.js'
-import { type TableRange, TagTable, UnusableTableError } from './tag-table.js'
+import { readEventAt } from '../match-reader.js'
+import { SSTable, type SSTableRange, UnusableTableError } from './sstable.js'
+import { SSTableWriter } from './sstable-writer.js'
 
 /** Format version. It is included in every checksum, so that tables in another format are rebuilt. */
 const FORMAT = 2
 /** Each version of the index has its own directory. */
-const FOLDER_NAME = /^tags(?:-([1-9]\d*))?$/
+const DIRECTORY_NAME = /^tags(?:-([1-9]\d*))?$/
 /** A file name holds the first token, next token, level, block count, and checksum of the last event. */
 const TABLE_NAME = /^(\d+)-(\d+)-(\d+)-(\d+)-(\d+)\.tags$/
-const UNFINISHED = '.unfinished'
+const TEMPORARY_SUFFIX = '.unfinished'
 
-interface TableName extends TableRange {
+interface TableName extends SSTableRange {
   readonly name: string
   readonly blocks: number
   readonly lastCrc: number
@@ -26,7 +26,7 @@ interface TableName extends TableRange {
 /**
  * Manages the SSTable files of a context. They are derived from the event files, so any of them may be deleted while the node is stopped.
  */
-export class TableFiles {
+export class SSTableFiles {
   readonly #directory: string
 
   constructor(
@@ -34,19 +34,19 @@ export class TableFiles {
     private readonly segments: EventSegments,
     version: number
   ) {
-    this.#directory = folderOf(options.directory, version)
+    this.#directory = versionPath(options.directory, version)
   }
 
   /**
    * Opens the largest tables that cover the events contiguously from the first token and match the event files. Deletes all other tables.
    */
-  async openAll(): Promise<TagTable[]> {
+  async openAll(): Promise<SSTable[]> {
     const { fs } = this.options
     const names = (await fs.list(this.#directory)).filter(isTableFile)
     const found = names
       .flatMap(parseName)
       .sort((a, b) => a.firstToken - b.firstToken || b.nextToken - a.nextToken)
-    const tables: TagTable[] = []
+    const tables: SSTable[] = []
     for (const candidate of found) {
       const expected = tables.at(-1)?.nextToken ?? this.segments.firstToken
       if (candidate.firstToken !== expected || candidate.nextToken > this.segments.nextToken) continue
@@ -61,44 +61,44 @@ export class TableFiles {
 
   /** Writes a table to a temporary file, then fsyncs, renames and opens it. */
   async write(
-    range: TableRange,
+    range: SSTableRange,
     pace: Pace,
-    fill: (writer: TableWriter) => Promise<void>
-  ): Promise<TagTable> {
+    fill: (writer: SSTableWriter) => Promise<void>
+  ): Promise<SSTable> {
     const { fs } = this.options
     const stem = `${range.firstToken}-${range.nextToken}-${range.level}`
-    const unfinished = join(this.#directory, stem + UNFINISHED)
+    const temporaryPath = join(this.#directory, stem + TEMPORARY_SUFFIX)
     const lastCrc = await this.#lastCrc(range)
     const seed = this.#seed(range, lastCrc)
     await fs.createDirectory(this.#directory)
     try {
-      const file = await fs.open(unfinished, 'create')
-      const writer = new TableWriter(file, seed, pace)
+      const file = await fs.open(temporaryPath, 'create')
+      const writer = new SSTableWriter(file, seed, pace)
       const blocks = await fill(writer)
         .then(() => writer.finish())
         .finally(() => file.close())
       const name = `${stem}-${blocks}-${lastCrc}.tags`
-      await fs.rename(unfinished, join(this.#directory, name))
+      await fs.rename(temporaryPath, join(this.#directory, name))
       await fs.syncDirectory(this.#directory)
       return await this.#open({ ...range, name, blocks, lastCrc }, seed, true)
     } catch (error) {
-      await fs.remove(unfinished)
+      await fs.remove(temporaryPath)
       throw error
     }
   }
 
-  async remove(tables: readonly TagTable[]): Promise<void> {
+  async remove(tables: readonly SSTable[]): Promise<void> {
     await Promise.all(tables.map(table => table.close()))
     for (const { path } of tables) await this.options.fs.remove(path)
   }
 
-  async #openIfUsable(table: TableName): Promise<TagTable | undefined> {
+  async #openIfUsable(table: TableName): Promise<SSTable | undefined> {
     try {
       const { segments } = this
       // Startup must not wait for another node to supply an offloaded segment.
-      const isDropped = segments.retention.isOffloaded(segments.segmentOf(table.nextToken - 1).firstToken)
+      const isOffloaded = segments.retention.isOffloaded(segments.segmentOf(table.nextToken - 1).firstToken)
       // A corrupt event does not invalidate the table, and could not be reindexed anyway.
-      const lastCrc = isDropped
+      const lastCrc = isOffloaded
         ? table.lastCrc
         : await this.#lastCrc(table).catch((error: unknown) => {
             if (error instanceof StorageCorruptionError) return table.lastCrc
@@ -115,11 +115,11 @@ export class TableFiles {
     }
   }
 
-  async #open(table: TableName, seed: number, isFresh: boolean): Promise<TagTable> {
+  async #open(table: TableName, seed: number, isFresh: boolean): Promise<SSTable> {
     const { fs, cache } = this.options
     const file = await fs.open(join(this.#directory, table.name), 'read')
     try {
-      return await TagTable.open({ ...table, file, seed, cache, isFresh })
+      return await SSTable.open({ ...table, file, seed, cache, isFresh })
     } catch (error) {
       await file.close()
       throw error
@@ -130,45 +130,46 @@ export class TableFiles {
    * Derives the checksum seed that ties a table to its event files, from their first tokens and the table's last event. Files from a peer
    * with a different segment size hold the same events at different offsets, and files from a backup may hold different events.
    */
-  #seed({ firstToken, nextToken }: TableRange, lastCrc: number): number {
-    const facts = [FORMAT, firstToken, nextToken, lastCrc]
+  #seed({ firstToken, nextToken }: SSTableRange, lastCrc: number): number {
+    const inputs = [FORMAT, firstToken, nextToken, lastCrc]
     for (let token = Math.max(firstToken, this.segments.firstToken); token < nextToken; ) {
       const segment = this.segments.segmentOf(token)
-      facts.push(segment.firstToken)
+      inputs.push(segment.firstToken)
       token = segment.nextToken
     }
-    return crc32(facts.join())
+    return crc32(inputs.join())
   }
 
-  async #lastCrc({ nextToken }: TableRange): Promise<number> {
-    return crc32(await eventAt(this.segments, nextToken - 1))
+  async #lastCrc({ nextToken }: SSTableRange): Promise<number> {
+    return crc32(await readEventAt(this.segments, nextToken - 1))
   }
 }
 
 /** Returns the index versions that have a directory on disk. */
-export async function tableVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
-  const found = (await fs.list(directory)).map(name => FOLDER_NAME.exec(name))
+export async function listIndexVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
+  const found = (await fs.list(directory)).map(name => DIRECTORY_NAME.exec(name))
   return found.filter(match => match !== null).map(match => Number(match[1] ?? 0))
 }
 
 /** Deletes the tables of a context, except those of the `retained` index versions. */
-export async function removeTables(place: SegmentPlace, kept: readonly number[] = []): Promise<void> {
-  const { fs, directory } = place
-  for (const version of await tableVersions(place)) {
-    const folder = folderOf(directory, version)
-    if (kept.includes(version) || !(await fs.isDirectory(folder))) continue
-    for (const name of (await fs.list(folder)).filter(isTableFile)) await fs.remove(join(folder, name))
-    await fs.syncDirectory(folder)
-    await fs.removeIfEmpty(folder)
+export async function removeTables(location: SegmentPlace, retained: readonly number[] = []): Promise<void> {
+  const { fs, directory } = location
+  for (const version of await listIndexVersions(location)) {
+    const versionDirectory = versionPath(directory, version)
+    if (retained.includes(version) || !(await fs.isDirectory(versionDirectory))) continue
+    for (const name of (await fs.list(versionDirectory)).filter(isTableFile))
+      await fs.remove(join(versionDirectory, name))
+    await fs.syncDirectory(versionDirectory)
+    await fs.removeIfEmpty(versionDirectory)
   }
 }
 
-function folderOf(directory: string, version: number): string {
+function versionPath(directory: string, version: number): string {
   return join(directory, version === 0 ? 'tags' : `tags-${version}`)
 }
 
 function isTableFile(name: string): boolean {
-  return TABLE_NAME.test(name) || name.endsWith(UNFINISHED)
+  return TABLE_NAME.test(name) || name.endsWith(TEMPORARY_SUFFIX)
 }
 
 function parseName(name: string): TableName[] {

@@ -1,8 +1,8 @@
 import type { Selection, SelectionResult } from '../../../search/index.js'
 import type { EventRun } from '../../../storage/index.js'
 import { asClassicEvent } from '../../core/append/event-views.js'
-import { type SequencingPolicy, sequencingPolicy } from './sequencing-policy.js'
-import { invalidRequest } from './stream-errors.js'
+import { createSequencingPolicy, type SequencingPolicy } from './sequencing-policy.js'
+import { invalidRequestError } from './stream-errors.js'
 import type { EventSelector } from './stream-options.js'
 import type { StreamDefinition } from './stream-record.js'
 
@@ -12,26 +12,26 @@ export const NO_SEGMENT = -1
  * Sentinel hash for an event whose sequence key could not be read in time. Guessing a segment could lose the event, because a later attempt
  * may yield a different one.
  */
-export const EVERY_SEGMENT = -2
+export const ALL_SEGMENTS = -2
 
-const REMEMBERED_RUNS_MAX = 64
+const CACHED_RUNS_MAX = 64
 
 /** Applies a stream's filter and sequencing policy to events, producing the hashes that assign them to segments. */
-export class EventHashes {
+export class EventPartitioner {
   /** Called for each event whose filter or path evaluation exceeded its limits. Such an event is still delivered. */
   onUndecided: ((token: number) => void) | undefined
   readonly #policy: SequencingPolicy
   readonly #select: ((run: EventRun) => ReturnType<EventSelector['select']>) | undefined
   /** Recent results, so that a segment that closely follows another does not evaluate the same events again. */
-  readonly #remembered: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
+  readonly #cache: { readonly firstToken: number; readonly hashes: readonly number[] }[] = []
 
   /** Throws AXONIQ-2311 if the definition is invalid or this node does not support it. */
   constructor({ policy, parameters, filter }: StreamDefinition, selector: EventSelector | undefined) {
-    this.#policy = sequencingPolicy(policy, parameters)
+    this.#policy = createSequencingPolicy(policy, parameters)
     const selection: Selection = { filter, paths: this.#policy.paths }
     if (filter.trim() === '' && selection.paths.length === 0) return
     if (selector === undefined)
-      throw invalidRequest(
+      throw invalidRequestError(
         'Filters and PropertySequencingPolicy require the "search" plugin. Add it to myelin.plugins on every node'
       )
     this.#select = run => selector.select(selection, run)
@@ -43,27 +43,27 @@ export class EventHashes {
   }
 
   /** Returns the sequence key hashes for a prefix of `run`, which must not be empty. The prefix has at least one event. */
-  async of(run: EventRun): Promise<readonly number[]> {
+  async hashEvents(run: EventRun): Promise<readonly number[]> {
     const { firstToken, events } = run
-    for (const known of this.#remembered) {
-      const offset = firstToken - known.firstToken
-      if (offset >= 0 && offset < known.hashes.length)
-        return known.hashes.slice(offset, offset + events.length)
+    for (const cached of this.#cache) {
+      const offset = firstToken - cached.firstToken
+      if (offset >= 0 && offset < cached.hashes.length)
+        return cached.hashes.slice(offset, offset + events.length)
     }
     const hashes =
       this.#select === undefined
         ? events.map((event, i) => this.#hashOf(event, firstToken + i, true))
-        : (await this.#select(run)).map((verdict, i) => this.#hashOf(events[i]!, firstToken + i, verdict))
-    if (this.#remembered.push({ firstToken, hashes }) > REMEMBERED_RUNS_MAX) this.#remembered.shift()
+        : (await this.#select(run)).map((result, i) => this.#hashOf(events[i]!, firstToken + i, result))
+    if (this.#cache.push({ firstToken, hashes }) > CACHED_RUNS_MAX) this.#cache.shift()
     return hashes
   }
 
-  #hashOf(stored: Buffer, token: number, verdict: SelectionResult | 'undecided'): number {
-    if (verdict === false) return NO_SEGMENT
-    if (typeof verdict === 'number') return verdict
-    if (verdict === 'undecided') {
+  #hashOf(stored: Buffer, token: number, result: SelectionResult | 'undecided'): number {
+    if (result === false) return NO_SEGMENT
+    if (typeof result === 'number') return result
+    if (result === 'undecided') {
       this.onUndecided?.(token)
-      if (this.#policy.paths.length > 0) return EVERY_SEGMENT
+      if (this.#policy.paths.length > 0) return ALL_SEGMENTS
     }
     return this.#policy.hashOf(asClassicEvent(stored, token), token)
   }

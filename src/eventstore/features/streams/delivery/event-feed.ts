@@ -3,13 +3,13 @@ import { encodeEventSignal } from '../../../../wire/index.js'
 import { asClassicEvent } from '../../../core/append/event-views.js'
 import type { StoreCore } from '../../../core/feature.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
-import { EVERY_SEGMENT, EventHashes, NO_SEGMENT } from '../event-hashes.js'
+import { ALL_SEGMENTS, EventPartitioner, NO_SEGMENT } from '../event-partitioner.js'
 import type { StreamOptions } from '../stream-options.js'
-import { type StreamRecord, treatmentOf } from '../stream-record.js'
+import { classifyRedelivery, type StreamRecord } from '../stream-record.js'
 import type { StreamState } from '../stream-state.js'
 import type { Lease } from './lease.js'
 
-export interface FeedNeeds {
+export interface EventFeedNeeds {
   readonly store: Pick<StoreCore, 'name' | 'options' | 'lastToken'>
   readonly state: LiveState<StreamState>
   readonly options: StreamOptions
@@ -24,15 +24,15 @@ const ROUNDS_PER_ROTATION = 4
  * Sends the events of one generation of a stream. Each round reads one batch and serves all segments positioned within it. Nothing is
  * queued: a segment without permits falls behind, and its events are read again later.
  */
-export class Feed {
-  readonly #hashes: EventHashes
+export class EventFeed {
+  readonly #partitioner: EventPartitioner
   #reader: { readonly segments: EventSegments; readonly cursor: EventCursor } | undefined
   #rounds = 0
   #isRunning = false
   #isStopped = false
 
   constructor(
-    private readonly needs: FeedNeeds,
+    private readonly needs: EventFeedNeeds,
     private readonly delivery: {
       readonly leases: ReadonlyMap<number, Lease>
       readonly progress: { watchSkipped(): void }
@@ -40,8 +40,8 @@ export class Feed {
     readonly record: StreamRecord
   ) {
     const { store, options } = needs
-    this.#hashes = new EventHashes(record.definition, options.selector)
-    this.#hashes.onUndecided = token =>
+    this.#partitioner = new EventPartitioner(record.definition, options.selector)
+    this.#partitioner.onUndecided = token =>
       store.options.log.warn(
         { context: store.name, stream: record.id, token },
         'the filter or sequencing policy of a persistent stream exceeded its time or memory limit, so the event is delivered without being evaluated; simplify the paths and patterns, or raise myelin.search.step-timeout'
@@ -75,7 +75,7 @@ export class Feed {
   #choose(): Lease | undefined {
     const lastToken = this.needs.store.lastToken()
     const due = [...this.delivery.leases.values()].filter(
-      lease => lease.wantsEvents && lease.nextToken <= lastToken
+      lease => lease.canReceive && lease.nextToken <= lastToken
     )
     if (due.length <= 1) return due[0]
     if (++this.#rounds % ROUNDS_PER_ROTATION === 0)
@@ -86,9 +86,9 @@ export class Feed {
   async #serve(lease: Lease): Promise<void> {
     try {
       const run = await this.needs.state.read(({ context }) => this.#read(context.segments, lease.nextToken))
-      if (run.firstToken > lease.nextToken) this.#passDeleted(lease, run.firstToken)
-      const hashes = run.events.length === 0 ? [] : await this.#hashes.of(run)
-      await this.#inTurn(() => this.#distribute(run, hashes))
+      if (run.firstToken > lease.nextToken) this.#skipDeleted(lease, run.firstToken)
+      const hashes = run.events.length === 0 ? [] : await this.#partitioner.hashEvents(run)
+      await this.#queueSend(() => this.#distribute(run, hashes))
     } catch (error) {
       if (!this.#isStopped) lease.consumer.end(error)
     }
@@ -97,7 +97,7 @@ export class Feed {
   }
 
   /** Queues a send for a later round. Many streams may have read the same large event, and must not all send it in one event loop tick. */
-  #inTurn(send: () => void): Promise<void> {
+  #queueSend(send: () => void): Promise<void> {
     return new Promise((resolve, reject) =>
       this.needs.store.options.tail.rounds.add(() => {
         try {
@@ -110,7 +110,7 @@ export class Feed {
     )
   }
 
-  #passDeleted(lease: Lease, firstToken: number): void {
+  #skipDeleted(lease: Lease, firstToken: number): void {
     const { segment, nextToken } = lease
     lease.nextToken = firstToken
     // Token 0 means the oldest available event.
@@ -133,25 +133,25 @@ export class Feed {
    */
   #distribute({ firstToken, events }: EventRun, hashes: readonly number[]): void {
     const { positions, earlier } = this.record
-    const takers = positions.map((_, segment) => {
+    const receivers = positions.map((_, segment) => {
       const lease = this.delivery.leases.get(segment)
-      return lease?.wantsEvents && lease.nextToken >= firstToken ? lease : undefined
+      return lease?.canReceive && lease.nextToken >= firstToken ? lease : undefined
     })
     const { counts } = this.needs
     let sentBytes = 0
     const offer = (segment: number, i: number): void => {
-      const lease = takers[segment]
+      const lease = receivers[segment]
       const token = firstToken + i
       if (lease === undefined || token < lease.nextToken) return
-      const treatment = treatmentOf(earlier, token, hashes[i]!)
+      const treatment = classifyRedelivery(earlier, token, hashes[i]!)
       if (treatment === 'skip') return
       if (
         lease.permits === 0 ||
         sentBytes > BYTES_PER_ROUND ||
-        !lease.consumer.hasRoomFor(events[i]!.length)
+        !lease.consumer.hasCapacityFor(events[i]!.length)
       ) {
         lease.nextToken = token
-        takers[segment] = undefined
+        receivers[segment] = undefined
         return
       }
       const signal = encodeEventSignal(asClassicEvent(events[i]!, token), {
@@ -165,10 +165,10 @@ export class Feed {
     }
     for (let i = 0; i < hashes.length; i++) {
       const hash = hashes[i]!
-      if (hash === EVERY_SEGMENT) for (const segment of takers.keys()) offer(segment, i)
-      else if (hash !== NO_SEGMENT) offer(hash % takers.length, i)
+      if (hash === ALL_SEGMENTS) for (const segment of receivers.keys()) offer(segment, i)
+      else if (hash !== NO_SEGMENT) offer(hash % receivers.length, i)
     }
-    for (const lease of takers)
+    for (const lease of receivers)
       if (lease !== undefined) lease.nextToken = Math.max(lease.nextToken, firstToken + hashes.length)
     this.needs.store.options.tail.rounds.sent(sentBytes)
     this.delivery.progress.watchSkipped()

@@ -1,19 +1,19 @@
 import { BackgroundTask, reasonOf } from '../../../kernel/index.js'
 import type { MemberServices } from '../../core/feature.js'
-import type { Backlog, Unfinished } from './backlog.js'
+import type { BacklogItem, TransformationBacklog } from './backlog.js'
 import { eraseOldContent } from './erasure.js'
-import { rewriteSegments, type Workplace } from './rewriting.js'
+import { rewriteSegments, type WorkerEnvironment } from './segment-rewrite.js'
 import type { Transformation } from './transformation.js'
 import { proposeStep } from './transformation-entries.js'
-import { Waits } from './waits.js'
+import { Waiter } from './waiter.js'
 
 /** The subset of the transformation state that the worker reads and updates. */
-interface TransformationWorkNeeds extends Pick<Workplace, 'context' | 'stored'> {
-  readonly backlog: Backlog
+interface WorkerState extends Pick<WorkerEnvironment, 'context' | 'stored'> {
+  readonly backlog: TransformationBacklog
   readonly saved: { readonly compactions: number }
   readonly isCompacting: boolean
   readonly isLeading: boolean
-  erased: number
+  finishedCompactions: number
 }
 
 const FAILURES_TO_REPORT = 2
@@ -22,16 +22,16 @@ const FAILURES_TO_REPORT = 2
  * Applies transformations to one replica's files in the background. Every step is idempotent, so it simply restarts after a crash or
  * failure.
  */
-export class TransformationWork {
-  readonly #place: Workplace & { readonly state: TransformationWorkNeeds }
+export class TransformationWorker {
+  readonly #environment: WorkerEnvironment & { readonly state: WorkerState }
   readonly #task: BackgroundTask
   /** Consecutive failures during which no event was rewritten. */
   #failures: { readonly count: number; readonly reason: string; readonly eventsLeft: number } | undefined
 
-  constructor(state: TransformationWorkNeeds, services: MemberServices) {
+  constructor(state: WorkerState, services: MemberServices) {
     const { clock, log, name: context } = state.context.options
-    const waits = new Waits(services.store)
-    this.#place = { ...services, state, context: state.context, stored: state.stored, waits }
+    const waits = new Waiter(services.store)
+    this.#environment = { ...services, state, context: state.context, stored: state.stored, waits }
     this.#task = new BackgroundTask({
       clock,
       step: () =>
@@ -51,15 +51,15 @@ export class TransformationWork {
   }
 
   get obstacle(): string | undefined {
-    return this.#place.waits.obstacle
+    return this.#environment.waits.obstacle
   }
 
   /**
    * Why the worker keeps failing or has been blocked for a long time. Waits for a backup or state transfer do not count, since those
    * finish.
    */
-  get stall(): string | undefined {
-    const { state, waits, isCopying } = this.#place
+  get stallReason(): string | undefined {
+    const { state, waits, isCopying } = this.#environment
     if (waits.isOverdue && !isCopying()) return waits.obstacle
     const { count = 0, reason, eventsLeft } = this.#failures ?? {}
     return count >= FAILURES_TO_REPORT && eventsLeft === state.backlog.eventsLeft ? reason : undefined
@@ -71,12 +71,12 @@ export class TransformationWork {
   }
 
   stop(): Promise<void> {
-    this.#place.waits.stop()
+    this.#environment.waits.stop()
     return this.#task.stop()
   }
 
   #nextStep(): Promise<void> | undefined {
-    const { state, waits } = this.#place
+    const { state, waits } = this.#environment
     if (waits.isStopped) return undefined
     waits.obstacle = undefined
     const [oldest] = state.backlog.items
@@ -84,16 +84,16 @@ export class TransformationWork {
     const { transformation, rewrittenTo } = oldest
     if (rewrittenTo < transformation.extent.to) return this.#rewrite(oldest)
     if (transformation.state !== 'APPLYING') return this.#deleteChanges(transformation)
-    return state.isLeading ? this.#announce(transformation) : undefined
+    return state.isLeading ? this.#proposeApplied(transformation) : undefined
   }
 
-  async #rewrite(unfinished: Unfinished): Promise<void> {
+  async #rewrite(item: BacklogItem): Promise<void> {
     await this.#checkpoint()
-    await rewriteSegments(this.#place, unfinished)
+    await rewriteSegments(this.#environment, item)
   }
 
-  #announce({ id }: Transformation): Promise<void> {
-    const { store, state, waits } = this.#place
+  #proposeApplied({ id }: Transformation): Promise<void> {
+    const { store, state, waits } = this.#environment
     const isStored = () =>
       proposeStep(store, { kind: 'applied', id }).then(
         () => true,
@@ -103,7 +103,7 @@ export class TransformationWork {
   }
 
   async #deleteChanges(transformation: Transformation): Promise<void> {
-    const { state, waits } = this.#place
+    const { state, waits } = this.#environment
     await this.#checkpoint()
     for (let { from, to } = transformation.extent; from < to; ) {
       await waits.throttle()
@@ -115,12 +115,12 @@ export class TransformationWork {
   }
 
   async #erase(): Promise<void> {
-    const { state, store } = this.#place
+    const { state, store } = this.#environment
     const { compactions } = state.saved
     await this.#checkpoint()
-    await eraseOldContent(this.#place)
+    await eraseOldContent(this.#environment)
     await state.stored.putErased(compactions)
-    state.erased = compactions
+    state.finishedCompactions = compactions
     store.options.log.info(
       { context: store.name },
       "compaction finished; this node's disks no longer hold the old content of transformed events"
@@ -132,7 +132,7 @@ export class TransformationWork {
    * of it.
    */
   #checkpoint(): Promise<void> {
-    const { store, checkpointer, waits } = this.#place
+    const { store, checkpointer, waits } = this.#environment
     const { sequencer, group } = store.options
     const { index } = sequencer.applied(group)
     return waits.until('a checkpoint cannot be written, probably because the disk is full', async () => {

@@ -5,14 +5,14 @@ import { throwIfRefused } from '../../core/storage-error.js'
 import { DcbEntry, encodeTagChange } from './dcb-entries.js'
 import type { DcbState } from './dcb-state.js'
 import { type EventTags, encodeEventTags, storedTags, visibleTags } from './event-tags.js'
-import { eventAt } from './match-reader.js'
-import { checkTagged, type DcbOptions } from './tag-limits.js'
+import { readEventAt } from './match-reader.js'
+import { checkTaggedMessage, type DcbOptions } from './tag-limits.js'
 
 /** Protobuf tag of the `sequence` field, which is the same in all three requests (dcb.proto). */
 const SEQUENCE = 8
 
 /** Implements the DcbEventStore RPCs that read and change the tags of a stored event. Requests are passed in encoded form. */
-export class TagCalls {
+export class TagApi {
   constructor(
     private readonly store: Pick<
       StoreCore,
@@ -53,7 +53,7 @@ export class TagCalls {
 
   async #change(kind: number, request: Buffer): Promise<void> {
     const { store } = this
-    checkTagged(request, this.options)
+    checkTaggedMessage(request, this.options)
     const token = readPosition(request)
     const original = encodeEventTags(await this.#stored(token))
     const change = { token, tagsMax: this.options.eventTagsMax, original, request }
@@ -70,7 +70,7 @@ export class TagCalls {
         `Context ${store.name} has no event ${token}. The sequence must be at least ${store.firstToken()} and less than the head (${head})`,
         { status: GrpcStatus.NOT_FOUND }
       )
-    return this.state.read(async ({ segments }) => storedTags(await eventAt(segments, token)))
+    return this.state.read(async ({ segments }) => storedTags(await readEventAt(segments, token)))
   }
 }
 

@@ -1,20 +1,20 @@
 import type { OpenFile } from '../../../../storage/index.js'
 import { Cost, type Pace } from '../../../core/read/pace.js'
 import type { Term } from '../../../core/tags/terms.js'
-import { encodePostings } from './postings.js'
-import type { RecentTags } from './recent-tags.js'
-import { BLOCK_BYTES, TableBlock } from './table-block.js'
-import { ROOT_BLOCK, type TagTable } from './tag-table.js'
-import { TermFilter } from './term-filter.js'
+import type { Memtable } from './memtable.js'
+import { encodePostings } from './posting-list.js'
+import { ROOT_BLOCK, type SSTable } from './sstable.js'
+import { BLOCK_BYTES, SSTableBlock } from './sstable-block.js'
+import { TermBloomFilter } from './term-bloom-filter.js'
 
 const BLOCKS_PER_WRITE = 64
 
 /** Writes one SSTable from a memtable or from other SSTables. It keeps one open block per tree level, regardless of the table's size. */
-export class TableWriter {
-  readonly #open = [TableBlock.empty(0)]
+export class SSTableWriter {
+  readonly #open = [SSTableBlock.empty(0)]
   #unwritten: Buffer[] = []
   #nextBlock = ROOT_BLOCK + 1
-  #filter = TermFilter.forTerms(0)
+  #filter = TermBloomFilter.forTerms(0)
 
   constructor(
     private readonly file: OpenFile,
@@ -22,23 +22,24 @@ export class TableWriter {
     private readonly pace: Pace
   ) {}
 
-  async addRecent(recent: RecentTags): Promise<void> {
-    const terms = await recent.sortedTerms(this.pace)
-    this.#filter = TermFilter.forTerms(terms.length)
+  async addMemtable(memtable: Memtable): Promise<void> {
+    const terms = await memtable.sortedTerms(this.pace)
+    this.#filter = TermBloomFilter.forTerms(terms.length)
     for (const term of terms) {
-      if (this.#addLeaf(term, encodePostings(recent.postings(term, 0)!))) await this.#pause()
+      if (this.#addLeaf(term, encodePostings(memtable.postings(term, 0)!))) await this.#pause()
     }
   }
 
   /** Merges tables into this one. They must cover consecutive token ranges, so that concatenating a term's postings keeps them sorted. */
-  async addMerged(tables: readonly TagTable[]): Promise<void> {
-    this.#filter = TermFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
-    const walks = tables.map(table => new EntryWalk(table.leaves()))
-    for (const walk of walks) await walk.nextBlock()
+  async addMerged(tables: readonly SSTable[]): Promise<void> {
+    this.#filter = TermBloomFilter.forTerms(tables.reduce((sum, { filter }) => sum + filter.termsMax, 0))
+    const iterators = tables.map(table => new EntryIterator(table.leaves()))
+    for (const iterator of iterators) await iterator.nextBlock()
     for (;;) {
-      let first: EntryWalk | undefined
-      for (const walk of walks) {
-        if (walk.block !== undefined && (first === undefined || walk.term < first.term)) first = walk
+      let first: EntryIterator | undefined
+      for (const iterator of iterators) {
+        if (iterator.block !== undefined && (first === undefined || iterator.term < first.term))
+          first = iterator
       }
       if (first === undefined) return
       if (this.#addLeaf(first.term, first.block!.postings(first.entry).bytes)) await this.#pause()
@@ -66,7 +67,7 @@ export class TableWriter {
   }
 
   #add(height: number, term: Term, postings: Buffer): void {
-    this.#open[height] ??= TableBlock.empty(height)
+    this.#open[height] ??= SSTableBlock.empty(height)
     for (let rest = postings; ; this.#closeBlock(height)) {
       const taken = this.#open[height].add(term, rest)
       if (taken === rest.length) return
@@ -79,7 +80,7 @@ export class TableWriter {
     const number = this.#nextBlock++
     block.seal(this.seed + number)
     this.#unwritten.push(block.bytes)
-    this.#open[height] = TableBlock.empty(height)
+    this.#open[height] = SSTableBlock.empty(height)
     const last = block.count - 1
     const child = encodePostings({ length: 1, token: () => block.lastToken(last), location: () => number })
     this.#add(height + 1, block.term(last), child)
@@ -98,13 +99,13 @@ export class TableWriter {
 }
 
 /** Iterates over the entries of a table in order. */
-class EntryWalk {
+class EntryIterator {
   /** The current block, or undefined at the end of the table. */
-  block: TableBlock | undefined
+  block: SSTableBlock | undefined
   entry = 0
   term: Term = ''
 
-  constructor(private readonly leaves: AsyncGenerator<TableBlock, undefined>) {}
+  constructor(private readonly leaves: AsyncGenerator<SSTableBlock, undefined>) {}
 
   /** Advances to the next entry. Returns false at the end of the block. */
   nextEntry(): boolean {

@@ -13,25 +13,25 @@ const LENGTH_AT = 4
 /**
  * A Bloom filter over the terms of one SSTable. Most tables hold no events for a given entity, so a search can skip them without a read.
  */
-export class TermFilter {
+export class TermBloomFilter {
   #terms = 0
   #lastTerm: Term | undefined
 
   /** A filter without bits reports every term as possibly present. */
   private constructor(private bits: Buffer) {}
 
-  static forTerms(termsMax: number): TermFilter {
-    return new TermFilter(Buffer.alloc(Math.min(termsMax * BYTES_PER_TERM, BYTES_MAX)))
+  static forTerms(termsMax: number): TermBloomFilter {
+    return new TermBloomFilter(Buffer.alloc(Math.min(termsMax * BYTES_PER_TERM, BYTES_MAX)))
   }
 
   /** Reads a filter from a file. Throws if it is corrupt. */
-  static async read(file: OpenFile, position: number, seed: number): Promise<TermFilter> {
+  static async read(file: OpenFile, position: number, seed: number): Promise<TermBloomFilter> {
     const header = Buffer.alloc(HEADER_BYTES)
     await file.read(header, position)
     const length = header.readUInt32BE(LENGTH_AT)
     const bits = Buffer.alloc(Math.min(length, BYTES_MAX))
     if (length > 0) await file.read(bits, position + HEADER_BYTES)
-    const filter = new TermFilter(bits)
+    const filter = new TermBloomFilter(bits)
     if (!header.equals(filter.encode(seed)[0]!)) throw new Error('checksum mismatch in the Bloom filter')
     return filter
   }
@@ -54,7 +54,7 @@ export class TermFilter {
     else setBits(this.bits, hashesOf(term))
   }
 
-  mayHave(term: Term): boolean {
+  mayContain(term: Term): boolean {
     return this.bits.length === 0 || hasAllBits(this.bits, hashesOf(term))
   }
 

@@ -2,10 +2,10 @@ import type { Clock } from '../../src/kernel/index.js'
 import type { StreamCall, StreamListener } from '../../src/wire/grpc/index.js'
 import { retainableSlice } from '../../src/wire/http2/index.js'
 import { ServerError } from '../../src/wire/index.js'
+import type { LimitedTask } from './fair-limiter.js'
 import type { ReadLimits } from './read-limits.js'
-import type { Task } from './turns.js'
 
-export interface PacedStreamOptions {
+export interface FlowControlOptions {
   readonly clock: Clock
   readonly stallTimeoutMs: number
   readonly readLimits: ReadLimits
@@ -16,27 +16,27 @@ export interface PacedStreamOptions {
 }
 
 /** Either a batch of messages, or a wait for more, during which the stream holds no slot. */
-type Piece = readonly Buffer[] | { readonly until: Promise<void> }
-type Pieces = AsyncIterator<Piece>
+type Batch = readonly Buffer[] | { readonly until: Promise<void> }
+type Batches = AsyncIterator<Batch>
 type Outcome = 'sent' | 'largeFollows' | 'over'
 
 /**
  * Sends a streaming response in batches, only as fast as the client reads it. Fails the call with AXONIQ-6002 if the client reads nothing
  * for `stallTimeoutMs`. An empty batch signals that a large one follows.
  */
-export class PacedStream implements StreamListener {
+export class FlowControlledStream implements StreamListener {
   #cancelled = false
-  #isBehind = false
+  #hasBackpressure = false
   /** Ends the current wait for a slot or for the client. */
   #resume: (() => void) | undefined
-  readonly #task: Task
+  readonly #task: LimitedTask
 
   constructor(
     private readonly call: StreamCall,
-    private readonly options: PacedStreamOptions,
-    private readonly answer: (request: Buffer) => AsyncIterable<Piece>
+    private readonly options: FlowControlOptions,
+    private readonly respond: (request: Buffer) => AsyncIterable<Batch>
   ) {
-    this.#task = { caller: call.peer, begin: () => this.#resume?.() }
+    this.#task = { caller: call.peer, onGranted: () => this.#resume?.() }
   }
 
   onMessage(request: Buffer): void {
@@ -54,13 +54,13 @@ export class PacedStream implements StreamListener {
   }
 
   onDrain(): void {
-    if (!this.#isBehind) return
-    this.#isBehind = false
+    if (!this.#hasBackpressure) return
+    this.#hasBackpressure = false
     this.#resume?.()
   }
 
   async #send(request: Buffer): Promise<void> {
-    const pieces = this.answer(request)[Symbol.asyncIterator]()
+    const batches = this.respond(request)[Symbol.asyncIterator]()
     const { requests } = this.options.readLimits
     const heldBytes = this.options.heldBytes?.(request)
     if (heldBytes !== undefined && !requests.tryAcquire(this.call.peer, heldBytes))
@@ -71,45 +71,47 @@ export class PacedStream implements StreamListener {
     try {
       let outcome: Outcome = 'sent'
       while (outcome !== 'over')
-        outcome = await (outcome === 'sent' ? this.#sendPiece(pieces) : this.#sendLarge(pieces))
+        outcome = await (outcome === 'sent' ? this.#sendBatch(batches) : this.#sendLarge(batches))
     } finally {
       if (heldBytes !== undefined) requests.release(this.call.peer, heldBytes)
-      await pieces.return?.()
+      await batches.return?.()
     }
   }
 
-  async #sendLarge(pieces: Pieces): Promise<Outcome> {
+  async #sendLarge(batches: Batches): Promise<Outcome> {
     const { largeEvents } = this.options.readLimits
-    if (!largeEvents.take(this.call.peer, this.#task)) await this.#awaitTurn()
+    if (!largeEvents.acquire(this.call.peer, this.#task)) await this.#awaitSlot()
     try {
-      return await this.#sendPiece(pieces)
+      return await this.#sendBatch(batches)
     } finally {
-      largeEvents.give(this.call.peer, this.#task)
+      largeEvents.release(this.call.peer, this.#task)
     }
   }
 
-  async #sendPiece(pieces: Pieces): Promise<Outcome> {
+  async #sendBatch(batches: Batches): Promise<Outcome> {
     const { reads } = this.options.readLimits
-    if (!reads.take(this.call.context, this.#task)) await this.#awaitTurn()
+    if (!reads.acquire(this.call.context, this.#task)) await this.#awaitSlot()
     let idle: Promise<void> | undefined
     try {
       if (this.#cancelled) return 'over'
-      const piece = await pieces.next()
-      if (piece.done || this.#cancelled) return 'over'
-      if ('until' in piece.value) idle = piece.value.until
-      else if (piece.value.length === 0 && !this.options.isEndless) return 'largeFollows'
+      const batch = await batches.next()
+      if (batch.done || this.#cancelled) return 'over'
+      if ('until' in batch.value) idle = batch.value.until
+      else if (batch.value.length === 0 && !this.options.isEndless) return 'largeFollows'
       // Write the whole batch despite backpressure: the transport accounts for buffered messages, but nothing would account for them here.
-      else for (const message of piece.value) this.#isBehind = !this.call.write(message) || this.#isBehind
+      else
+        for (const message of batch.value)
+          this.#hasBackpressure = !this.call.write(message) || this.#hasBackpressure
     } finally {
-      reads.give(this.call.context, this.#task)
+      reads.release(this.call.context, this.#task)
     }
     if (idle !== undefined) await idle
-    if (this.#isBehind && !this.#cancelled) await this.#awaitClient()
+    if (this.#hasBackpressure && !this.#cancelled) await this.#awaitClient()
     return 'sent'
   }
 
   /** Resumes in a later event loop tick, so that a long queue of reads does not block the loop. */
-  #awaitTurn(): Promise<void> {
+  #awaitSlot(): Promise<void> {
     return new Promise(resolve => {
       this.#resume = () => setImmediate(resolve)
       if (this.#cancelled) resolve()

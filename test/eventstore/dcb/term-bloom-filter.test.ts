@@ -1,5 +1,5 @@
 import t from 'tap'
-import { TermFilter } from '../../../src/eventstore/features/dcb/index/term-filter.js'
+import { TermBloomFilter } from '../../../src/eventstore/features/dcb/index/term-bloom-filter.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 
 const SEED = 7
@@ -7,28 +7,28 @@ const termsFrom = (first: number, count: number) =>
   Array.from({ length: count }, (_, i) => `course-${first + i}`)
 
 function encoded(termsMax: number, terms: readonly string[]): Buffer {
-  const filter = TermFilter.forTerms(termsMax)
+  const filter = TermBloomFilter.forTerms(termsMax)
   for (const term of terms) filter.add(term)
   return Buffer.concat(filter.encode(SEED))
 }
 
-async function read(bytes: Buffer): Promise<TermFilter> {
+async function read(bytes: Buffer): Promise<TermBloomFilter> {
   const file = await new FaultyFileSystem({ seed: 1 }).attach().open('/table', 'create')
   await file.write([bytes], 0)
-  return TermFilter.read(file, 0, SEED)
+  return TermBloomFilter.read(file, 0, SEED)
 }
 
 t.test('a stored filter has every term of its table, and rules out nearly all others', async t => {
   const filter = await read(encoded(1000, termsFrom(0, 1000)))
-  t.ok(termsFrom(0, 1000).every(term => filter.mayHave(term)))
-  t.ok(termsFrom(1000, 1000).filter(term => filter.mayHave(term)).length < 10)
+  t.ok(termsFrom(0, 1000).every(term => filter.mayContain(term)))
+  t.ok(termsFrom(1000, 1000).filter(term => filter.mayContain(term)).length < 10)
 })
 
 t.test('its memory is bounded, and with too many terms it rules out nothing', async t => {
-  t.equal(TermFilter.forTerms(1e9).bytes, 1024 * 1024)
+  t.equal(TermBloomFilter.forTerms(1e9).bytes, 1024 * 1024)
   const filter = await read(encoded(10, termsFrom(0, 21)))
   t.equal(filter.bytes, 0)
-  t.ok(filter.mayHave('any'))
+  t.ok(filter.mayContain('any'))
 })
 
 t.test('damage in any byte is found', async t => {

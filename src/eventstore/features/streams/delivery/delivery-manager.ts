@@ -1,18 +1,18 @@
 import type { LeaderWork, StoreCore } from '../../../core/feature.js'
 import type { LiveState } from '../../../core/state/replaceable-state.js'
-import { notServedHere, unknownStream } from '../stream-errors.js'
+import { notServedError, unknownStreamError } from '../stream-errors.js'
 import type { StreamOptions } from '../stream-options.js'
 import type { StreamChange, StreamState } from '../stream-state.js'
 import type { Consumer, ConsumerSink } from './consumer.js'
-import { Delivery, type DeliveryNeeds } from './delivery.js'
+import { StreamDelivery, type StreamDeliveryNeeds } from './stream-delivery.js'
 
 /**
  * Tracks the streams of a context that have clients. This state is not replicated: it is discarded when leadership ends, and clients
  * reconnect.
  */
-export class Deliveries implements DeliveryNeeds {
+export class DeliveryManager implements StreamDeliveryNeeds {
   readonly counts = { events: 0, opened: 0, overdue: 0, failedWrites: 0 }
-  readonly #byId = new Map<string, Delivery>()
+  readonly #byId = new Map<string, StreamDelivery>()
   /** When this node became the leader, and the newest generation at that time. */
   #leadership: { readonly sinceMs: number; readonly generation: number } | undefined
 
@@ -31,7 +31,7 @@ export class Deliveries implements DeliveryNeeds {
     return this.#byId.size
   }
 
-  of(id: string): Delivery | undefined {
+  get(id: string): StreamDelivery | undefined {
     return this.#byId.get(id)
   }
 
@@ -39,8 +39,8 @@ export class Deliveries implements DeliveryNeeds {
     const state = this.state.current
     this.#leadership = { sinceMs: this.store.options.clock.monotonicMs(), generation: state.save() ?? 0 }
     state.onChanged = id => {
-      const delivery = this.of(id)
-      if (state.records.has(id)) delivery?.settle()
+      const delivery = this.get(id)
+      if (state.records.has(id)) delivery?.reconcile()
       else delivery?.end()
     }
     return {
@@ -52,7 +52,7 @@ export class Deliveries implements DeliveryNeeds {
   }
 
   join(id: string, clientId: string, sink: ConsumerSink): Consumer {
-    return (this.of(id) ?? this.#begin(id)).add(clientId, sink)
+    return (this.get(id) ?? this.#start(id)).add(clientId, sink)
   }
 
   forget(id: string): void {
@@ -63,26 +63,26 @@ export class Deliveries implements DeliveryNeeds {
     await Promise.all([...this.#byId.values()].map(({ progress }) => progress.flush()))
   }
 
-  async withdraw(): Promise<void> {
+  async revokeAll(): Promise<void> {
     this.#leadership = undefined
-    await Promise.all([...this.#byId.values()].map(delivery => delivery.withdraw()))
+    await Promise.all([...this.#byId.values()].map(delivery => delivery.revokeAll()))
   }
 
-  #begin(id: string): Delivery {
+  #start(id: string): StreamDelivery {
     const { store } = this
-    if (this.#leadership === undefined || store.streamsEnded.aborted) throw notServedHere(store.name)
+    if (this.#leadership === undefined || store.streamsEnded.aborted) throw notServedError(store.name)
     const record = this.state.current.records.get(id)
-    if (record === undefined) throw unknownStream(store.name, id)
+    if (record === undefined) throw unknownStreamError(store.name, id)
     // Treat the previous leader's clients as having disconnected when this node became the leader.
     const { sinceMs, generation } = this.#leadership
     const waitMs = sinceMs + this.options.lostClientMs - store.options.clock.monotonicMs()
-    const delivery = new Delivery(this, record, record.generation > generation ? 0 : waitMs)
+    const delivery = new StreamDelivery(this, record, record.generation > generation ? 0 : waitMs)
     this.#byId.set(id, delivery)
     store.streamsEnded.addEventListener('abort', this.#endAll)
     return delivery
   }
 
   readonly #endAll = (): void => {
-    for (const delivery of this.#byId.values()) delivery.end(notServedHere(this.store.name))
+    for (const delivery of this.#byId.values()) delivery.end(notServedError(this.store.name))
   }
 }

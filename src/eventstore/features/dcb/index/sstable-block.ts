@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { Term } from '../../../core/tags/terms.js'
-import { EncodedPostings, POSTING_BYTES } from './postings.js'
+import { EncodedPostingList, POSTING_BYTES } from './posting-list.js'
 
 /**
  * Size of an SSTable block. An SSTable is a tree of blocks. Each block holds `u32 checksum, u16 height, u16 count`, followed by entries of
@@ -13,15 +13,15 @@ const COUNT_AT = 6
 const ENTRIES_AT = 8
 
 /** One block of an SSTable. See `BLOCK_BYTES` for the layout. */
-export class TableBlock {
+export class SSTableBlock {
   readonly byteLength = BLOCK_BYTES
 
   constructor(readonly bytes: Buffer) {}
 
-  static empty(height: number): TableBlock {
+  static empty(height: number): SSTableBlock {
     const bytes = Buffer.alloc(BLOCK_BYTES)
     bytes.writeUInt16BE(height, HEIGHT_AT)
-    return new TableBlock(bytes)
+    return new SSTableBlock(bytes)
   }
 
   get height(): number {
@@ -36,8 +36,8 @@ export class TableBlock {
     return this.bytes.toString('latin1', this.#start(entry) + 2, this.#postingsAt(entry))
   }
 
-  postings(entry: number): EncodedPostings {
-    return new EncodedPostings(this.bytes, this.#postingsAt(entry), this.#start(entry + 1))
+  postings(entry: number): EncodedPostingList {
+    return new EncodedPostingList(this.bytes, this.#postingsAt(entry), this.#start(entry + 1))
   }
 
   lastToken(entry: number): number {
@@ -74,18 +74,18 @@ export class TableBlock {
     const entries = isSame ? count : count + 1
     const start = this.#start(count)
     const postingsAt = isSame ? start : start + 2 + term.length
-    const room = BLOCK_BYTES - 2 * entries - postingsAt
-    if (room < POSTING_BYTES) return 0
+    const freeBytes = BLOCK_BYTES - 2 * entries - postingsAt
+    if (freeBytes < POSTING_BYTES) return 0
     if (!isSame) bytes.write(term, bytes.writeUInt16BE(term.length, start), 'latin1')
-    const taken = postings.copy(
+    const copied = postings.copy(
       bytes,
       postingsAt,
       0,
-      Math.min(postings.length, room - (room % POSTING_BYTES))
+      Math.min(postings.length, freeBytes - (freeBytes % POSTING_BYTES))
     )
-    bytes.writeUInt16BE(postingsAt + taken, BLOCK_BYTES - 2 * entries)
+    bytes.writeUInt16BE(postingsAt + copied, BLOCK_BYTES - 2 * entries)
     bytes.writeUInt16BE(entries, COUNT_AT)
-    return taken
+    return copied
   }
 
   /** Writes the checksum. The seed makes it possible to detect an intact block at the wrong position too. */

@@ -1,23 +1,23 @@
 /** A task that acquires slots from a `FairLimiter`. */
-export interface Task {
+export interface LimitedTask {
   readonly caller: string
   /** Called when the task is granted a slot after waiting. */
-  begin(): void
+  onGranted(): void
 }
 
-interface Line {
+interface Queue {
   running: number
   /** The waiting tasks by caller, in the order in which the callers will be served. No set is empty. */
-  readonly waiting: Map<string, Set<Task>>
+  readonly waiting: Map<string, Set<LimitedTask>>
 }
 
 /**
  * Limits the number of concurrent tasks per key. Callers are served round-robin, so that one with many tasks cannot starve the others. Each
  * waiting task is an open call, which bounds the queue.
  */
-export class Turns {
+export class FairLimiter {
   waiting = 0
-  readonly #lines = new Map<string, Line>()
+  readonly #queues = new Map<string, Queue>()
 
   constructor(private readonly runningMax: number) {}
 
@@ -25,12 +25,12 @@ export class Turns {
    * Returns true if the task gets a slot immediately. Otherwise, the task is queued until `onGranted`. Either way, call `release`
    * afterwards.
    */
-  take(key: string, task: Task): boolean {
-    const line = this.#lines.get(key)
-    if (line === undefined) this.#lines.set(key, { running: 1, waiting: new Map() })
-    else if (line.running < this.runningMax) line.running++
+  acquire(key: string, task: LimitedTask): boolean {
+    const queue = this.#queues.get(key)
+    if (queue === undefined) this.#queues.set(key, { running: 1, waiting: new Map() })
+    else if (queue.running < this.runningMax) queue.running++
     else {
-      line.waiting.set(task.caller, (line.waiting.get(task.caller) ?? new Set<Task>()).add(task))
+      queue.waiting.set(task.caller, (queue.waiting.get(task.caller) ?? new Set<LimitedTask>()).add(task))
       this.waiting++
       return false
     }
@@ -38,18 +38,18 @@ export class Turns {
   }
 
   /** Releases a task's slot, or removes the task from the queue. */
-  give(key: string, task: Task): void {
-    const line = this.#lines.get(key)!
-    if (this.#endWait(line, task)) return
-    const [[next] = []] = line.waiting.values()
+  release(key: string, task: LimitedTask): void {
+    const queue = this.#queues.get(key)!
+    if (this.#dequeue(queue, task)) return
+    const [[next] = []] = queue.waiting.values()
     if (next !== undefined) {
-      this.#endWait(line, next)
-      next.begin()
-    } else if (--line.running === 0) this.#lines.delete(key)
+      this.#dequeue(queue, next)
+      next.onGranted()
+    } else if (--queue.running === 0) this.#queues.delete(key)
   }
 
   /** Dequeues a task and moves its caller to the back of the queue. Returns false if the task was not queued. */
-  #endWait({ waiting }: Line, task: Task): boolean {
+  #dequeue({ waiting }: Queue, task: LimitedTask): boolean {
     const tasks = waiting.get(task.caller)
     if (tasks?.delete(task) !== true) return false
     this.waiting--

@@ -4,21 +4,21 @@ import type { Term } from '../../../core/tags/terms.js'
 import {
   completeUpTo,
   type Match,
+  mergeMatches,
+  type PostingList,
   type PostingSource,
-  type Postings,
-  type SearchRange,
-  unite
-} from './postings.js'
+  type SearchRange
+} from './posting-list.js'
 
 const END = Number.POSITIVE_INFINITY
 
 /** Removes the criteria that no event in this memtable or SSTable can match. */
-export function possibleIn(source: PostingSource, criteria: Criteria): Criteria {
-  return criteria.filter(criterion => matches([criterion], term => source.mayHave(term)))
+export function pruneCriteria(source: PostingSource, criteria: Criteria): Criteria {
+  return criteria.filter(criterion => matches([criterion], term => source.mayContain(term)))
 }
 
 /** Searches one memtable or SSTable. */
-export class SourceSearch {
+export class PostingListSearch {
   constructor(
     private readonly source: PostingSource,
     private readonly pace: Pace
@@ -28,8 +28,8 @@ export class SourceSearch {
   async find(criteria: Criteria, range: SearchRange): Promise<readonly Match[]> {
     let found: readonly Match[] = []
     for (const criterion of criteria) {
-      const more = await this.#meeting(criterion, { ...range, to: completeUpTo(found, range) })
-      found = unite(found, more, range.limit)
+      const more = await this.#intersect(criterion, { ...range, to: completeUpTo(found, range) })
+      found = mergeMatches(found, more, range.limit)
       if (more.length > 0) this.pace.spend(found.length)
     }
     return found
@@ -39,7 +39,7 @@ export class SourceSearch {
    * Intersects posting lists with a leapfrog join. Each tag is one requirement, and the names together form another. Each requirement in
    * rotation advances the candidate to its next event, until all agree. The rarest requirement therefore determines the cost.
    */
-  async #meeting({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
+  async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
     const { source, pace } = this
     const requirements = tags.map(tag => [new TermCursor(tag)])
     if (names.length > 0) requirements.push(names.map(name => new TermCursor(name)))
@@ -47,8 +47,8 @@ export class SourceSearch {
     const found: Match[] = []
     let candidate = from
     let agreeing = 0
-    for (let turn = 0; candidate < to && found.length < limit; turn++) {
-      const cursors = requirements[turn % requirements.length]!
+    for (let step = 0; candidate < to && found.length < limit; step++) {
+      const cursors = requirements[step % requirements.length]!
       let nearest = cursors[0]!
       for (const cursor of cursors) {
         while (!cursor.seek(candidate)) {
@@ -73,7 +73,7 @@ export class SourceSearch {
 /** Iterates forward over the posting list of one term. */
 class TermCursor {
   token = -1
-  #postings: Postings | undefined
+  #postings: PostingList | undefined
   #index = 0
 
   constructor(readonly term: Term) {}
@@ -101,7 +101,7 @@ class TermCursor {
     return true
   }
 
-  continueWith(postings: Postings | undefined): void {
+  continueWith(postings: PostingList | undefined): void {
     this.#postings = postings
     this.#index = 0
     this.token = postings?.token(0) ?? END

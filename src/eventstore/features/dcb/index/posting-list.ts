@@ -15,7 +15,7 @@ export interface Match {
 }
 
 /** A contiguous section of a term's posting list: the events that have the term, in ascending token order. */
-export interface Postings {
+export interface PostingList {
   readonly length: number
   token(index: number): number
   location(index: number): number
@@ -28,11 +28,11 @@ export interface PostingSource {
   /** The cost of one `postings` call, in the units of `Cost`. */
   readonly cost: number
   /** Returns false if no event has the term. False positives are possible. Never reads from disk. */
-  mayHave(term: Term): boolean
+  mayContain(term: Term): boolean
   /**
    * Returns a section of the term's posting list that includes its first event at or after `from`, or undefined if there is no such event.
    */
-  postings(term: Term, from: number): Postings | undefined | Promise<Postings | undefined>
+  postings(term: Term, from: number): PostingList | undefined | Promise<PostingList | undefined>
   /** Returns the indexed tags that have this value, under any key. */
   tagsWithValue(value: Term): Iterable<Term> | AsyncIterable<Term>
 }
@@ -44,21 +44,21 @@ const SIZE_CLASSES = 32
 /**
  * Packs the byte offset of an event's frame in its segment file together with the event's size class, which readers use to bound memory.
  */
-export function locationOf(position: number, eventBytes: number): number {
+export function encodeLocation(position: number, eventBytes: number): number {
   return position * SIZE_CLASSES + (32 - Math.clz32(eventBytes))
 }
 
 /** Returns the byte offset of the event's frame in its segment file. */
-export function positionAt(location: number): number {
+export function decodeFileOffset(location: number): number {
   return Math.floor(location / SIZE_CLASSES)
 }
 
 /** Returns an upper bound on the event's size, in bytes. */
-export function bytesMaxAt(location: number): number {
+export function decodeSizeBound(location: number): number {
   return 2 ** (location % SIZE_CLASSES)
 }
 
-export function encodePostings(postings: Postings): Buffer {
+export function encodePostings(postings: PostingList): Buffer {
   const bytes = Buffer.allocUnsafe(postings.length * POSTING_BYTES)
   for (let i = 0; i < postings.length; i++) {
     bytes.writeUIntBE(postings.token(i), i * POSTING_BYTES, 6)
@@ -68,7 +68,7 @@ export function encodePostings(postings: Postings): Buffer {
 }
 
 /** A posting list that is read in place from a buffer. */
-export class EncodedPostings implements Postings {
+export class EncodedPostingList implements PostingList {
   readonly length: number
 
   constructor(
@@ -93,17 +93,21 @@ export class EncodedPostings implements Postings {
 }
 
 /** Merges two lists sorted by token, without duplicates, and returns the first `limit` matches. */
-export function unite(first: readonly Match[], second: readonly Match[], limit: number): readonly Match[] {
+export function mergeMatches(
+  first: readonly Match[],
+  second: readonly Match[],
+  limit: number
+): readonly Match[] {
   if (second.length === 0) return first
-  const united: Match[] = []
-  for (let i = 0, j = 0; united.length < limit && (i < first.length || j < second.length); ) {
+  const merged: Match[] = []
+  for (let i = 0, j = 0; merged.length < limit && (i < first.length || j < second.length); ) {
     const a = first[i]?.token ?? Number.POSITIVE_INFINITY
     const b = second[j]?.token ?? Number.POSITIVE_INFINITY
-    united.push(a <= b ? first[i]! : second[j]!)
+    merged.push(a <= b ? first[i]! : second[j]!)
     if (a <= b) i++
     if (b <= a) j++
   }
-  return united
+  return merged
 }
 
 /** Returns the token below which `found` contains every match in the range. */

@@ -41,11 +41,11 @@ export async function checkSpaceToApply(
       largestBytes = Math.max(largestBytes, segment.fileLength)
     token = segment.nextToken
   }
-  await checkSpace(options, largestBytes + growthBytes)
+  await checkDiskSpace(options, largestBytes + growthBytes)
 }
 
 /** Throws AXONIQ-9100 if writing `bytes` would leave less than the configured minimum of free disk space. */
-export async function checkSpace(
+export async function checkDiskSpace(
   { fs, directory, freeBytesMin }: ContextOptions,
   bytes: number
 ): Promise<void> {

@@ -2,46 +2,46 @@ import { join } from 'node:path'
 import { StorageCorruptionError } from '../../../storage/index.js'
 import type { MemberServices, StateCore } from '../../core/feature.js'
 import type { SegmentPlace } from '../../core/state-schema.js'
-import type { Unfinished } from './backlog.js'
-import { checkSpace, rewrittenBytesMax } from './space.js'
+import type { BacklogItem } from './backlog.js'
+import { checkDiskSpace, rewrittenBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
 import type { TransformationStore } from './transformation-store.js'
-import type { Waits } from './waits.js'
+import type { Waiter } from './waiter.js'
 
 /** The dependencies shared by the steps of the transformation worker. */
-export interface Workplace extends MemberServices {
+export interface WorkerEnvironment extends MemberServices {
   readonly context: Pick<StateCore, 'options' | 'segments' | 'manifest' | 'keySpace'>
   readonly stored: TransformationStore
-  readonly waits: Waits
+  readonly waits: Waiter
 }
 
 /** Name of the temporary file, in the context's directory, to which the next version of a segment is written. */
-const NEW_FILE = 'rewritten.unfinished'
+const TEMPORARY_FILE = 'rewritten.unfinished'
 
 /** Rewrites the segments that lack a transformation's changes, one at a time. The version in each segment file records the progress. */
-export async function rewriteSegments(place: Workplace, unfinished: Unfinished): Promise<void> {
-  const { stored, context } = place
+export async function rewriteSegments(environment: WorkerEnvironment, item: BacklogItem): Promise<void> {
+  const { stored, context } = environment
   const { segments, options } = context
-  const { transformation } = unfinished
+  const { transformation } = item
   const { from, to } = transformation.extent
   for (;;) {
-    place.waits.throwIfStopped()
+    environment.waits.throwIfStopped()
     const { changes } = await stored.changes(
       transformation,
-      Math.max(unfinished.rewrittenTo, segments.firstToken),
+      Math.max(item.rewrittenTo, segments.firstToken),
       to
     )
     if (changes[0] === undefined) break
     const { token } = changes[0]
     if (token < segments.firstToken) continue
     const { firstToken: segment, nextToken, version } = segments.segmentOf(token)
-    if (version >= transformation.number) unfinished.rewrittenTo = nextToken
-    else if (segments.retention.isOffloaded(segment)) await adoptSegment(place, transformation, segment)
+    if (version >= transformation.number) item.rewrittenTo = nextToken
+    else if (segments.retention.isOffloaded(segment)) await adoptSegment(environment, transformation, segment)
     else {
-      await rewriteSegment(place, transformation, segment).catch(async (error: unknown) => {
+      await rewriteSegment(environment, transformation, segment).catch(async (error: unknown) => {
         if (!(error instanceof StorageCorruptionError)) throw error
         await segments.integrity.check(segment)
-        if (!(await fetchRewritten(place, transformation, segment))) throw error
+        if (!(await fetchRewritten(environment, transformation, segment))) throw error
       })
       const percent = Math.floor((100 * (Math.min(nextToken, to) - from)) / (to - from))
       options.log.info(
@@ -53,30 +53,30 @@ export async function rewriteSegments(place: Workplace, unfinished: Unfinished):
   // An earlier run may have stopped between a rename and its fsync.
   await options.fs.syncDirectory(options.directory)
   await context.manifest.update(segments)
-  unfinished.rewrittenTo = to
+  item.rewrittenTo = to
 }
 
 /** Deletes the temporary file of a segment rewrite, if it exists. */
-export function removeNewFile({ fs, directory }: SegmentPlace): Promise<void> {
-  return fs.remove(join(directory, NEW_FILE))
+export function removeTemporaryFile({ fs, directory }: SegmentPlace): Promise<void> {
+  return fs.remove(join(directory, TEMPORARY_FILE))
 }
 
 async function rewriteSegment(
-  place: Workplace,
+  environment: WorkerEnvironment,
   transformation: Transformation,
   segment: number
 ): Promise<void> {
-  const { context } = place
+  const { context } = environment
   const { segments, options } = context
   const wasCorrupt = segments.integrity.isCorrupt(segment)
-  await checkSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
-  await withNewFile(context, async path => {
+  await checkDiskSpace(options, rewrittenBytesMax(segments.segmentOf(segment), transformation))
+  await withTemporaryFile(context, async path => {
     const replace = await segments.versions.rewrite(segment, {
       version: transformation.number,
       path,
-      replacements: replacementsOf(place, transformation)
+      replacements: replacementLoader(environment, transformation)
     })
-    await replaceWhenUnused(place, replace)
+    await replaceWhenUnused(environment, replace)
   })
   // The new file inherits the corrupt events of the old one.
   if (wasCorrupt) await segments.integrity.check(segment)
@@ -87,17 +87,17 @@ async function rewriteSegment(
  * repaired once the other replicas have rewritten theirs.
  */
 async function fetchRewritten(
-  place: Workplace,
+  environment: WorkerEnvironment,
   { number }: Transformation,
   segment: number
 ): Promise<boolean> {
-  const { context } = place
-  const { records: sources, summaries } = await place.repairSources()
-  const [wanted] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
-  if (wanted === undefined || (wanted.version ?? 0) < number) return false
-  await withNewFile(context, async path => {
-    const { replace } = await context.segments.versions.rebuild({ expected: wanted, sources, path })
-    await replaceWhenUnused(place, replace)
+  const { context } = environment
+  const { records: sources, summaries } = await environment.repairSources()
+  const [expected] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
+  if (expected === undefined || (expected.version ?? 0) < number) return false
+  await withTemporaryFile(context, async path => {
+    const { replace } = await context.segments.versions.rebuild({ expected: expected, sources, path })
+    await replaceWhenUnused(environment, replace)
   })
   return true
 }
@@ -107,7 +107,7 @@ async function fetchRewritten(
  * unchanged.
  */
 function replaceWhenUnused(
-  { waits, checkpointer, isCopying }: Workplace,
+  { waits, checkpointer, isCopying }: WorkerEnvironment,
   replace: () => Promise<void>
 ): Promise<void> {
   return waits.until("a backup or state transfer is copying this node's files", () =>
@@ -120,7 +120,7 @@ function replaceWhenUnused(
  * or deletes the segment in the meantime.
  */
 function adoptSegment(
-  { context, waits, repairSources }: Workplace,
+  { context, waits, repairSources }: WorkerEnvironment,
   { number }: Transformation,
   segment: number
 ): Promise<void> {
@@ -128,10 +128,10 @@ function adoptSegment(
   const { nextToken } = segments.segmentOf(segment)
   return waits.until(`no SECONDARY has rewritten the events starting at token ${segment} yet`, async () => {
     const newer = (await (await repairSources()).summaries(segment, nextToken, number)).find(
-      copy => (copy.version ?? 0) >= number
+      summary => (summary.version ?? 0) >= number
     )
     if (newer === undefined) return !segments.retention.isOffloaded(segment)
-    await withNewFile(context, async path => {
+    await withTemporaryFile(context, async path => {
       if (segments.retention.isOffloaded(segment)) await segments.versions.adopt(newer, path)
     })
     return true
@@ -139,22 +139,22 @@ function adoptSegment(
 }
 
 /** Runs `work` with the path of the temporary file, while retention is paused. */
-async function withNewFile(
-  { segments, options }: Workplace['context'],
+async function withTemporaryFile(
+  { segments, options }: WorkerEnvironment['context'],
   work: (path: string) => Promise<void>
 ): Promise<void> {
   const release = segments.retention.hold()
   try {
     await segments.retention.idle()
-    await work(join(options.directory, NEW_FILE))
+    await work(join(options.directory, TEMPORARY_FILE))
   } finally {
     release()
-    await removeNewFile(options)
+    await removeTemporaryFile(options)
   }
 }
 
 /** Returns a function that loads the replacements for a token range. It keeps that range and at most one more page in memory. */
-function replacementsOf({ stored, waits }: Workplace, transformation: Transformation) {
+function replacementLoader({ stored, waits }: WorkerEnvironment, transformation: Transformation) {
   const end = transformation.extent.to
   const events = new Map<number, Buffer>()
   let loadedTo = 0
