@@ -2,7 +2,7 @@ import t, { type Test } from 'tap'
 import { HistoryChecker } from './history/checker.js'
 import type { AppendOperation, LoggedValue, OperationRequest } from './history/operation.js'
 
-import { type Rule, Violation } from './world/violation.js'
+import { type Invariant, InvariantViolation } from './world/violation.js'
 
 const READ: OperationRequest = { kind: 'read' }
 
@@ -14,14 +14,14 @@ function logged(value: number, sequence: number, aggregate = 0): LoggedValue {
   return { value, aggregate, sequence }
 }
 
-function breaks(t: Test, rule: Rule, action: () => void): void {
+function expectViolation(t: Test, invariant: Invariant, action: () => void): void {
   try {
     action()
   } catch (error) {
-    t.equal(error instanceof Violation ? error.rule : error, rule)
+    t.equal(error instanceof InvariantViolation ? error.invariant : error, invariant)
     return
   }
-  t.fail(`expected a violation of ${rule}`)
+  t.fail(`expected a violation of ${invariant}`)
 }
 
 /** Records an append that is invoked, committed at the end of the log, and acknowledged. */
@@ -41,8 +41,8 @@ t.test('accepts a valid history', async t => {
   checker.complete(late, { kind: 'ok', token: 1 })
   const lost = checker.invoke(append(4))
   checker.complete(lost, { kind: 'unknown' })
-  const refused = checker.invoke(append(5))
-  checker.complete(refused, { kind: 'fail' })
+  const rejected = checker.invoke(append(5))
+  checker.complete(rejected, { kind: 'fail' })
   checker.complete(checker.invoke({ kind: 'scan', from: 1 }), { kind: 'ok', token: 3, values: [2, 3] })
   t.equal(checker.open, 0)
   t.equal(checker.logLength, 3)
@@ -61,30 +61,30 @@ t.test('an operation with an unknown outcome may take effect at any later time',
 t.test('detects an acknowledged value that is missing from the log', async t => {
   const checker = new HistoryChecker()
   const record = checker.invoke(append(1))
-  breaks(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
+  expectViolation(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
 })
 
 t.test('detects a value that is in the log twice', async t => {
   const checker = new HistoryChecker()
   appended(checker, 1, 0)
-  breaks(t, 'appended once', () => checker.logged([logged(1, 1)]))
+  expectViolation(t, 'appended once', () => checker.logged([logged(1, 1)]))
 })
 
 t.test('detects a rejected value that takes effect before or after the rejection', async t => {
   const after = new HistoryChecker()
   after.complete(after.invoke(append(1)), { kind: 'fail' })
-  breaks(t, 'appended once', () => after.logged([logged(1, 0)]))
+  expectViolation(t, 'appended once', () => after.logged([logged(1, 0)]))
   const before = new HistoryChecker()
   const record = before.invoke(append(1))
   before.logged([logged(1, 0)])
-  breaks(t, 'appended once', () => before.complete(record, { kind: 'fail' }))
+  expectViolation(t, 'appended once', () => before.complete(record, { kind: 'fail' }))
 })
 
 t.test('detects a token that does not match the log position, even within a batch', async t => {
   const checker = new HistoryChecker()
   const record = checker.invoke(append(1, 2))
   checker.logged([logged(1, 0), logged(3, 1), logged(2, 2)])
-  breaks(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
+  expectViolation(t, 'token matches position', () => checker.complete(record, { kind: 'ok', token: 0 }))
 })
 
 t.test('detects an append that is ordered before one that was acknowledged before it started', async t => {
@@ -92,7 +92,7 @@ t.test('detects an append that is ordered before one that was acknowledged befor
   checker.logged([logged(1, 0), logged(2, 1)])
   checker.complete(checker.invoke(append(2)), { kind: 'ok', token: 1 })
   const later = checker.invoke(append(1))
-  breaks(t, 'linearizable appends', () => checker.complete(later, { kind: 'ok', token: 0 }))
+  expectViolation(t, 'linearizable appends', () => checker.complete(later, { kind: 'ok', token: 0 }))
 })
 
 t.test(
@@ -100,10 +100,14 @@ t.test(
   async t => {
     const checker = new HistoryChecker()
     appended(checker, 1, 0)
-    breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 0 }))
+    expectViolation(t, 'linearizable reads', () =>
+      checker.complete(checker.invoke(READ), { kind: 'ok', token: 0 })
+    )
     checker.logged([logged(2, 1)])
     checker.complete(checker.invoke(READ), { kind: 'ok', token: 2 })
-    breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
+    expectViolation(t, 'linearizable reads', () =>
+      checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 })
+    )
   }
 )
 
@@ -116,7 +120,9 @@ t.test('a read may miss an append that was acknowledged after the read started',
 
 t.test('detects a read of a value that does not exist', async t => {
   const checker = new HistoryChecker()
-  breaks(t, 'linearizable reads', () => checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 }))
+  expectViolation(t, 'linearizable reads', () =>
+    checker.complete(checker.invoke(READ), { kind: 'ok', token: 1 })
+  )
 })
 
 t.test('detects a scan that has a gap, has a wrong value or ends early', async t => {
@@ -126,17 +132,17 @@ t.test('detects a scan that has a gap, has a wrong value or ends early', async t
     const record = checker.invoke({ kind: 'scan', from: 0 })
     return () => checker.complete(record, { kind: 'ok', token: values.length, values })
   }
-  breaks(t, 'gapless scans', scan(1, 3))
-  breaks(t, 'gapless scans', scan(1, 2, 4))
-  breaks(t, 'linearizable reads', scan(1, 2))
+  expectViolation(t, 'gapless scans', scan(1, 3))
+  expectViolation(t, 'gapless scans', scan(1, 2, 4))
+  expectViolation(t, 'linearizable reads', scan(1, 2))
   scan(1, 2, 3)()
 })
 
 t.test('detects a sequence number that is skipped or used twice', async t => {
   const checker = new HistoryChecker()
   checker.logged([logged(1, 0), logged(2, 0, 1)])
-  breaks(t, 'gapless sequence numbers', () => checker.logged([logged(3, 2)]))
-  breaks(t, 'gapless sequence numbers', () => checker.logged([logged(4, 0, 1)]))
+  expectViolation(t, 'gapless sequence numbers', () => checker.logged([logged(3, 2)]))
+  expectViolation(t, 'gapless sequence numbers', () => checker.logged([logged(4, 0, 1)]))
 })
 
 t.test('detects an acknowledged value that is missing at the end of the run', async t => {

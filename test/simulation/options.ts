@@ -1,8 +1,8 @@
 import { parseArgs } from 'node:util'
 import { CLUSTER_STEPS } from './cluster/cluster-config.js'
 import { TRIGGERS } from './cluster/triggers.js'
-import { keptSeeds } from './kept-seeds.js'
 import { STORAGES, type Storage } from './node/node-config.js'
+import { regressionSeeds } from './regression-seeds.js'
 import type { Level, SeedRequest } from './run-set.js'
 import { FAULTS } from './world/faults.js'
 import { PROFILES, type Profile } from './world/profiles.js'
@@ -88,15 +88,15 @@ export function readOptions(): RunOptions {
     seeds,
     steps,
     *requests() {
-      if (values.seed === undefined && isSwarm) yield* keptOf(level)
+      if (values.seed === undefined && isSwarm) yield* regressionSeedsAt(level)
       for (let seed = first; seed < first + seeds; seed++)
         yield { ...request, seed, level: levelOf(level, seed) }
     }
   }
 }
 
-function* keptOf(level: (typeof LEVELS)[number]): Iterable<SeedRequest> {
-  for (const { found: _, ...request } of keptSeeds())
+function* regressionSeedsAt(level: (typeof LEVELS)[number]): Iterable<SeedRequest> {
+  for (const { bug: _, ...request } of regressionSeeds())
     if (level === 'mixed' || request.level === level) yield request
 }
 

@@ -1,5 +1,5 @@
 import type { SeedRequest } from './run-set.js'
-import { commandOf, faultsOf, shrink } from './shrink.js'
+import { enabledFaults, reproCommand, shrink } from './shrink.js'
 import { drawConfig } from './world/config.js'
 import type { RunResult } from './world/run-result.js'
 
@@ -11,17 +11,17 @@ export async function reportFailure(
 ): Promise<void> {
   const profile = request.level === 'cluster' ? '' : `, profile ${drawConfig(request).profile}`
   console.log(
-    `${request.level} seed ${request.seed}${profile}, tick ${result.atTick}: ${words(result.failure, isQuiet)}`
+    `${request.level} seed ${request.seed}${profile}, tick ${result.atTick}: ${describeFailure(result.failure, isQuiet)}`
   )
-  console.log(`  reproduce: ${commandOf(request)}`)
+  console.log(`  reproduce: ${reproCommand(request)}`)
   if (isQuiet) return
   const smallest = await shrink(request)
-  console.log(`  shrunk: ${commandOf(smallest)}`)
-  for (const [fault, description] of faultsOf(smallest))
+  console.log(`  shrunk: ${reproCommand(smallest)}`)
+  for (const [fault, description] of enabledFaults(smallest))
     console.log(`    still enabled: ${fault}: ${description}`)
 }
 
-function words(failure: unknown, isQuiet: boolean): string {
+function describeFailure(failure: unknown, isQuiet: boolean): string {
   if (!(failure instanceof Error)) return String(failure)
   return isQuiet ? failure.message : (failure.stack ?? failure.message)
 }

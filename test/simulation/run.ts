@@ -48,16 +48,16 @@ function summarize(set: RunSet, { isSwarm }: RunOptions, durationMs: number): nu
   const perSecond = Math.round(steps / (durationMs / 1000))
   console.log(`${runs} runs, ${steps} steps (${perSecond}/s): ${counts.join(', ')}; ${failed} failed`)
   const tooFew = isSwarm && failed === 0 && runs >= SWARM_RUNS_MIN ? set.tooFew : []
-  for (const words of tooFew) console.log(`too few: ${words}`)
+  for (const message of tooFew) console.log(`too few: ${message}`)
   return failed + tooFew.length > 0 ? 1 : 0
 }
 
 async function huntAll(options: RunOptions): Promise<number> {
   let survivors = 0
   for (const mutant of MUTANTS) {
-    const { foundBySeed, seeds, words } = await hunt(mutant, options)
-    const verdict = foundBySeed === undefined ? `SURVIVED ${seeds} seeds` : `found by seed ${foundBySeed}`
-    console.log(`${mutant.name}: ${mutant.words}\n  ${verdict}: ${words}`)
+    const { foundBySeed, seeds, message } = await hunt(mutant, options)
+    const outcome = foundBySeed === undefined ? `SURVIVED ${seeds} seeds` : `found by seed ${foundBySeed}`
+    console.log(`${mutant.name}: ${mutant.description}\n  ${outcome}: ${message}`)
     if (foundBySeed === undefined) survivors++
   }
   console.log(`${MUTANTS.length - survivors} of ${MUTANTS.length} mutants were caught`)

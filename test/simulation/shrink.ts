@@ -2,7 +2,7 @@ import { drawClusterConfig } from './cluster/cluster-config.js'
 import { TRIGGER_DESCRIPTIONS } from './cluster/triggers.js'
 import { runSeed, type SeedRequest } from './run-set.js'
 import { drawConfig } from './world/config.js'
-import { FAULT_WORDS, FAULTS } from './world/faults.js'
+import { FAULT_DESCRIPTIONS, FAULTS } from './world/faults.js'
 
 /** Shrinks a failing run: disables fault classes one at a time and then reduces the number of steps, as long as the run still fails. */
 export async function shrink(request: SeedRequest): Promise<SeedRequest> {
@@ -10,16 +10,16 @@ export async function shrink(request: SeedRequest): Promise<SeedRequest> {
 }
 
 /** Returns the fault classes that are enabled in a run, with their descriptions. */
-export function faultsOf(request: SeedRequest): Map<string, string> {
+export function enabledFaults(request: SeedRequest): Map<string, string> {
   if (request.level === 'cluster')
     return new Map([...drawClusterConfig(request).triggers].map(each => [each, TRIGGER_DESCRIPTIONS[each]]))
   const { faults } = drawConfig(request)
-  return new Map(FAULTS.filter(each => faults[each]).map(each => [each, FAULT_WORDS[each]]))
+  return new Map(FAULTS.filter(each => faults[each]).map(each => [each, FAULT_DESCRIPTIONS[each]]))
 }
 
 async function withoutFaults(request: SeedRequest): Promise<SeedRequest> {
   let smallest = request
-  for (const fault of faultsOf(request).keys()) {
+  for (const fault of enabledFaults(request).keys()) {
     const without = [...(smallest.without ?? []), fault]
     const smaller = { ...smallest, without }
     if (await fails(smaller)) smallest = smaller
@@ -42,7 +42,7 @@ async function fails(request: SeedRequest): Promise<boolean> {
 }
 
 /** Returns the command line that reproduces a run. */
-export function commandOf({
+export function reproCommand({
   level,
   seed,
   steps,
@@ -51,10 +51,10 @@ export function commandOf({
   without,
   with: forced = []
 }: SeedRequest): string {
-  const parts = [`npm run simulate -- --level ${level} --seed ${seed} --seeds 1 --steps ${steps}`]
-  if (profile !== undefined) parts.push(`--profile ${profile}`)
-  if (storage !== undefined) parts.push(`--storage ${storage}`)
-  if (without !== undefined && without.length > 0) parts.push(`--without ${without.join(',')}`)
-  if (forced.length > 0) parts.push(`--with ${forced.join(',')}`)
-  return parts.join(' ')
+  const args = [`npm run simulate -- --level ${level} --seed ${seed} --seeds 1 --steps ${steps}`]
+  if (profile !== undefined) args.push(`--profile ${profile}`)
+  if (storage !== undefined) args.push(`--storage ${storage}`)
+  if (without !== undefined && without.length > 0) args.push(`--without ${without.join(',')}`)
+  if (forced.length > 0) args.push(`--with ${forced.join(',')}`)
+  return args.join(' ')
 }

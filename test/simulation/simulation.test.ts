@@ -1,9 +1,9 @@
 import t, { type Test } from 'tap'
-import { keptSeeds } from './kept-seeds.js'
 import { hunt } from './mutants/hunt.js'
 import { MUTANTS } from './mutants/mutants.js'
+import { regressionSeeds } from './regression-seeds.js'
 import { type Level, RunSet, runSeed, type SeedRequest } from './run-set.js'
-import { commandOf } from './shrink.js'
+import { reproCommand } from './shrink.js'
 
 const IS_FULL = process.env.CI_FULL === '1'
 /** The tests are bounded by seeds rather than by time, so that they are reproducible. */
@@ -17,9 +17,9 @@ const NEW_SHARE = 0.1
 const NEWEST_SEED = 2 ** 31
 
 t.test('the regression seeds violate no invariant', async t => {
-  for (const { found, ...request } of keptSeeds()) {
+  for (const { bug, ...request } of regressionSeeds()) {
     const { failure } = await runSeed(request)
-    t.equal(failure, undefined, `${commandOf(request)}: ${found}`)
+    t.equal(failure, undefined, `${reproCommand(request)}: ${bug}`)
   }
 })
 
@@ -34,7 +34,7 @@ t.test('nodes violate no invariant under faults, and converge once they stop', t
 t.test('conditional appends have the same results as a full scan, even under faults', async t => {
   for (let seed = 1; seed <= DCB_SEEDS; seed++) {
     const request: SeedRequest = { level: 'node', seed, steps: NODE_STEPS, storage: 'dcb' }
-    t.equal((await runSeed(request)).failure, undefined, commandOf(request))
+    t.equal((await runSeed(request)).failure, undefined, reproCommand(request))
   }
 })
 
@@ -51,23 +51,27 @@ t.test('two runs with the same seed are identical in every step', async t => {
   for (const request of requests) {
     const first = await runSeed(request)
     const second = await runSeed(request)
-    t.equal(first.hash, second.hash, commandOf(request))
+    t.equal(first.hash, second.hash, reproCommand(request))
   }
   t.not((await runSeed(requests[0]!)).hash, (await runSeed(requests[1]!)).hash)
 })
 
 t.test('the simulator catches injected bugs in the driver, the journal and checkpointing', async t => {
   for (const mutant of MUTANTS) {
-    const { foundBySeed, words } = await hunt(mutant, { seeds: 30, steps: 250 })
-    t.not(foundBySeed, undefined, `${mutant.name}: ${mutant.words}: ${words}`)
+    const { foundBySeed, message } = await hunt(mutant, { seeds: 30, steps: 250 })
+    t.not(foundBySeed, undefined, `${mutant.name}: ${mutant.description}: ${message}`)
   }
 })
 
 t.test('a mutant that needs a fault class is not caught when that class is disabled', async t => {
   for (const mutant of MUTANTS) {
-    if (mutant.onlyBy === undefined) continue
-    const { words, foundBySeed } = await hunt(mutant, { seeds: 10, steps: 250, without: [mutant.onlyBy] })
-    t.equal(foundBySeed, undefined, `${mutant.name} without ${mutant.onlyBy}: ${words}`)
+    if (mutant.requiredFault === undefined) continue
+    const { message, foundBySeed } = await hunt(mutant, {
+      seeds: 10,
+      steps: 250,
+      without: [mutant.requiredFault]
+    })
+    t.equal(foundBySeed, undefined, `${mutant.name} without ${mutant.requiredFault}: ${message}`)
   }
 })
 
@@ -85,7 +89,7 @@ async function runMany(t: Test, { level, seeds, steps }: ManyRuns): Promise<void
     const request = { level, steps, seed: i <= fixed ? i : newFrom + i }
     const { failure } = await set.run(request)
     if (failure !== undefined)
-      t.fail(`${commandOf(request)}: ${failure instanceof Error ? failure.message : failure}`)
+      t.fail(`${reproCommand(request)}: ${failure instanceof Error ? failure.message : failure}`)
   }
   t.same(set.tooFew, [], 'every kind of event occurred often enough')
   t.comment(`${set.runs} runs, ${set.steps} steps: ${JSON.stringify(set.totals)}`)

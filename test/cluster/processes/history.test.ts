@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { LoggedValue } from '../../simulation/history/operation.js'
-import type { Rule } from '../../simulation/world/violation.js'
+import type { Invariant } from '../../simulation/world/violation.js'
 import { History, type Outcome } from './history.js'
 
 const OK: Outcome = { kind: 'ok' }
@@ -25,7 +25,7 @@ t.test('a history that a correct store can produce is accepted', async t => {
   t.match(judged.counts, { ok: 3, fail: 1, unknown: 1, reads: 1 })
 })
 
-const illegal: [claim: string, rule: Rule, make: (history: History) => LoggedValue[]][] = [
+const illegal: [claim: string, rule: Invariant, make: (history: History) => LoggedValue[]][] = [
   [
     'an acknowledged append that is not in the log',
     'appended once',

@@ -23,7 +23,7 @@ export interface ClusterConfig {
   readonly triggers: ReadonlySet<Trigger>
   readonly emphasized: ReadonlySet<Trigger>
   /** Number of nodes that form the cluster. The other machines are spares. */
-  readonly founders: number
+  readonly initialNodes: number
   /** Whether the cluster forms automatically. Otherwise the operator initializes the first node and registers the others. */
   readonly usesAutocluster: boolean
   readonly segmentBytes: number
@@ -49,7 +49,7 @@ export function drawClusterConfig(request: ClusterRequest): ClusterConfig {
     steps,
     triggers: new Set(triggers),
     emphasized: new Set(triggers.filter(each => forced.includes(each))),
-    founders: pick(random, [1, 2, 3, 3, 3, 3, 3, 4]),
+    initialNodes: pick(random, [1, 2, 3, 3, 3, 3, 3, 4]),
     usesAutocluster: random.chance(0.75) || forced.includes('wipeFirst'),
     segmentBytes: pick(random, [1024, 1024, 2048, 4096]),
     checkpointIntervalMs: pick(random, [500, 2000, 5000])

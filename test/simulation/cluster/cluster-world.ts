@@ -4,13 +4,13 @@ import type { SeededRandom } from '../../../src/storage/testing.js'
 import { SimulatedNetwork } from '../world/network.js'
 import { between, randomFor } from '../world/randoms.js'
 import { TraceHash } from '../world/trace-hash.js'
-import { Violation } from '../world/violation.js'
+import { InvariantViolation } from '../world/violation.js'
 import { VirtualClock } from '../world/virtual-clock.js'
 import { type ClusterConfig, STEP_MS } from './cluster-config.js'
 import type { Connection } from './machines/connection.js'
 import { Machine } from './machines/machine.js'
 import type { Server } from './machines/server.js'
-import { CopyOracle } from './oracle/copy-oracle.js'
+import { DurabilityOracle } from './oracle/durability-oracle.js'
 import { Ledger } from './oracle/ledger.js'
 import { MetadataOracle } from './oracle/metadata-oracle.js'
 import type { Trigger } from './triggers.js'
@@ -21,7 +21,7 @@ const REQUEST_TIMEOUT_MS = 75_000
 const BUGS = ['TypeError', 'RangeError', 'ReferenceError', 'AssertionError']
 
 /** The result of a request. If it has neither `value` nor `error`, the process stopped before it responded. */
-export type Answer<T> =
+export type RequestResult<T> =
   | { readonly isOk: true; readonly value: T }
   | { readonly isOk: false; readonly error?: unknown }
 
@@ -33,7 +33,7 @@ export class ClusterWorld {
   readonly network: SimulatedNetwork
   readonly connections = new Set<Connection>()
   readonly ledger = new Ledger(this)
-  readonly copies = new CopyOracle(this)
+  readonly durability = new DurabilityOracle(this)
   readonly metadata = new MetadataOracle()
   readonly machines: readonly Machine[]
   readonly counts = {
@@ -88,7 +88,7 @@ export class ClusterWorld {
   }
 
   /** The serving node with the newest metadata. */
-  get bestInformed(): Server | undefined {
+  get mostUpToDate(): Server | undefined {
     const members = this.servers.filter(
       ({ metadata }) => metadata.initialised && this.ledger.isOwnCluster(metadata)
     )
@@ -127,23 +127,23 @@ export class ClusterWorld {
   /** Waits for a condition, and fails the run with a liveness violation if it does not hold in time. */
   async until(condition: () => boolean, timeoutMs: number, problem: () => string): Promise<void> {
     for (const endMs = this.clock.now + timeoutMs; !condition(); await this.sleep(STEP_MS))
-      if (this.clock.now >= endMs) throw new Violation('liveness', problem())
+      if (this.clock.now >= endMs) throw new InvariantViolation('liveness', problem())
   }
 
   /** Sends a request to a server by running `task` in its process. Never rejects. */
-  request<T>(server: Server, task: () => Promise<T>): Promise<Answer<T>> {
+  request<T>(server: Server, task: () => Promise<T>): Promise<RequestResult<T>> {
     return new Promise(resolve => {
-      const answer = (result: Answer<T> = { isOk: false }) => {
-        if (this.#requests.delete(answer)) this.clock.after(1, () => resolve(result))
+      const respond = (result: RequestResult<T> = { isOk: false }) => {
+        if (this.#requests.delete(respond)) this.clock.after(1, () => resolve(result))
       }
-      this.#requests.set(answer, { server, sinceMs: this.clock.now })
+      this.#requests.set(respond, { server, sinceMs: this.clock.now })
       server.process.later(1, async () => {
-        if (!server.isServing) return answer()
+        if (!server.isServing) return respond()
         try {
-          answer({ isOk: true, value: await task() })
+          respond({ isOk: true, value: await task() })
         } catch (error) {
-          if (error instanceof Violation || BUGS.includes((error as Error).name)) this.fail(error)
-          answer({ isOk: false, error })
+          if (error instanceof InvariantViolation || BUGS.includes((error as Error).name)) this.fail(error)
+          respond({ isOk: false, error })
         }
       })
     })
@@ -179,7 +179,7 @@ export class ClusterWorld {
       (fields: object | string, message?: string) => {
         const error = Object.values(fields).find(value => BUGS.includes(value?.name))
         if (error !== undefined)
-          this.fail(new Violation('no unexpected error', `${node}: ${message}: ${error.stack}`))
+          this.fail(new InvariantViolation('no unexpected error', `${node}: ${message}: ${error.stack}`))
         const details = () =>
           JSON.stringify(fields, (_, value) => (value instanceof Error ? value.message : value))
         this.print?.(
@@ -207,7 +207,10 @@ export class ClusterWorld {
       if (isGone) abandon()
       else if (this.clock.now - sinceMs > REQUEST_TIMEOUT_MS)
         this.fail(
-          new Violation('liveness', `${server.name} has not responded to a request sent at ${sinceMs} ms`)
+          new InvariantViolation(
+            'liveness',
+            `${server.name} has not responded to a request sent at ${sinceMs} ms`
+          )
         )
     }
   }

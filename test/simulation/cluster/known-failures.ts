@@ -1,10 +1,10 @@
-import type { Rule } from '../world/violation.js'
+import type { Invariant } from '../world/violation.js'
 import type { Target } from './search.js'
 import type { Trigger } from './triggers.js'
 
 /** A bug that the simulator finds and that has not been fixed yet. */
 export interface KnownFailure {
-  readonly rule: Rule
+  readonly invariant: Invariant
   /** The trigger that exposes the bug. It is disabled in default runs for as long as the bug is listed here. */
   readonly trigger: Trigger
   /** Other triggers that the bug needs, or that make it more likely. */

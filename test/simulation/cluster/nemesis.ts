@@ -23,7 +23,7 @@ const VOLUME_FAULTS = [
   ['sync', 'syncDirectory'],
   ['write', 'truncate', 'remove', 'rename']
 ]
-const CLOCK_REST_MS = 15_000
+const CLOCK_COOLDOWN_MS = 15_000
 /** Probability per step that a stopped node is restarted. */
 const RESTART_CHANCE = 0.12
 
@@ -138,7 +138,7 @@ export class Nemesis {
    */
   async #stepClock(anyMachine: Machine): Promise<void> {
     const { world } = this
-    const deleting = world.bestInformed?.metadata.contexts.find(context =>
+    const deleting = world.mostUpToDate?.metadata.contexts.find(context =>
       Number.isFinite(world.ledger.historyOf(context).retentionMs)
     )
     if (deleting === undefined || world.clock.now < this.#nextClockStepMs) return
@@ -147,12 +147,12 @@ export class Nemesis {
     machine.clockOffsetMs = pick(this.#random, [YEAR_MS, YEAR_MS, -YEAR_MS])
     world.note(`the clock of ${machine.name} is off by ${machine.clockOffsetMs} ms`)
     const endMs = world.clock.now + pick(this.#random, [0, 30_000])
-    const isOutvoted = () => (world.bestInformed?.metadata.nodes.length ?? 0) >= 3
+    const isOutvoted = () => (world.mostUpToDate?.metadata.nodes.length ?? 0) >= 3
     const wasOutvoted = isOutvoted()
     await world.sleep(between(this.#random, 1000, 6000))
     while (wasOutvoted && isOutvoted() && !world.isCalm && world.clock.now < endMs) await world.sleep(STEP_MS)
     machine.clockOffsetMs = 0
-    this.#nextClockStepMs = world.clock.now + (isOutvoted() ? 0 : CLOCK_REST_MS)
+    this.#nextClockStepMs = world.clock.now + (isOutvoted() ? 0 : CLOCK_COOLDOWN_MS)
   }
 
   async #failRenames(machine: Machine): Promise<void> {
@@ -207,11 +207,11 @@ export class Nemesis {
     const { path, id, from, to } = pick(this.#random, frames)
     const event = world.ledger.events[id]!
     // Skips a context that is deleted and preserved, because no member then guarantees that another copy exists.
-    const isLive = world.bestInformed?.metadata.contexts.some(
+    const isLive = world.mostUpToDate?.metadata.contexts.some(
       context => world.ledger.historyOf(context) === event.history
     )
     // Skips a deletable event: it needs no copy, but a replica must still serve it until it is deleted.
-    if (!isLive || event.isDeletable || !world.copies.isSafeWithout(machine, [event])) return
+    if (!isLive || event.isDeletable || !world.durability.isSafeWithout(machine, [event])) return
     world.note(`flipping a bit in ${event} in ${path} on ${machine.name}`)
     world.flipped.add(id)
     events.flipBit(path, between(this.#random, from, to - 1), this.#random.below(8))

@@ -6,8 +6,8 @@ import { startWorkload } from './clients/workload.js'
 import { type ClusterRequest, drawClusterConfig, STEP_MS } from './cluster-config.js'
 import { ClusterWorld } from './cluster-world.js'
 import { Nemesis } from './nemesis.js'
-import { isAboutQuarantine } from './operator/advice.js'
 import { Operator } from './operator/operator.js'
+import { isAboutQuarantine } from './operator/remedy-follower.js'
 import { FinalAudit } from './oracle/final-audit.js'
 
 /** Runs one seed at level `cluster`: complete servers with clients, an operator and faults. `print` receives the trace. */
@@ -52,6 +52,6 @@ async function play(world: ClusterWorld): Promise<void> {
   world.network.heal()
   await operator.restoreHealth()
   await Promise.all([stopWorkload(), backups.stop()])
-  await new FinalAudit(world, () => operator.advice.follow(isAboutQuarantine)).run()
+  await new FinalAudit(world, () => operator.remedies.follow(isAboutQuarantine)).run()
   if (world.has('backups') && world.has('restores')) await rehearseRestore(operator)
 }

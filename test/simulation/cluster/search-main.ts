@@ -18,7 +18,8 @@ async function find(): Promise<SearchResult> {
     const { failure } = await runCluster({ seed, steps: CLUSTER_STEPS, with: target.with, without })
     if (!(failure instanceof Error)) continue
     const [line = ''] = failure.message.split('\n')
-    if (target.rule === undefined || line.startsWith(`${target.rule}:`)) return { seed, message: line }
+    if (target.invariant === undefined || line.startsWith(`${target.invariant}:`))
+      return { seed, message: line }
     message = `only other invariants were violated, for example by seed ${seed}: ${line}`
   }
   return { message }

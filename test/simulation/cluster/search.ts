@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import type { Rule } from '../world/violation.js'
+import type { Invariant } from '../world/violation.js'
 import type { Patch } from './mutants/patch-hook.js'
 import type { Trigger } from './triggers.js'
 
@@ -11,7 +11,7 @@ export const SEARCH_SEEDS = 100
 /** A bug that the simulator must find. */
 export interface Target {
   /** The invariant that the bug must violate. By default any violation counts. */
-  readonly rule?: Rule | undefined
+  readonly invariant?: Invariant | undefined
   /** Triggers that the bug needs, or that make it more likely. */
   readonly with: readonly Trigger[]
   /** Whether to disable all other triggers, because they would mask the bug. */
@@ -34,7 +34,7 @@ export async function search(target: Target, seeds: number): Promise<SearchResul
   const result = await searchInProcess(target, seeds)
   if (result.seed === undefined || target.patches === undefined) return result
   const control = await searchInProcess(
-    { ...target, seed: result.seed, rule: undefined, patches: undefined },
+    { ...target, seed: result.seed, invariant: undefined, patches: undefined },
     0
   )
   return control.seed === undefined

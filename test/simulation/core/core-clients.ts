@@ -62,7 +62,7 @@ export class CoreClients {
     this.world.checker.complete(open.record, token === undefined ? { kind: 'fail' } : { kind: 'ok', token })
   }
 
-  readAnswered(operation: number, index: number): void {
+  readIndexReceived(operation: number, index: number): void {
     const open = this.#open.get(operation)
     if (open === undefined) return
     demand(
@@ -101,11 +101,11 @@ export class CoreClients {
     this.world.clock.after(TIMEOUT_TICKS * TICK, () => this.#fail(operation, 'unknown'))
     // A node that is down never receives the request, so the client gets no response.
     node.run(() => {
-      if (this.#open.has(operation)) this.#ask(node, operation, request)
+      if (this.#open.has(operation)) this.#send(node, operation, request)
     })
   }
 
-  #ask(node: CoreNode, operation: number, request: OperationRequest): void {
+  #send(node: CoreNode, operation: number, request: OperationRequest): void {
     const raw = node.raw!
     const error =
       request.kind === 'append'

@@ -18,7 +18,7 @@ export class CoreLiveness {
   constructor(private readonly world: CoreWorld) {}
 
   begin(): void {
-    this.world.calm()
+    this.world.stopFaults()
     this.world.clients.stop()
     for (const node of this.world.nodes.values()) if (!node.isUp) node.start()
     this.#markerAfter = this.world.observer.known.committedIndex
@@ -51,8 +51,8 @@ export class CoreLiveness {
     if (raft.tracker.config.isJoint) return 'the configuration is still joint'
     if (this.world.checker.open > 0) return `${this.world.checker.open} operations have not completed`
     for (const id of raft.tracker.ids) {
-      const words = this.#missingAt(leader, id)
-      if (words !== undefined) return words
+      const problem = this.#missingAt(leader, id)
+      if (problem !== undefined) return problem
     }
     return undefined
   }

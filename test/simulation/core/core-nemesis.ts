@@ -24,7 +24,7 @@ export class CoreNemesis {
     if (faults.clog && random.chance(rates.clog)) this.#clog()
     if (faults.clock && random.chance(rates.clock)) this.#disturbClock()
     if (faults.slowDisk && random.chance(rates.diskStall)) {
-      this.world.stallDisk(this.#anybody().id, between(random, 2, 30) * TICK)
+      this.world.stallDisk(this.#randomNode().id, between(random, 2, 30) * TICK)
     }
     if (faults.membership && random.chance(rates.membership)) this.#changeMembers()
     if (faults.transfer && random.chance(rates.transfer)) this.#transfer()
@@ -39,7 +39,7 @@ export class CoreNemesis {
     }
     if (!this.#random.chance(rates.crash)) return
     const leader = this.world.leader()
-    const victim = leader !== undefined && this.#random.chance(0.4) ? leader : this.#anybody()
+    const victim = leader !== undefined && this.#random.chance(0.4) ? leader : this.#randomNode()
     this.#crash(victim)
     // Occasionally all nodes crash at once.
     if (this.#random.chance(0.05)) for (const node of this.world.nodes.values()) this.#crash(node)
@@ -68,13 +68,13 @@ export class CoreNemesis {
   }
 
   #clog(): void {
-    const from = this.#anybody().id
-    const to = this.#anybody().id
+    const from = this.#randomNode().id
+    const to = this.#randomNode().id
     if (from !== to) this.world.network.clog(from, to, between(this.#random, 5, 60) * TICK)
   }
 
   #disturbClock(): void {
-    const node = this.#anybody()
+    const node = this.#randomNode()
     if (!node.isUp) return
     const random = this.#random
     if (random.chance(0.3)) node.run(() => node.tick(2))
@@ -84,11 +84,11 @@ export class CoreNemesis {
   #transfer(): void {
     const leader = this.world.leader()
     if (leader === undefined) return
-    const asked = this.#random.chance(0.8) ? leader : this.#anybody()
+    const recipient = this.#random.chance(0.8) ? leader : this.#randomNode()
     const to = pick(this.#random, [...leader.raw!.raft.tracker.ids])
-    asked.run(() => {
-      asked.raw!.transferLeadership(to)
-      asked.drain()
+    recipient.run(() => {
+      recipient.raw!.transferLeadership(to)
+      recipient.drain()
     })
   }
 
@@ -102,9 +102,9 @@ export class CoreNemesis {
   }
 
   #report(): void {
-    const node = this.#anybody()
+    const node = this.#randomNode()
     if (!node.isUp) return
-    const peer = this.#anybody().id
+    const peer = this.#randomNode().id
     const isLeaderGone = this.#random.chance(0.3)
     node.run(() => {
       if (isLeaderGone) node.raw!.forgetLeader()
@@ -169,7 +169,7 @@ export class CoreNemesis {
     return undefined
   }
 
-  #anybody(): CoreNode {
+  #randomNode(): CoreNode {
     return pick(this.#random, [...this.world.nodes.values()])
   }
 }

@@ -19,7 +19,7 @@ export class CoreNode {
   raw: RaftCore | undefined
   #state: CoreState | undefined
   /** Incremented on every start and crash, so that tasks from an earlier incarnation do not run. */
-  #life = 0
+  #incarnation = 0
   #pausedUntil = 0
   #backlog: (() => void)[] = []
   readonly #offered = new Map<MemberId, Checkpoint>()
@@ -57,7 +57,7 @@ export class CoreNode {
   start(): void {
     const { disk, world } = this
     const { checkpoint } = disk
-    this.#life++
+    this.#incarnation++
     world.observer.applied.loaded(this.id, { ...checkpoint, digest: checkpoint.state.digest })
     const log = new CoreLogView({
       disk,
@@ -84,7 +84,7 @@ export class CoreNode {
 
   /** Discards all volatile state. A prefix of the pending writes may have reached the disk. */
   crash(): void {
-    this.#life++
+    this.#incarnation++
     this.raw = undefined
     this.#state = undefined
     this.#pausedUntil = 0
@@ -99,9 +99,9 @@ export class CoreNode {
 
   /** Runs a task after a delay, unless the node has crashed by then. A stalled event loop delays the task further. */
   when(delay: number, run: () => void): void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.world.clock.after(delay, () => {
-      if (life === this.#life) this.run(run)
+      if (incarnation === this.#incarnation) this.run(run)
     })
   }
 
@@ -115,9 +115,9 @@ export class CoreNode {
   stall(duration: number, dueTicks: number): void {
     if (this.raw === undefined || this.isPaused) return
     this.#pausedUntil = this.world.clock.now + duration
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.world.clock.after(duration, () => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       const burst = () => this.tick(dueTicks)
       const backlog = this.#backlog
       this.#backlog = []
@@ -179,7 +179,7 @@ export class CoreNode {
     const { world, disk } = this
     const { entries, snapshot, committed, messages, append, apply, hard, reads } = ready
     for (const { index, context } of reads) {
-      world.clients.readAnswered(context, index)
+      world.clients.readIndexReceived(context, index)
       this.#state?.read({ index, operation: context })
     }
     if (entries.length > 0) world.observer.stored(entries, raw.raft.log.term(entries[0]!.index - 1))

@@ -37,7 +37,7 @@ export class CoreState {
 
   apply(entries: readonly Entry[]): void {
     for (const entry of entries) this.#applyOne(entry)
-    this.#answerReads()
+    this.#completeReads()
     this.#checkpointIfDue()
   }
 
@@ -45,12 +45,12 @@ export class CoreState {
     this.register = new Register(content.state)
     this.#term = content.term
     this.#conf = content.conf
-    this.#answerReads()
+    this.#completeReads()
   }
 
   read(read: OpenRead): void {
     this.#reads.push(read)
-    this.#answerReads()
+    this.#completeReads()
   }
 
   checkpoint(): void {
@@ -76,10 +76,10 @@ export class CoreState {
     const before = register.values.length
     const isAppend = kind === EntryKind.normal && data.length > 0
     const token = isAppend ? register.apply(index, data) : undefined
-    if (!isAppend) register.passed(index, kind)
+    if (!isAppend) register.advance(index, kind)
     this.#term = entry.term
-    const isNews = world.observer.applied.applied(node.id, entry, register.digest)
-    if (isNews) world.applied(entry, register.values.slice(before))
+    const isFirst = world.observer.applied.applied(node.id, entry, register.digest)
+    if (isFirst) world.applied(entry, register.values.slice(before))
     if (isAppend) world.clients.applied(node.id, operationOf(data), token)
     if (kind !== EntryKind.normal) this.#configure(entry)
   }
@@ -98,7 +98,7 @@ export class CoreState {
     }
   }
 
-  #answerReads(): void {
+  #completeReads(): void {
     if (this.#reads.length === 0) return
     const { index, values } = this.register
     const due = this.#reads.filter(read => read.index <= index)

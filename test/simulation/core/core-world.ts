@@ -4,7 +4,7 @@ import type { ConfState, Entry, MemberId } from '../../../src/consensus/core/typ
 import { HistoryChecker } from '../history/checker.js'
 import type { LoggedValue } from '../history/operation.js'
 import { EMPTY_REGISTER } from '../history/register.js'
-import { checkMessage } from '../invariants/message-rules.js'
+import { checkMessage } from '../invariants/message-checks.js'
 import { Observer } from '../invariants/observer.js'
 import type { SimulationConfig } from '../world/config.js'
 import { SimulatedNetwork } from '../world/network.js'
@@ -62,7 +62,7 @@ export class CoreWorld {
       duplicateShare: config.duplicateShare
     })
     this.clients = new CoreClients(this, PADDING_BYTES_MAX)
-    this.#found()
+    this.#bootstrap()
   }
 
   get hasColdLog(): boolean {
@@ -70,7 +70,7 @@ export class CoreWorld {
   }
 
   /** Stops all disk, snapshot and network faults. */
-  calm(): void {
+  stopFaults(): void {
     this.#isCalm = true
     this.#stalledDisks.clear()
     this.network.heal()
@@ -163,12 +163,12 @@ export class CoreWorld {
     const node = new CoreNode(id, disk, this)
     this.nodes.set(id, node)
     node.start()
-    this.#tickForEver(node)
+    this.#scheduleTicks(node)
     return node
   }
 
   /** Bootstraps the group. The initial configuration is the first entry on every initial member, and is already applied. */
-  #found(): void {
+  #bootstrap(): void {
     const { voters, backups, learners } = this.config
     const ids = Array.from({ length: voters + backups + learners }, (_, i) => i + 1)
     this.#nextId = ids.length + 1
@@ -180,14 +180,14 @@ export class CoreWorld {
       learnersNext: [],
       autoLeave: false
     }
-    this.observer.known.beginAt(1)
-    this.observer.applied.beginAt(1, conf)
+    this.observer.known.startAt(1)
+    this.observer.applied.startAt(1, conf)
     const checkpoint = { index: 1, term: 1, conf, state: { ...EMPTY_REGISTER, index: 1 } }
     for (const id of ids) this.#create(id, checkpoint)
   }
 
   /** Schedules a node's ticks. With clock faults, each node ticks at a different rate. */
-  #tickForEver(node: CoreNode): void {
+  #scheduleTicks(node: CoreNode): void {
     const isFaulty = this.config.faults.clock
     const interval = isFaulty ? Math.round(TICK * (0.7 + this.clockRandom.next() * 0.7)) : TICK
     const tick = () => {

@@ -16,7 +16,7 @@ export class HistoryChecker {
   #floor = 0
   #open = 0
   readonly #log: LoggedValue[] = []
-  readonly #places = new Map<number, number>()
+  readonly #positions = new Map<number, number>()
   readonly #failed = new Set<number>()
   readonly #acknowledged = new Map<number, number>()
   readonly #nextSequence = new Map<number, number>()
@@ -36,15 +36,15 @@ export class HistoryChecker {
   }
 
   /** Returns the position of a value in the log, or undefined if it has not been committed. */
-  placeOf(value: number): number | undefined {
-    return this.#places.get(value)
+  positionOf(value: number): number | undefined {
+    return this.#positions.get(value)
   }
 
   /** Adds committed values to the log. */
   logged(values: readonly LoggedValue[]): void {
     for (const logged of values) {
       const { value, aggregate, sequence } = logged
-      demand(!this.#places.has(value), 'appended once', () => `value ${value} appears in the log twice`)
+      demand(!this.#positions.has(value), 'appended once', () => `value ${value} appears in the log twice`)
       demand(!this.#failed.has(value), 'appended once', () => `value ${value} was rejected but is in the log`)
       const next = this.#nextSequence.get(aggregate) ?? 0
       demand(
@@ -53,7 +53,7 @@ export class HistoryChecker {
         () => `aggregate ${aggregate} continues with sequence number ${sequence}, expected ${next}`
       )
       this.#nextSequence.set(aggregate, next + 1)
-      this.#places.set(value, this.#log.length)
+      this.#positions.set(value, this.#log.length)
       this.#log.push(logged)
     }
   }
@@ -75,11 +75,11 @@ export class HistoryChecker {
   /** Checks at the end of the run that every acknowledged value is in the log at its acknowledged position. */
   finish(): void {
     for (const [value, token] of this.#acknowledged) {
-      const place = this.#places.get(value)
+      const position = this.#positions.get(value)
       demand(
-        place === token,
+        position === token,
         'appended once',
-        () => `value ${value} was acknowledged at position ${token} but is at position ${place}`
+        () => `value ${value} was acknowledged at position ${token} but is at position ${position}`
       )
     }
   }
@@ -88,7 +88,11 @@ export class HistoryChecker {
     if (request.kind !== 'append') return
     for (const value of request.values) {
       this.#failed.add(value)
-      demand(!this.#places.has(value), 'appended once', () => `value ${value} was rejected but is in the log`)
+      demand(
+        !this.#positions.has(value),
+        'appended once',
+        () => `value ${value} was rejected but is in the log`
+      )
     }
   }
 
@@ -110,11 +114,11 @@ export class HistoryChecker {
       () => `an append got token ${token}, but the log already had ${floor} values when it started`
     )
     values.forEach((value, i) => {
-      const place = this.#places.get(value)
+      const position = this.#positions.get(value)
       demand(
-        place === token + i,
+        position === token + i,
         'token matches position',
-        () => `value ${value} was acknowledged at position ${token + i} but is at position ${place}`
+        () => `value ${value} was acknowledged at position ${token + i} but is at position ${position}`
       )
       this.#acknowledged.set(value, token + i)
     })
@@ -139,12 +143,12 @@ export class HistoryChecker {
   #checkScan(from: number, values: readonly number[], floor: number): void {
     this.counts.scans++
     values.forEach((value, i) => {
-      const place = this.#places.get(value)
+      const position = this.#positions.get(value)
       demand(
-        place === from + i,
+        position === from + i,
         'gapless scans',
         () =>
-          `a scan from ${from} returned value ${value} at position ${from + i}, but it belongs at position ${place}`
+          `a scan from ${from} returned value ${value} at position ${from + i}, but it belongs at position ${position}`
       )
     })
     const end = from + values.length

@@ -58,8 +58,8 @@ export class Register {
    * Applies an append. Returns the token of its first value, or undefined if the expected sequence number does not match. The digest
    * depends on the feature version.
    */
-  apply(index: number, data: Buffer, rules = 1): number | undefined {
-    this.passed(index, data.length * rules)
+  apply(index: number, data: Buffer, featureVersion = 1): number | undefined {
+    this.advance(index, data.length * featureVersion)
     const operation = operationOf(data)
     const aggregate = data.readUInt8(4)
     const expected = data.readUInt32BE(6)
@@ -74,10 +74,10 @@ export class Register {
   }
 
   /** Advances the applied index and the digest past an entry, without changing the values. */
-  passed(index: number, mark = 0): void {
+  advance(index: number, salt = 0): void {
     this.index = index
     this.#mix(index)
-    this.#mix(mark)
+    this.#mix(salt)
   }
 
   /** Returns a snapshot of the state. The list of values is shared instead of copied, because it is append-only. */

@@ -21,7 +21,7 @@ export class AppliedLog {
 
   constructor(private readonly known: KnownLog) {}
 
-  beginAt(index: Index, conf: ConfState): void {
+  startAt(index: Index, conf: ConfState): void {
     this.#highest = index
     this.#confs.push({ index, conf, key: confKey(conf) })
   }
@@ -41,7 +41,7 @@ export class AppliedLog {
     if (index === 0) return
     this.#checkDigest(node, index, digest)
     // A node that joins later receives the initial members one entry at a time, and may restart in between.
-    if (index < this.known.beginning) return
+    if (index < this.known.baseIndex) return
     const known = this.#confAt(index)
     demand(known.key === confKey(conf), 'configuration', () => {
       return `node ${node} started at index ${index} with configuration ${confKey(conf)}, expected ${known.key}`
@@ -83,7 +83,7 @@ export class AppliedLog {
     const before = this.appliedBy(node)
     for (let index = before + 1; index < entry.index; index++) {
       demand(
-        this.known.isSilent(index),
+        this.known.isInternal(index),
         'state machine safety',
         () => `node ${node} applied entry ${entry.index} after entry ${before}, skipping entry ${index}`
       )
@@ -94,7 +94,7 @@ export class AppliedLog {
 
   /** Checks that the configuration of a node follows from its applied entries. */
   configured(node: MemberId, index: Index, change: ConfChange, conf: ConfState): void {
-    if (index <= this.known.beginning) return
+    if (index <= this.known.baseIndex) return
     const last = this.#confs.at(-1)!
     if (index > last.index) {
       const next = nextConf(last.conf, change)

@@ -47,12 +47,12 @@ function leave(conf: ConfState): ConfState {
 /** Without joint consensus at most one voter may change, so that the old and new majorities overlap (Raft §6, dissertation §4.1). */
 function checkOverlap(before: ConfState, after: ConfState, isJoint: boolean): void {
   if (isJoint) return
-  const gone = before.voters.filter(id => !after.voters.includes(id)).length
-  const come = after.voters.filter(id => !before.voters.includes(id)).length
+  const removed = before.voters.filter(id => !after.voters.includes(id)).length
+  const added = after.voters.filter(id => !before.voters.includes(id)).length
   demand(
-    gone + come <= 1,
+    removed + added <= 1,
     'configuration',
-    () => `${gone + come} voters changed without a joint configuration`
+    () => `${removed + added} voters changed without a joint configuration`
   )
 }
 

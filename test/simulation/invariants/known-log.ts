@@ -21,7 +21,7 @@ export class KnownLog {
   #base: Index = 0
 
   /** Starts the log after this index. All initial members have the entries up to it. */
-  beginAt(index: Index): void {
+  startAt(index: Index): void {
     this.#base = index
   }
 
@@ -29,12 +29,12 @@ export class KnownLog {
     return this.#base + this.#committed.length
   }
 
-  get beginning(): Index {
+  get baseIndex(): Index {
     return this.#base
   }
 
   /** Whether an entry is internal to Raft and never reaches a state machine: a new leader's empty entry, or a configuration change. */
-  isSilent(index: Index): boolean {
+  isInternal(index: Index): boolean {
     if (index <= this.#base) return true
     const term = this.committedTerm(index)
     const entry = this.#versions[index]?.find(version => version.term === term)
@@ -42,10 +42,10 @@ export class KnownLog {
   }
 
   /** Records entries that are about to be written. `previousTerm` is the term of the preceding entry. */
-  saw(entries: readonly Entry[], previousTerm: Term | undefined): void {
+  record(entries: readonly Entry[], previousTerm: Term | undefined): void {
     let before = previousTerm
     for (const entry of entries) {
-      this.#sawOne(entry, before)
+      this.#recordOne(entry, before)
       before = entry.term
     }
   }
@@ -86,7 +86,7 @@ export class KnownLog {
     }
   }
 
-  #sawOne({ index, term, kind, data }: Entry, previousTerm: Term | undefined): void {
+  #recordOne({ index, term, kind, data }: Entry, previousTerm: Term | undefined): void {
     this.#versions[index] ??= []
     const versions = this.#versions[index]!
     const known = versions.find(version => version.term === term)

@@ -12,8 +12,8 @@ import { demand } from '../world/violation.js'
 import { AppliedLog } from './applied-log.js'
 import { type DurableLog, holds } from './durable-log.js'
 import { KnownLog } from './known-log.js'
-import { checkProgress } from './progress-rules.js'
-import { type GateInForce, isGatePassed, isMajorityOfBoth, quorumIndex } from './quorum-rules.js'
+import { checkProgress } from './progress-checks.js'
+import { type CommitGate, isGatePassed, isMajorityOfBoth, quorumIndex } from './quorum-model.js'
 
 interface Seen {
   term: Term
@@ -21,7 +21,7 @@ interface Seen {
   applied: Index
   first: Index
   role: number
-  gate: GateInForce
+  gate: CommitGate
 }
 
 export interface ObserverOptions {
@@ -92,7 +92,7 @@ export class Observer {
 
   /** Records entries that are about to be written. `previousTerm` is the term of the preceding entry. */
   stored(entries: readonly Entry[], previousTerm: Term | undefined): void {
-    if (entries.length > 0) this.known.saw(entries, previousTerm)
+    if (entries.length > 0) this.known.record(entries, previousTerm)
   }
 
   /**
@@ -201,7 +201,7 @@ export class Observer {
     }
   }
 
-  #checkCommit(raft: Raft, gateBefore: GateInForce): void {
+  #checkCommit(raft: Raft, gateBefore: CommitGate): void {
     const { id, term, log, tracker } = raft
     const commit = log.committed
     const quorum = quorumIndex(tracker)

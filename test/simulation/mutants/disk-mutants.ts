@@ -5,7 +5,7 @@ import { withOpenedFiles } from '../node/opened-files.js'
 const JOURNAL_FILE = /(\d+)\.journal$/
 
 /** Treats the first corruption in a journal file as the end of the file. Later records are lost, as after a torn write. */
-export function endingAtDamage(fs: FileSystem): FileSystem {
+export function truncatingAtCorruption(fs: FileSystem): FileSystem {
   return withFiles(fs, file => {
     const serial = Number(JOURNAL_FILE.exec(file.path)?.[1])
     if (Number.isNaN(serial)) return {}
@@ -13,14 +13,15 @@ export function endingAtDamage(fs: FileSystem): FileSystem {
       read: async (target, position) => {
         const length = await file.read(target, position)
         // Only the whole-file read during recovery is affected.
-        if (position === 0 && length === (await file.size())) cutAtDamage(serial, target.subarray(0, length))
+        if (position === 0 && length === (await file.size()))
+          truncateAtCorruption(serial, target.subarray(0, length))
         return length
       }
     }
   })
 }
 
-function cutAtDamage(serial: number, bytes: Buffer): void {
+function truncateAtCorruption(serial: number, bytes: Buffer): void {
   const reader = new BlockReader(serial, bytes)
   let found = reader.read(0)
   while (found.kind === 'record') found = reader.read(found.end)
@@ -38,7 +39,7 @@ export function neverSyncingNow(fs: FileSystem): FileSystem {
 }
 
 /** Retries a failed fsync and trusts the second result. */
-export function syncingAgain(fs: FileSystem): FileSystem {
+export function retryingFsync(fs: FileSystem): FileSystem {
   return withFiles(fs, file => ({ sync: () => file.sync().catch(() => file.sync()) }))
 }
 

@@ -7,7 +7,7 @@ export interface HuntResult {
   /** The first seed that caught the mutant, or undefined if none did. */
   readonly foundBySeed: number | undefined
   readonly seeds: number
-  readonly words: string
+  readonly message: string
 }
 
 export interface HuntOptions {
@@ -25,9 +25,9 @@ export async function hunt(mutant: Mutant, { seeds, steps, without = [] }: HuntO
       storage,
       hooks: mutant.hooks()
     })
-    if (failure !== undefined) return { foundBySeed: seed, seeds: seed, words: firstLine(failure) }
+    if (failure !== undefined) return { foundBySeed: seed, seeds: seed, message: firstLine(failure) }
   }
-  return { foundBySeed: undefined, seeds, words: 'every run passed' }
+  return { foundBySeed: undefined, seeds, message: 'every run passed' }
 }
 
 function firstLine(failure: unknown): string {

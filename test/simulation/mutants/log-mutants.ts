@@ -8,7 +8,7 @@ import type {
 import { ForwardingLog } from './forwarding-log.js'
 
 /** Gives every disk the same identity, so that a wiped disk is indistinguishable from the one it replaces. */
-export class NamelessLog extends ForwardingLog {
+export class SameIdentityLog extends ForwardingLog {
   override get identity(): number {
     return 1
   }
@@ -25,8 +25,8 @@ export class EagerLog extends ForwardingLog {
 /** Skips batches that have no entries, such as those that record a vote or a term. */
 export class ForgetfulLog extends ForwardingLog {
   override append(batch: readonly GroupAppend[]): Promise<void> {
-    const kept = batch.filter(({ entries }) => entries.length > 0)
-    return kept.length === 0 ? Promise.resolve() : this.inner.append(kept)
+    const written = batch.filter(({ entries }) => entries.length > 0)
+    return written.length === 0 ? Promise.resolve() : this.inner.append(written)
   }
 }
 
@@ -75,11 +75,11 @@ export class LaggingLog extends ForwardingLog {
 
   override append(batch: readonly GroupAppend[]): Promise<void> {
     return this.inner.append(
-      batch.map(part => {
+      batch.map(write => {
         const hardState =
-          part.entries.length > 0 ? (this.#before.get(part.group) ?? part.hardState) : part.hardState
-        this.#before.set(part.group, part.hardState)
-        return { ...part, hardState }
+          write.entries.length > 0 ? (this.#before.get(write.group) ?? write.hardState) : write.hardState
+        this.#before.set(write.group, write.hardState)
+        return { ...write, hardState }
       })
     )
   }

@@ -6,10 +6,10 @@ import type { Profile } from '../world/profiles.js'
 /** A bug injected between the production code and one of its ports. The simulator must catch it. */
 export interface Mutant {
   readonly name: string
-  readonly words: string
+  readonly description: string
   readonly storage: Storage
   readonly profile: Profile
   /** The fault class without which this bug cannot show. */
-  readonly onlyBy?: Fault
+  readonly requiredFault?: Fault
   hooks(): NodeHooks
 }

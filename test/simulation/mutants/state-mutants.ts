@@ -12,19 +12,19 @@ export function applyingTwice(machine: StateMachine): StateMachine {
 }
 
 /** Uses the newest feature version that this node supports, instead of the one that the group has agreed on. */
-export function newRulesAtOnce(machine: StateMachine): StateMachine {
+export function upgradingEarly(machine: StateMachine): StateMachine {
   const useFeatureVersion = () => machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
   return { ...forwarding(machine, { apply: entry => machine.apply(entry) }), useFeatureVersion }
 }
 
 /** Skips some entries. */
-export function leavingOut(machine: StateMachine): StateMachine {
+export function skippingEntries(machine: StateMachine): StateMachine {
   const apply = (entry: CommittedEntry) => (entry.index % 11 === 0 ? undefined : machine.apply(entry))
   return forwarding(machine, { apply })
 }
 
 /** Acknowledges a checkpoint before it is durable, so the log is compacted too early. */
-export function confirmingEarly(states: StateStore): StateStore {
+export function acknowledgingEarly(states: StateStore): StateStore {
   return {
     get: group => states.get(group),
     write: (group, stored) => {

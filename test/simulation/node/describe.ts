@@ -13,7 +13,7 @@ function describeMember(process: SimulatedProcess, group: number): string {
   if (raft === undefined) return `${process.name}: not running`
   const { term, vote, leader, role, log, tracker, gate } = raft
   const last = `last ${log.lastIndex}@${log.term(log.lastIndex)}`
-  const place = `first ${log.firstIndex} applied ${log.applied} commit ${log.committed} ${last}`
+  const indexes = `first ${log.firstIndex} applied ${log.applied} commit ${log.committed} ${last}`
   const members = `members ${confKey(tracker.config.toConfState())} gate ${gate.required} of ${gate.members}`
-  return `${process.name}: ${roleName(role)} term ${term} vote ${vote} leader ${leader} ${place} ${members}`
+  return `${process.name}: ${roleName(role)} term ${term} vote ${vote} leader ${leader} ${indexes} ${members}`
 }

@@ -18,33 +18,33 @@ export class DiskNemesis {
   step(): void {
     const { faults } = this.world.config
     const random = this.#random
-    if (faults.diskErrors && random.chance(ERROR_SHARE)) this.#refuse()
-    if (faults.damage && random.chance(LOSS_SHARE)) this.#damage()
+    if (faults.diskErrors && random.chance(ERROR_SHARE)) this.#injectError()
+    if (faults.damage && random.chance(LOSS_SHARE)) this.#corrupt()
     if (faults.wipe && random.chance(LOSS_SHARE)) this.#wipe()
     this.world.losses.replace()
   }
 
-  #refuse(): void {
+  #injectError(): void {
     const random = this.#random
-    const { disk } = this.#anybody()
+    const { disk } = this.#randomProcess()
     const what = pick(random, ['read', 'write', 'sync', 'full'] as const)
     if (what === 'full') disk.fillUp(between(random, 5, 100) * STEP_MS)
     else disk.failNext(what)
   }
 
-  #damage(): void {
-    const victim = this.#anybody()
+  #corrupt(): void {
+    const victim = this.#randomProcess()
     const { losses } = this.world
     if (!losses.canLose(victim)) return
     this.world.crash(victim)
-    if (victim.disk.damage(this.#random)) losses.lose(victim)
+    if (victim.disk.corrupt(this.#random)) losses.lose(victim)
   }
 
   #wipe(): void {
-    const victim = this.#anybody()
+    const victim = this.#randomProcess()
     // A sole initial voter would bootstrap the groups again on an empty disk, because there is no other voter to stop it.
-    const isSoleFounder = victim.id === 1 && this.world.config.voters === 1
-    if (isSoleFounder || !this.world.losses.canLose(victim) || !this.#isDiskKnown(victim)) return
+    const isSoleInitialVoter = victim.id === 1 && this.world.config.voters === 1
+    if (isSoleInitialVoter || !this.world.losses.canLose(victim) || !this.#isDiskKnown(victim)) return
     this.world.crash(victim)
     this.world.losses.lose(victim)
     this.world.wipe(victim)
@@ -69,7 +69,7 @@ export class DiskNemesis {
     })
   }
 
-  #anybody(): SimulatedProcess {
+  #randomProcess(): SimulatedProcess {
     return pick(this.#random, [...this.world.processes.values()])
   }
 }

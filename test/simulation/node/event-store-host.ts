@@ -45,8 +45,8 @@ export async function bootEventStore(options: EventStoreHostOptions): Promise<Ho
       observer.applied.loaded(process.id, { index, conf: membership!.conf, digest: undefined })
     )
   }
-  for (const { group, corruption: damage } of await consensus.open(positions)) {
-    if (damage !== undefined) host.damages.set(group, damage)
+  for (const { group, corruption } of await consensus.open(positions)) {
+    if (corruption !== undefined) host.corruptions.set(group, corruption)
   }
   return host
 }
@@ -54,7 +54,7 @@ export async function bootEventStore(options: EventStoreHostOptions): Promise<Ho
 class EventStoreHost implements Host {
   readonly eventStore: EventStore
   /** Description of the log corruption found in each group. */
-  readonly damages = new Map<number, string>()
+  readonly corruptions = new Map<number, string>()
   /** Driver errors for proposals whose outcome is unknown. */
   readonly #uncertain = new WeakSet<object>()
 
@@ -89,7 +89,7 @@ class EventStoreHost implements Host {
         sequencer: this.#sequencer(),
         clock,
         log: silentLogger,
-        randomId: () => `id-${process.id}-${process.life}-${ids++}`,
+        randomId: () => `id-${process.id}-${process.incarnation}-${ids++}`,
         onFatal: process.onFatal()
       }
     )
@@ -99,14 +99,14 @@ class EventStoreHost implements Host {
 
   begin(): void {
     const { process } = this.options
-    const { world, life } = process
+    const { world, incarnation } = process
     for (const { id } of world.groups) {
-      this.eventStore.openContext({ ...definitionOf(id), dcb: this.#isDcb }, this.damages.get(id)).then(
+      this.eventStore.openContext({ ...definitionOf(id), dcb: this.#isDcb }, this.corruptions.get(id)).then(
         () => {
-          const words = this.eventStore.refused.get(nameOf(id))
-          if (words !== undefined) world.startFailed(process, life, new Error(words))
+          const reason = this.eventStore.refused.get(nameOf(id))
+          if (reason !== undefined) world.startFailed(process, incarnation, new Error(reason))
         },
-        (error: unknown) => world.startFailed(process, life, error)
+        (error: unknown) => world.startFailed(process, incarnation, error)
       )
     }
     this.eventStore.checkpointer.startTimer()
@@ -122,7 +122,7 @@ class EventStoreHost implements Host {
       if (this.#isUncertain(error)) throw error
       throw new NotDoneError(String(error))
     }
-    return world.groupOf(group).checker.placeOf(request.values[0]!)
+    return world.groupOf(group).checker.positionOf(request.values[0]!)
   }
 
   async read(group: number, from: number): ReturnType<Host['read']> {
@@ -160,12 +160,12 @@ class EventStoreHost implements Host {
 
   async #appendTagged(group: number, request: AppendOperation): Promise<void> {
     const { world } = this.options.process
-    const verdict = await world
+    const result = await world
       .groupOf(group)
       .tagged.append(this.#contextOf(group), request, world.config.seed)
-    if (verdict === 'wrongly rejected')
+    if (result === 'wrongly rejected')
       world.fail(new Error('an append was rejected although no event violated its condition'))
-    if (verdict !== 'stored') throw new Error('the condition is not met')
+    if (result !== 'stored') throw new Error('the condition is not met')
   }
 
   #contextOf(group: number): ContextStore {

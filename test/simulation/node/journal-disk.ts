@@ -16,18 +16,18 @@ import type { DurableLog } from '../invariants/durable-log.js'
 import { delayed } from './delayed-file-system.js'
 import { logOf } from './log-device.js'
 import type { ProcessDisk } from './process-disk.js'
+import { RecentWrites } from './recent-writes.js'
 import { LogShadow } from './shadowed-log.js'
 import type { SimulatedProcess } from './simulated-process.js'
 import { StateDevice } from './state-device.js'
-import { WrittenPlaces } from './written-places.js'
 
 const JOURNAL_FILE_BYTES = 64 * 1024
 const SECTOR_BYTES = 512
 const QUICK_SYNC_LIMIT_MS = 2
 /** Number of records between forced erasures. They make the journal carry entries forward, which runs are too short to cause otherwise. */
 const ERASURE_EVERY = 100
-const DAMAGE_ATTEMPTS = 20
-const DAMAGED_FILES = /\.(journal|events)$/
+const CORRUPTION_ATTEMPTS = 20
+const CORRUPTIBLE_FILES = /\.(journal|events)$/
 
 type QuickSync = NonNullable<JournalOptions['quickSync']>
 
@@ -37,7 +37,7 @@ export class JournalDisk implements ProcessDisk {
   readonly store = new CrashingKeyValueStore()
   readonly #disk: FaultyFileSystem
   readonly #shadow = new LogShadow()
-  readonly #places = new WrittenPlaces()
+  readonly #recentWrites = new RecentWrites()
   #records = 0
   #process!: SimulatedProcess
   hasFailed = false
@@ -65,7 +65,7 @@ export class JournalDisk implements ProcessDisk {
   attachLog(): LogStorage {
     const { world, id } = this.#process
     const journal = new Journal({
-      fs: this.#places.watch(this.attachFiles()),
+      fs: this.#recentWrites.watch(this.attachFiles()),
       directory: 'log',
       log: silentLogger,
       fileBytes: JOURNAL_FILE_BYTES,
@@ -81,7 +81,7 @@ export class JournalDisk implements ProcessDisk {
     return this.#shadow.attach({
       inner: journal,
       guard: check => world.guard(check),
-      isDamaged: this.#process.isSuspect,
+      isCorrupted: this.#process.isSuspect,
       stored: ({ group, entries, hardState }) => {
         const above = entries.length === 0 ? 0 : this.#shadow.confEntriesAbove(group, hardState.commit)
         world.groupOf(group).observer.persisted(id, this.logOf(group), above)
@@ -128,12 +128,12 @@ export class JournalDisk implements ProcessDisk {
     )
   }
 
-  damage(random: SeededRandom): boolean {
-    const paths = this.#disk.paths.filter(path => DAMAGED_FILES.test(path))
-    for (let attempt = 0; attempt < DAMAGE_ATTEMPTS && paths.length > 0; attempt++) {
+  corrupt(random: SeededRandom): boolean {
+    const paths = this.#disk.paths.filter(path => CORRUPTIBLE_FILES.test(path))
+    for (let attempt = 0; attempt < CORRUPTION_ATTEMPTS && paths.length > 0; attempt++) {
       const path = paths[random.below(paths.length)]!
       const content = this.#disk.contentOf(path)
-      const end = Math.min(content.length, this.#places.tornFrom(path)) - SECTOR_BYTES
+      const end = Math.min(content.length, this.#recentWrites.tornFrom(path)) - SECTOR_BYTES
       const at = random.below(Math.max(1, end))
       if (end <= 0 || content[at] === 0) continue
       if (random.chance(0.5)) this.#disk.flipBit(path, at, random.below(8))

@@ -1,5 +1,5 @@
 import type { Membership } from '../../../src/consensus/ports.js'
-import { Violation } from '../world/violation.js'
+import { InvariantViolation } from '../world/violation.js'
 import { STEP_MS } from './node-config.js'
 import type { NodeWorld } from './node-world.js'
 import type { SimulatedGroup } from './simulated-group.js'
@@ -28,8 +28,8 @@ export class Losses {
   }
 
   changing(leader: SimulatedProcess, change: Promise<unknown>): void {
-    const { life } = leader
-    this.#changes.set(change, () => leader.life === life)
+    const { incarnation } = leader
+    this.#changes.set(change, () => leader.incarnation === incarnation)
     const forget = () => void this.#changes.delete(change)
     change.then(forget, forget)
   }
@@ -46,14 +46,16 @@ export class Losses {
   }
 
   groupFailed(process: SimulatedProcess, group: number, error: Error): void {
-    if (process.disk.hasFailed) this.#endSoon(process)
+    if (process.disk.hasFailed) this.#crashSoon(process)
     else if (process.isSuspect) this.#retireLater(process)
     else
-      this.world.fail(new Violation('no failed group', `group ${group} on ${process.name}: ${error.message}`))
+      this.world.fail(
+        new InvariantViolation('no failed group', `group ${group} on ${process.name}: ${error.message}`)
+      )
   }
 
   startFailed(process: SimulatedProcess, error: unknown): void {
-    if (process.disk.hasFailed) this.#endSoon(process)
+    if (process.disk.hasFailed) this.#crashSoon(process)
     else if (process.isSuspect) this.#retireLater(process)
     else this.world.fail(error)
   }
@@ -95,7 +97,7 @@ export class Losses {
       : `${victim.name} restarted with an empty disk and was not rejected`
   }
 
-  #endSoon(process: SimulatedProcess): void {
+  #crashSoon(process: SimulatedProcess): void {
     process.later(STEP_MS, () => this.world.crash(process))
   }
 

@@ -42,7 +42,7 @@ export class MemoryDisk implements ProcessDisk {
 
   fillUp(): void {}
 
-  damage(): boolean {
+  corrupt(): boolean {
     return false
   }
 }

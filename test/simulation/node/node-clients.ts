@@ -66,14 +66,14 @@ export class NodeClients {
     this.world.clock.after(TIMEOUT_STEPS * STEP_MS, () => this.#end(client, open, { kind: 'unknown' }))
     process.run(() => {
       if (open.record.isDone) return
-      this.#ask(process, group.id, operation, request).then(
+      this.#send(process, group.id, operation, request).then(
         outcome => this.#end(client, open, outcome),
         (error: unknown) => this.#end(client, open, { kind: isCertainFailure(error) ? 'fail' : 'unknown' })
       )
     })
   }
 
-  async #ask(
+  async #send(
     process: SimulatedProcess,
     group: number,
     operation: number,

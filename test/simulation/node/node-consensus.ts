@@ -12,7 +12,7 @@ export interface NodeConsensusOptions {
 
 /** Creates the real consensus driver on simulated ports. */
 export function createConsensus({ process, clock, log }: NodeConsensusOptions): Consensus {
-  const { world, life } = process
+  const { world, incarnation } = process
   const { config, nodeConfig } = world
   return new Consensus({
     node: process.name,
@@ -29,7 +29,7 @@ export function createConsensus({ process, clock, log }: NodeConsensusOptions): 
     raft: nodeConfig.raft,
     events: {
       failed: (group, error) => {
-        if (process.life === life) world.losses.groupFailed(process, group, error)
+        if (process.incarnation === incarnation) world.losses.groupFailed(process, group, error)
       }
     }
   })

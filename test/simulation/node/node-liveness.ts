@@ -17,10 +17,10 @@ export class NodeLiveness {
   constructor(private readonly world: NodeWorld) {}
 
   begin(): void {
-    this.world.calm()
+    this.world.stopFaults()
     this.world.clients.stop()
     for (const process of this.world.processes.values()) {
-      if (this.world.config.faults.versions && process.version < NEWEST_VERSION) process.update()
+      if (this.world.config.faults.versions && process.version < NEWEST_VERSION) process.upgrade()
       if (!process.isUp) process.start()
     }
     for (const { id, observer } of this.world.groups) this.#markerAfter.set(id, observer.known.committedIndex)
@@ -51,8 +51,8 @@ export class NodeLiveness {
     const lost = this.world.losses.missing()
     if (lost !== undefined) return lost
     for (const group of this.world.groups) {
-      const words = this.#missingIn(group)
-      if (words !== undefined) return `group ${group.id}: ${words}${describeGroup(this.world, group.id)}`
+      const problem = this.#missingIn(group)
+      if (problem !== undefined) return `group ${group.id}: ${problem}${describeGroup(this.world, group.id)}`
     }
     return undefined
   }
@@ -76,7 +76,7 @@ export class NodeLiveness {
         if (values === undefined) continue
         const isWhole =
           values.length === checker.logLength &&
-          values.every(({ value }, at) => checker.placeOf(value) === at)
+          values.every(({ value }, at) => checker.positionOf(value) === at)
         demand(
           isWhole,
           'liveness',
@@ -105,14 +105,14 @@ export class NodeLiveness {
     const { raft } = leader.raftOf(group.id)!
     if (this.#lacksMarker(group)) return 'no marker was committed'
     if (raft.leadTransferee !== 0) return `the leadership transfer to ${raft.leadTransferee} is stuck`
-    const { rules = 1 } = leader.host!.consensus.status(group.id)!.membership
-    if (this.world.config.faults.versions && rules < NEWEST_VERSION)
-      return `feature version ${rules} is still in effect`
+    const { rules: featureVersion = 1 } = leader.host!.consensus.status(group.id)!.membership
+    if (this.world.config.faults.versions && featureVersion < NEWEST_VERSION)
+      return `feature version ${featureVersion} is still in effect`
     if (raft.tracker.config.isJoint) return 'the configuration is still joint'
     if (group.checker.open > 0) return `${group.checker.open} operations have not completed`
     for (const id of raft.tracker.ids) {
-      const words = this.#missingAt(leader, group.id, id)
-      if (words !== undefined) return words
+      const problem = this.#missingAt(leader, group.id, id)
+      if (problem !== undefined) return problem
     }
     return undefined
   }

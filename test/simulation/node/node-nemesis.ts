@@ -28,9 +28,10 @@ export class NodeNemesis {
     if (faults.crash && random.chance(rates.crash)) this.#crash()
     if (faults.partition) this.#partition()
     if (faults.clog && random.chance(rates.clog)) this.#clog()
-    if (faults.clock && random.chance(rates.clock)) this.#anybody().stall(between(random, 1, 25) * STEP_MS)
+    if (faults.clock && random.chance(rates.clock))
+      this.#randomProcess().stall(between(random, 1, 25) * STEP_MS)
     if (faults.slowDisk && random.chance(rates.diskStall)) {
-      this.world.stallDisk(this.#anybody().id, between(random, 2, 40) * STEP_MS)
+      this.world.stallDisk(this.#randomProcess().id, between(random, 2, 40) * STEP_MS)
     }
     if (faults.membership && random.chance(rates.membership)) this.#changeMembers()
     if (faults.transfer && random.chance(rates.transfer)) this.#transfer()
@@ -42,7 +43,7 @@ export class NodeNemesis {
   /** Upgrades the next node that still runs the old version. */
   #update(): void {
     const old = [...this.world.processes.values()].find(({ version }) => version < NEWEST_VERSION)
-    if (old?.isUp === true) old.update()
+    if (old?.isUp === true) old.upgrade()
   }
 
   #restart(): void {
@@ -53,7 +54,7 @@ export class NodeNemesis {
 
   #crash(): void {
     const leader = this.world.leaderOf(this.#anyGroup())
-    const victim = leader !== undefined && this.#random.chance(0.4) ? leader : this.#anybody()
+    const victim = leader !== undefined && this.#random.chance(0.4) ? leader : this.#randomProcess()
     this.world.crash(victim)
     if (this.#random.chance(0.05))
       for (const process of this.world.processes.values()) this.world.crash(process)
@@ -76,8 +77,8 @@ export class NodeNemesis {
   }
 
   #clog(): void {
-    const from = this.#anybody().id
-    const to = this.#anybody().id
+    const from = this.#randomProcess().id
+    const to = this.#randomProcess().id
     if (from !== to) this.world.network.clog(from, to, between(this.#random, 5, 60) * STEP_MS)
   }
 
@@ -85,9 +86,9 @@ export class NodeNemesis {
     const group = this.#anyGroup()
     const leader = this.world.leaderOf(group)
     const isNamed = this.#random.chance(0.5)
-    const target = isNamed ? this.#anybody().name : undefined
+    const target = isNamed ? this.#randomProcess().name : undefined
     leader?.run(() => {
-      if (leader.serves(group)) expectRefusal(leader.host!.consensus.transferLeadership(group, target))
+      if (leader.serves(group)) ignoreRejection(leader.host!.consensus.transferLeadership(group, target))
     })
   }
 
@@ -111,7 +112,7 @@ export class NodeNemesis {
     leader.run(() => {
       const change = leader.host!.consensus.proposeMembership(group, changes)
       this.world.losses.changing(leader, change)
-      expectRefusal(change)
+      ignoreRejection(change)
     })
   }
 
@@ -153,14 +154,14 @@ export class NodeNemesis {
     return pick(this.#random, this.world.groups).id
   }
 
-  #anybody(): SimulatedProcess {
+  #randomProcess(): SimulatedProcess {
     return pick(this.#random, [...this.world.processes.values()])
   }
 }
 
 /** Ignores expected errors. An operator's request may be rejected, or fail with its leader, without violating an invariant. */
-function expectRefusal(wish: Promise<unknown>): void {
-  wish.catch((error: unknown) => {
+function ignoreRejection(request: Promise<unknown>): void {
+  request.catch((error: unknown) => {
     if (!(error instanceof Error) || error instanceof TypeError || error instanceof RangeError) throw error
   })
 }

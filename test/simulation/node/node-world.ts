@@ -10,8 +10,8 @@ import { randomFor } from '../world/randoms.js'
 import { TraceHash } from '../world/trace-hash.js'
 import { VirtualClock } from '../world/virtual-clock.js'
 import { bootEventStore } from './event-store-host.js'
-import { checkGate } from './gate-rule.js'
-import { checkHistory } from './history-rules.js'
+import { checkNoFalseAlarm } from './false-alarm-check.js'
+import { checkGate } from './gate-check.js'
 import type { NodeHooks } from './hooks.js'
 import type { Host } from './host.js'
 import { JournalDisk } from './journal-disk.js'
@@ -90,11 +90,11 @@ export class NodeWorld {
       dropShare: config.dropShare,
       duplicateShare: config.duplicateShare
     })
-    this.#members = this.#foundingMembers()
+    this.#members = this.#initialMembers()
     const { voters } = config
     const ids = this.#members.map(({ id }) => id)
     this.#conf = { ...EMPTY_CONF_STATE, voters: ids.slice(0, voters), learners: ids.slice(voters) }
-    for (let id = 1; id <= nodeConfig.groups; id++) this.#foundGroup(id)
+    for (let id = 1; id <= nodeConfig.groups; id++) this.#bootstrapGroup(id)
     this.clients = new NodeClients(this)
     for (const { id } of this.#members) this.#startProcess(id)
   }
@@ -145,8 +145,8 @@ export class NodeWorld {
 
   /** Returns the position at which a member starts on an empty disk. */
   firstPosition(id: MemberId): GroupPosition {
-    const isFounder = this.#members.some(member => member.id === id)
-    const membership = isFounder
+    const isInitialMember = this.#members.some(member => member.id === id)
+    const membership = isInitialMember
       ? { self: id, conf: this.#conf, members: this.#members }
       : { self: id, conf: EMPTY_CONF_STATE, members: [] }
     return { index: 0, term: 0, membership }
@@ -179,8 +179,8 @@ export class NodeWorld {
     this.clients.crashed(process)
   }
 
-  startFailed(process: SimulatedProcess, life: number, error: unknown): void {
-    if (process.life !== life || !process.isUp) return
+  startFailed(process: SimulatedProcess, incarnation: number, error: unknown): void {
+    if (process.incarnation !== incarnation || !process.isUp) return
     this.losses.startFailed(process, error)
   }
 
@@ -211,7 +211,7 @@ export class NodeWorld {
     return !this.#isCalm && this.config.faults.snapshot && this.snapshotRandom.chance(0.1)
   }
 
-  calm(): void {
+  stopFaults(): void {
     this.#isCalm = true
     this.#stalledDisks.clear()
     this.network.heal()
@@ -227,7 +227,7 @@ export class NodeWorld {
       const raft = process.raftOf(id)?.raft
       if (raft === undefined) continue
       if (raft.leader === process.id) this.guard(() => checkGate(process, id))
-      this.guard(() => checkHistory(process, id))
+      this.guard(() => checkNoFalseAlarm(process, id))
       this.hash.add(
         this.clock.now,
         process.id * 8 + raft.role,
@@ -237,7 +237,7 @@ export class NodeWorld {
     }
   }
 
-  #foundingMembers(): Member[] {
+  #initialMembers(): Member[] {
     const { voters, backups, learners } = this.config
     const random = randomFor(this.config.seed, 'members')
     const roles: GroupRole[] = [
@@ -253,7 +253,7 @@ export class NodeWorld {
   }
 
   /** Sets up a group. The driver writes the initial members as the first entries, one entry per member. */
-  #foundGroup(id: number): void {
+  #bootstrapGroup(id: number): void {
     const observer = new Observer({
       disk: node => {
         const process = this.processes.get(node)
@@ -262,8 +262,8 @@ export class NodeWorld {
       isBackup: () => false,
       entryBytesMax: ENTRY_BYTES_MAX
     })
-    observer.known.beginAt(this.#members.length)
-    observer.applied.beginAt(this.#members.length, this.#conf)
+    observer.known.startAt(this.#members.length)
+    observer.applied.startAt(this.#members.length, this.#conf)
     this.groups.push(new SimulatedGroup(id, observer))
   }
 

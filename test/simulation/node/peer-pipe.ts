@@ -11,20 +11,20 @@ class PipeEnd implements PeerStream {
   #isEnded = false
   #error: Error | undefined
   #wake: (() => void) | undefined
-  readonly #life: number
+  readonly #incarnation: number
 
   constructor(
     readonly process: SimulatedProcess,
     private readonly delay: number
   ) {
-    this.#life = process.life
+    this.#incarnation = process.incarnation
   }
 
-  write(piece: Buffer): Promise<void> {
+  write(chunk: Buffer): Promise<void> {
     if (this.#error !== undefined) return Promise.reject(this.#error)
     return new Promise((resolve, reject) => {
       this.#carry(
-        () => this.peer.#push(piece),
+        () => this.peer.#push(chunk),
         () => this.#run(() => (this.#error === undefined ? resolve() : reject(this.#error)))
       )
     })
@@ -32,8 +32,8 @@ class PipeEnd implements PeerStream {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     for (;;) {
-      const piece = this.#arrived.shift()
-      if (piece !== undefined) yield piece
+      const chunk = this.#arrived.shift()
+      if (chunk !== undefined) yield chunk
       else if (this.#error !== undefined) throw this.#error
       else if (this.#isEnded) return
       else
@@ -65,11 +65,11 @@ class PipeEnd implements PeerStream {
 
   /** Whether the process that opened this end has crashed. */
   get isGone(): boolean {
-    return !this.process.isUp || this.process.life !== this.#life
+    return !this.process.isUp || this.process.incarnation !== this.#incarnation
   }
 
   #run(task: () => void): void {
-    this.process.runIn(this.#life, task)
+    this.process.runIn(this.#incarnation, task)
   }
 
   #carry(arrive: () => void, then: () => void): void {
@@ -90,9 +90,9 @@ class PipeEnd implements PeerStream {
     })
   }
 
-  #push(piece: Buffer): void {
+  #push(chunk: Buffer): void {
     if (this.#error !== undefined) return
-    this.#arrived.push(Buffer.from(piece))
+    this.#arrived.push(Buffer.from(chunk))
     this.#awake()
   }
 

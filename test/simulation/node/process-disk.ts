@@ -19,5 +19,5 @@ export interface ProcessDisk {
   /** Makes the disk full for this duration. */
   fillUp(duration: number): void
   /** Corrupts the disk of a stopped process. Returns false if it found no spot where corruption is distinguishable from a torn write. */
-  damage(random: SeededRandom): boolean
+  corrupt(random: SeededRandom): boolean
 }

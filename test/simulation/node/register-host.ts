@@ -21,7 +21,7 @@ export async function bootRegisters(options: RegisterHostOptions): Promise<Host>
   const { process, device } = options
   const { world } = process
   const consensus = createConsensus(options)
-  const { life } = process
+  const { incarnation } = process
   const machines = new Map<number, RegisterMachine>()
   const stored = new Map<number, GroupPosition>()
   for (const { id } of world.groups) {
@@ -49,13 +49,13 @@ export async function bootRegisters(options: RegisterHostOptions): Promise<Host>
       group.observer.applied.loaded(process.id, { index, conf: membership!.conf, digest: state.digest })
     )
     const hooked = world.hooks.machine?.(machine) ?? machine
-    const damage = opened.find(each => each.group === group.id)?.corruption
+    const corruption = opened.find(each => each.group === group.id)?.corruption
     starts.push(() => {
       // As in the server, a group with a corrupt log is not started.
-      if (damage !== undefined) return world.losses.startFailed(process, new Error(damage))
+      if (corruption !== undefined) return world.losses.startFailed(process, new Error(corruption))
       consensus
         .start(group.id, hooked, position)
-        .catch((error: unknown) => world.startFailed(process, life, error))
+        .catch((error: unknown) => world.startFailed(process, incarnation, error))
     })
   }
   return new RegisterHost(consensus, machines, starts)

@@ -24,7 +24,7 @@ export class RegisterMachine implements StateMachine {
   register: Register
   readonly transfer: StateTransfer
   readonly featureVersionMax: number
-  #rules = 1
+  #featureVersion = 1
   #checkpointing: Promise<void> | undefined
 
   constructor(
@@ -37,7 +37,7 @@ export class RegisterMachine implements StateMachine {
   }
 
   useFeatureVersion(version: number): void {
-    this.#rules = version
+    this.#featureVersion = version
   }
 
   /** Sometimes delays an entry, as if data had to be read before applying it. */
@@ -50,10 +50,10 @@ export class RegisterMachine implements StateMachine {
     const { process, group } = this.options
     const { register } = this
     const before = register.values.length
-    const token = register.apply(index, data, this.#rules)
+    const token = register.apply(index, data, this.#featureVersion)
     process.world.guard(() => {
-      const isNews = group.observer.applied.appliedByMachine(process.id, { index, term }, register.digest)
-      if (isNews) process.world.applied(group, register.values.slice(before))
+      const isFirst = group.observer.applied.appliedByMachine(process.id, { index, term }, register.digest)
+      if (isFirst) process.world.applied(group, register.values.slice(before))
     })
     return token
   }

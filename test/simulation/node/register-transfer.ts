@@ -4,7 +4,7 @@ import { EMPTY_REGISTER } from '../history/register.js'
 import type { RegisterMachine } from './register-machine.js'
 import type { StoredState } from './state-device.js'
 
-const VALUES_PER_PIECE = 25
+const VALUES_PER_CHUNK = 25
 
 interface Manifest {
   readonly length: number
@@ -42,8 +42,8 @@ function sourceOf({ position, state }: StoredState): StateSource {
     position,
     manifest: Buffer.from(JSON.stringify(manifest)),
     async *chunks(have) {
-      for (let from = have.readUInt32BE(0); from < length; from += VALUES_PER_PIECE) {
-        yield Buffer.from(JSON.stringify(values.slice(from, Math.min(length, from + VALUES_PER_PIECE))))
+      for (let from = have.readUInt32BE(0); from < length; from += VALUES_PER_CHUNK) {
+        yield Buffer.from(JSON.stringify(values.slice(from, Math.min(length, from + VALUES_PER_CHUNK))))
       }
     },
     release: () => {}
@@ -65,9 +65,9 @@ class RegisterSink implements StateSink {
     return have
   }
 
-  async write(piece: Buffer): Promise<void> {
+  async write(chunk: Buffer): Promise<void> {
     await this.machine.pause()
-    for (const value of JSON.parse(piece.toString()) as LoggedValue[]) this.#values.push(value)
+    for (const value of JSON.parse(chunk.toString()) as LoggedValue[]) this.#values.push(value)
   }
 
   async commit(position: GroupPosition): Promise<void> {

@@ -15,9 +15,9 @@ const ALL_BYTES = Number.MAX_SAFE_INTEGER
 export interface ShadowedLogOptions {
   /** The log under test. When it is opened, it must have everything that it acknowledged before. */
   readonly inner: LogStorage
-  readonly stored: (part: GroupAppend) => void
+  readonly stored: (write: GroupAppend) => void
   /** Whether the stored data was corrupted on purpose, so that the log may report corrupt groups. */
-  readonly isDamaged: boolean
+  readonly isCorrupted: boolean
   readonly guard: (check: () => void) => void
 }
 
@@ -48,22 +48,22 @@ export class LogShadow {
   /** Checks that no acknowledged data is missing, unless a batch from a later term has replaced it. */
   async compare(log: LogStorage, { group, hardState, firstIndex }: RecoveredGroup): Promise<void> {
     const before = this.#durable.hardState(group) ?? EMPTY_HARD_STATE
-    const words = () =>
+    const message = () =>
       `group ${group} recovered ${describe(hardState)}, but had acknowledged ${describe(before)}`
     const confirmed = this.#durable.lastIndex(group)
-    demand(hardState.term >= before.term, 'recovery', words)
+    demand(hardState.term >= before.term, 'recovery', message)
     if (hardState.term > before.term) return
-    demand(before.vote === 0 || hardState.vote === before.vote, 'recovery', words)
-    demand(hardState.commit >= before.commit, 'recovery', words)
+    demand(before.vote === 0 || hardState.vote === before.vote, 'recovery', message)
+    demand(hardState.commit >= before.commit, 'recovery', message)
     // Starts at the checkpoint, because a snapshot from a peer replaces a log that differs at that index.
     for (let index = Math.max(firstIndex - 1, this.#durable.firstIndex(group)); index <= confirmed; index++) {
-      const [term, wanted] = [log.term(group, index), this.#durable.term(group, index)!]
+      const [term, expected] = [log.term(group, index), this.#durable.term(group, index)!]
       // An unacknowledged batch from a later term has replaced this entry and all that follow.
-      if (term !== undefined && term > wanted) return
+      if (term !== undefined && term > expected) return
       demand(
-        term === wanted,
+        term === expected,
         'recovery',
-        () => `group ${group} recovered term ${term} at index ${index}, expected ${wanted}`
+        () => `group ${group} recovered term ${term} at index ${index}, expected ${expected}`
       )
     }
   }
@@ -72,8 +72,8 @@ export class LogShadow {
   async adopt(log: LogStorage, groups: readonly RecoveredGroup[]): Promise<void> {
     const before = this.#durable
     this.#durable = new MemoryLogStorage()
-    for (const { group, hardState, firstIndex, lastIndex, corruption: damage } of groups) {
-      if (damage !== undefined) {
+    for (const { group, hardState, firstIndex, lastIndex, corruption } of groups) {
+      if (corruption !== undefined) {
         await this.#keep(before, group)
         continue
       }
@@ -116,11 +116,11 @@ class ShadowedLog implements LogStorage {
   }
 
   async open(checkpoints: ReadonlyMap<number, LogCheckpoint>): Promise<readonly RecoveredGroup[]> {
-    const { inner, isDamaged } = this.options
+    const { inner, isCorrupted } = this.options
     const recovered = await inner.open(checkpoints)
     for (const group of recovered) {
       if (group.corruption === undefined) await this.shadow.compare(inner, group)
-      else demand(isDamaged, 'recovery', () => `group ${group.group}: ${group.corruption}`)
+      else demand(isCorrupted, 'recovery', () => `group ${group.group}: ${group.corruption}`)
     }
     await this.shadow.adopt(inner, recovered)
     return recovered
@@ -129,7 +129,7 @@ class ShadowedLog implements LogStorage {
   async append(batch: readonly GroupAppend[]): Promise<void> {
     await this.options.inner.append(batch)
     await this.shadow.confirm(batch)
-    for (const part of batch) this.options.guard(() => this.options.stored(part))
+    for (const write of batch) this.options.guard(() => this.options.stored(write))
   }
 
   refusal(): ReturnType<NonNullable<LogStorage['refusal']>> {

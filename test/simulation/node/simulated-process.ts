@@ -26,7 +26,7 @@ export class SimulatedProcess {
   isRetired = false
   version = 1
   clock: ProcessClock | undefined
-  #life = 0
+  #incarnation = 0
   #isUp = false
   #pausedUntil = 0
   #backlog: (() => void)[] = []
@@ -48,8 +48,8 @@ export class SimulatedProcess {
     return this.#pausedUntil > this.world.clock.now
   }
 
-  get life(): number {
-    return this.#life
+  get incarnation(): number {
+    return this.#incarnation
   }
 
   raftOf(group: number): RaftCore | undefined {
@@ -64,7 +64,7 @@ export class SimulatedProcess {
 
   start(): void {
     if (this.isRetired) return
-    this.#life++
+    this.#incarnation++
     this.#isUp = true
     this.world.starting.add(this)
     const { world } = this
@@ -78,7 +78,7 @@ export class SimulatedProcess {
   }
 
   crash(): void {
-    this.#life++
+    this.#incarnation++
     this.#isUp = false
     this.host = undefined
     this.booting = undefined
@@ -92,17 +92,17 @@ export class SimulatedProcess {
 
   /** Returns a callback that terminates the current incarnation of the process. It does nothing once that incarnation has crashed. */
   onFatal(): () => void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     return () => {
-      if (life === this.#life) this.later(0, () => this.world.crash(this))
+      if (incarnation === this.#incarnation) this.later(0, () => this.world.crash(this))
     }
   }
 
   /** Starts a timer that is canceled if the process crashes. */
   later(delay: number, task: () => void): Cancellable {
-    const life = this.#life
+    const incarnation = this.#incarnation
     return this.world.clock.after(delay, () => {
-      if (life === this.#life) this.run(task)
+      if (incarnation === this.#incarnation) this.run(task)
     })
   }
 
@@ -116,12 +116,12 @@ export class SimulatedProcess {
     }
   }
 
-  runIn(life: number, task: () => void): void {
-    if (life === this.#life) this.run(task)
+  runIn(incarnation: number, task: () => void): void {
+    if (incarnation === this.#incarnation) this.run(task)
   }
 
   /** Stops the process, so that it restarts on the same disk with the newest version. */
-  update(): void {
+  upgrade(): void {
     this.world.crash(this)
     this.version = NEWEST_VERSION
     this.world.counts.updates++
@@ -137,9 +137,9 @@ export class SimulatedProcess {
   stall(duration: number): void {
     if (!this.#isUp || this.isPaused) return
     this.#pausedUntil = this.world.clock.now + duration
-    const life = this.#life
+    const incarnation = this.#incarnation
     this.world.clock.after(duration, () => {
-      if (life !== this.#life) return
+      if (incarnation !== this.#incarnation) return
       const backlog = this.#backlog
       this.#backlog = []
       for (const task of backlog) this.later(0, task)
@@ -147,18 +147,18 @@ export class SimulatedProcess {
   }
 
   #boot(clock: ProcessClock): void {
-    const life = this.#life
+    const incarnation = this.#incarnation
     // Must be set before anything is opened, because the disks read it during boot.
     this.booting = Promise.resolve()
     this.booting = this.world.boot(this, clock).then(
       host => {
-        if (life !== this.#life) return
+        if (incarnation !== this.#incarnation) return
         this.host = host
         this.booting = undefined
         host.begin()
       },
       (error: unknown) => {
-        if (life !== this.#life) return
+        if (incarnation !== this.#incarnation) return
         this.booting = undefined
         this.world.fail(error)
       }

@@ -1,7 +1,7 @@
 import type { GroupMessage, PeerStream, Transport, TransportReceiver } from '../../../src/consensus/ports.js'
 import { FrameAssembler, packFrames } from '../../../src/consensus/wire/index.js'
 import { FrameKind, openFrame } from '../../../src/peers/index.js'
-import { checkMessage } from '../invariants/message-rules.js'
+import { checkMessage } from '../invariants/message-checks.js'
 import { connectPipe } from './peer-pipe.js'
 import type { SimulatedProcess } from './simulated-process.js'
 
@@ -9,10 +9,10 @@ import type { SimulatedProcess } from './simulated-process.js'
 export class SimulatedTransport implements Transport {
   receiver: TransportReceiver | undefined
 
-  readonly #life: number
+  readonly #incarnation: number
 
   constructor(private readonly process: SimulatedProcess) {
-    this.#life = process.life
+    this.#incarnation = process.incarnation
   }
 
   receive(receiver: TransportReceiver): void {
@@ -48,7 +48,7 @@ export class SimulatedTransport implements Transport {
   #noticeEnd(target: SimulatedProcess): void {
     const { world } = this.process
     if (!world.config.faults.reports || world.clockRandom.chance(0.5)) return
-    this.process.runIn(this.#life, () => {
+    this.process.runIn(this.#incarnation, () => {
       if (world.clockRandom.chance(0.5)) this.receiver?.ended(target.name)
       else this.receiver?.unreachable(target.name, undefined)
     })

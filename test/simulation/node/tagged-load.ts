@@ -25,9 +25,9 @@ export class TaggedLoad {
     const tag = () => `tag=${random.below(TAGS)}`
     const head = store.lastToken() + 1
     const from = random.chance(0.8) ? head - random.below(4) : random.below(head + 1) - 1
-    const wanted = tag()
+    const conditionTag = tag()
     if (random.chance(0.5)) {
-      const request = tagsRequest(head - 1 - random.below(3), [wanted])
+      const request = tagsRequest(head - 1 - random.below(3), [conditionTag])
       // The result does not matter, because the reference store follows the log.
       store
         .feature(dcbFeature)
@@ -37,7 +37,7 @@ export class TaggedLoad {
     }
     const unless = {
       from,
-      criteria: [{ tags: [wanted] }, { tags: [tag(), tag()], names: [pick(random, NAMES)] }]
+      criteria: [{ tags: [conditionTag] }, { tags: [tag(), tag()], names: [pick(random, NAMES)] }]
     }
     const events = values.map(value => ({ id: `${value}`, name: pick(random, NAMES), tags: [tag(), tag()] }))
     this.#unbroken.add(unless)

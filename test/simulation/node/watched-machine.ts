@@ -17,16 +17,16 @@ export function watched(
   group: SimulatedGroup
 ): StateMachine {
   const { transfer } = machine
-  let rules = 1
+  let featureVersion = 1
   return {
     featureVersionMax: process.version,
     useFeatureVersion: version => {
-      rules = version
+      featureVersion = version
     },
     prepare: data => machine.prepare(data),
     apply: entry => {
       const result = machine.apply(entry)
-      process.world.guard(() => sawApply(process, group, { entry, result, rules }))
+      process.world.guard(() => sawApply(process, group, { entry, result, featureVersion }))
       return result
     },
     endRound: () => machine.endRound(),
@@ -38,14 +38,16 @@ export function watched(
 function sawApply(
   process: SimulatedProcess,
   group: SimulatedGroup,
-  { entry, result, rules }: { entry: CommittedEntry; result: unknown; rules: number }
+  { entry, result, featureVersion }: { entry: CommittedEntry; result: unknown; featureVersion: number }
 ): void {
   const appended = isAppended(result) ? result : undefined
   // The digest covers only the number of events and the feature version. The events themselves are checked by their tokens.
   const digest =
-    appended === undefined ? undefined : (appended.firstToken + appended.count) * NEWEST_VERSION + rules
-  const isNews = group.observer.applied.appliedByMachine(process.id, entry, digest)
-  if (!isNews) return
+    appended === undefined
+      ? undefined
+      : (appended.firstToken + appended.count) * NEWEST_VERSION + featureVersion
+  const isFirst = group.observer.applied.appliedByMachine(process.id, entry, digest)
+  if (!isFirst) return
   const isDcb = process.world.nodeConfig.storage === 'dcb'
   if (isDcb) group.tagged.applied(entry.data, appended !== undefined)
   const events =
@@ -73,7 +75,7 @@ function watchedTransfer(
       const sink = await transfer.openSink()
       return {
         begin: manifest => sink.begin(manifest),
-        write: piece => sink.write(piece),
+        write: chunk => sink.write(chunk),
         abort: () => sink.abort(),
         commit: async position => {
           await sink.commit(position)

@@ -1,7 +1,7 @@
 import type { RaftDefaults } from '../../../src/consensus/core/options.js'
 import { UNLIMITED } from '../../../src/consensus/core/types.js'
 import { FAULTS, type Fault, type FaultSet } from './faults.js'
-import { PROFILE_RULES, PROFILES, type Profile, type Rates } from './profiles.js'
+import { PROFILE_SETTINGS, PROFILES, type Profile, type Rates } from './profiles.js'
 import { between, pick, randomFor } from './randoms.js'
 
 /** The randomized settings of a run, all drawn before it starts. */
@@ -47,7 +47,7 @@ export function drawConfig({
   without = []
 }: ConfigRequest): SimulationConfig {
   const random = randomFor(seed, 'config')
-  const { rates, always, never } = PROFILE_RULES[profile]
+  const { rates, always, never } = PROFILE_SETTINGS[profile]
   const faults = drawFaults(seed, { always, never, without })
   const backups = random.below(3)
   return {

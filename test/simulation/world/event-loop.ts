@@ -1,7 +1,7 @@
 import type { VirtualClock } from './virtual-clock.js'
 
 /** Number of actions between yields to the real event loop. Node.js reports unhandled rejections only when that loop runs. */
-const ACTIONS_PER_TURN = 500
+const ACTIONS_PER_YIELD = 500
 
 /**
  * Runs the clock's actions until `isDone` returns true or none are left. Each action starts only after all microtasks of the previous one
@@ -19,7 +19,7 @@ export function runActions(clock: VirtualClock, isDone: () => boolean): Promise<
       } catch (error) {
         return reject(error)
       }
-      if (++actions % ACTIONS_PER_TURN === 0) setImmediate(step)
+      if (++actions % ACTIONS_PER_YIELD === 0) setImmediate(step)
       else void Promise.resolve().then(afterMicrotasks)
     }
     setImmediate(step)

@@ -29,7 +29,7 @@ export const FAULTS = [
 export type Fault = (typeof FAULTS)[number]
 export type FaultSet = Readonly<Record<Fault, boolean>>
 
-export const FAULT_WORDS: Readonly<Record<Fault, string>> = {
+export const FAULT_DESCRIPTIONS: Readonly<Record<Fault, string>> = {
   drop: 'messages are dropped',
   duplicate: 'messages are duplicated',
   delay: 'messages are delayed and reordered',

@@ -41,7 +41,7 @@ const MIXED: Rates = {
   thinkTicksMax: 8
 }
 
-interface ProfileRules {
+interface ProfileSettings {
   readonly rates: Rates
   /** Fault classes that this profile always enables. */
   readonly always: readonly Fault[]
@@ -49,7 +49,7 @@ interface ProfileRules {
 }
 
 /** The settings of each profile. Every profile finds bugs that the others miss. */
-export const PROFILE_RULES: Readonly<Record<Profile, ProfileRules>> = {
+export const PROFILE_SETTINGS: Readonly<Record<Profile, ProfileSettings>> = {
   mixed: { rates: MIXED, always: [], never: [] },
   'config-storm': {
     rates: { ...MIXED, membership: 0.16, crash: 0.015, transfer: 0.02, readShare: 0.15 },

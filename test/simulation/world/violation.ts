@@ -1,5 +1,5 @@
 /** The invariants that must hold in every run. */
-export type Rule =
+export type Invariant =
   /** No term has two leaders. */
   | 'one leader per term'
   /** Entries with the same index and term are identical and have the same predecessor, so logs that agree at one index agree below it. */
@@ -92,18 +92,18 @@ export type Rule =
   | 'no unexpected error'
 
 /** Thrown when an invariant is violated. */
-export class Violation extends Error {
-  override readonly name = 'Violation'
+export class InvariantViolation extends Error {
+  override readonly name = 'InvariantViolation'
 
   constructor(
-    readonly rule: Rule,
-    words: string
+    readonly invariant: Invariant,
+    message: string
   ) {
-    super(`${rule}: ${words}`)
+    super(`${invariant}: ${message}`)
   }
 }
 
-/** Throws a `Violation` unless `holds` is true. The message is built only on failure. */
-export function demand(holds: boolean, rule: Rule, words: () => string): asserts holds {
-  if (!holds) throw new Violation(rule, words())
+/** Throws an `InvariantViolation` unless `holds` is true. The message is built only on failure. */
+export function demand(holds: boolean, invariant: Invariant, message: () => string): asserts holds {
+  if (!holds) throw new InvariantViolation(invariant, message())
 }

@@ -6,7 +6,7 @@ import type { Machine } from '../machines/machine.js'
 import type { Server } from '../machines/server.js'
 import { Console } from '../operator/console.js'
 import { DAILY } from './backup-volume.js'
-import { expectCurrency } from './currency.js'
+import { expectCurrentBackup } from './current-backup.js'
 
 /** The operations at which a backup can be interrupted, each with roughly how often a backup with pruning performs it. */
 const CRASH_POINTS: readonly [Operation, countMax: number][] = [
@@ -27,7 +27,7 @@ export async function createBackup(
   let report: BackupReport | undefined
   const create = async () => {
     if (server.backups.status.running !== undefined) throw new Error('another backup is running')
-    const check = expectCurrency(server, request)
+    const check = expectCurrentBackup(server, request)
     const { done } = await server.backups.start(request)
     backupVolume.begin(request)
     report = await done

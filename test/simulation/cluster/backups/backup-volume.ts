@@ -69,7 +69,7 @@ export class BackupVolume {
       () => `${what} was reported as written, but is incomplete, corrupt or not durable`
     )
     this.#reported.add(folder)
-    const mentions = (words: string) => warnings.some(warning => warning.includes(words))
+    const mentions = (text: string) => warnings.some(warning => warning.includes(text))
     const unnamed =
       pruned.find(other => !removed.includes(other) && !mentions(other)) ??
       [...expired].find(context => !mentions(`of ${context} are no longer in any backup`))

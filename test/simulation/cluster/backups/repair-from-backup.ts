@@ -36,7 +36,7 @@ export async function repairFromBackup(operator: Operator, metadata: ClusterMeta
   const directory = `${EVENTS_DIRECTORY}/${context.directory}`
   const isRepaired = () =>
     members.some(({ serving }) => (serving?.eventStore.find(context)?.firstToken() ?? 0) > event.token!) ||
-    members.some(({ disks }) => world.copies.readableOn(disks.events, directory).has(event.id))
+    members.some(({ disks }) => world.durability.readableOn(disks.events, directory).has(event.id))
   const corrupt = ({ disks: { events }, name }: Machine) => {
     for (const [path, file] of events.files) {
       const frame = intactFrames(file.content).find(({ id }) => id === event.id)

@@ -29,7 +29,7 @@ interface Source {
  */
 export async function rehearseRestore(operator: Operator): Promise<void> {
   const { world, random, console } = operator
-  const { nodes } = world.bestInformed!.metadata
+  const { nodes } = world.mostUpToDate!.metadata
   const machines = nodes.map(({ name }) => world.machine(name))
   await requireCurrentBackup(operator, pick(random, machines).serving!)
   const sources = world.machines.flatMap(machine =>
@@ -55,7 +55,7 @@ export async function rehearseRestore(operator: Operator): Promise<void> {
   await operator.restoreHealth()
   for (const machine of machines) await checkRestored(machine.serving!, source)
   const client = new EntityClient(world, random)
-  await console.insist(`append to ${RESTORED}`, () => client.handleCommand(RESTORED, world.randomId()))
+  await console.retry(`append to ${RESTORED}`, () => client.handleCommand(RESTORED, world.randomId()))
 }
 
 /** Requires a current backup, because one that always reported itself as not current would pass every other check. */
@@ -104,7 +104,7 @@ async function checkRestored(server: Server, { context, folder, machine }: Sourc
       () => `${folder} of ${machine.name}, restored on ${server.name}, ${what}`
     )
   const eventOf = (bytes: Buffer) => world.ledger.events[idIn(bytes)!]!
-  const answer = await world.request(server, async () => {
+  const result = await world.request(server, async () => {
     const replica = replicaOn(server, RESTORED)!
     const { store } = replica
     await store.caughtUp()
@@ -135,5 +135,5 @@ async function checkRestored(server: Server, { context, folder, machine }: Sourc
           .join(), `returned ${found.length} of the ${expected.length} events of ${entity}`)
     }
   })
-  if (!answer.isOk) require(false, `cannot be read: ${reasonOf(answer.error)}`)
+  if (!result.isOk) require(false, `cannot be read: ${reasonOf(result.error)}`)
 }

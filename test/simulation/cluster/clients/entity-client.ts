@@ -11,12 +11,12 @@ import { sourceRequest } from '../../../support/dcb-messages.js'
 import { between, pick } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
-import { checkEntity, checkEvent } from '../oracle/answers.js'
 import type { EventRecord, History } from '../oracle/history.js'
+import { checkEntity, checkEvent } from '../oracle/read-checks.js'
 import { classicEvent, conditionalAppend, dcbSnapshot } from './messages.js'
 import { type Replica, route } from './routing.js'
 
-const PATIENT = { cancelled: false }
+const NEVER_CANCELLED = { cancelled: false }
 /** How long all clients work on the same few entities, so that their appends conflict. */
 const ENTITY_LIFETIME_MS = 4000
 const INVALID_SEQUENCE = 'AXONIQ-2000'
@@ -58,27 +58,27 @@ export class EntityClient {
     const events = Array.from({ length: between(random, 1, 3) }, (_, i) =>
       world.ledger.newEvent(history, entity, loaded.events.length + i)
     )
-    const answer = await world.request(server, async () => {
+    const result = await world.request(server, async () => {
       const firstToken = await append(leader, events, loaded.marker)
       world.ledger.acknowledgedBy(server.name, server.metadata)
       for (const [i, event] of events.entries())
         history.stored(event, firstToken === undefined ? undefined : firstToken + i)
     })
-    world.hash.add(events[0]!.id, Number(answer.isOk))
-    if (answer.isOk) world.counts.appends++
-    else if (isRejection(answer.error)) {
+    world.hash.add(events[0]!.id, Number(result.isOk))
+    if (result.isOk) world.counts.appends++
+    else if (isRejection(result.error)) {
       for (const event of events) {
         demand(event.outcome === 'unknown', 'appended once', () => `${event} was rejected but is stored`)
         event.outcome = 'rejected'
       }
     }
-    if (answer.isOk && history.isDcb && random.chance(0.1)) {
+    if (result.isOk && history.isDcb && random.chance(0.1)) {
       const snapshot = { sequence: BigInt(events[0]!.sequence), snapshot: dcbSnapshot(events[0]!) }
       await world.request(server, () =>
         store.feature(keyedSnapshotFeature).add(Buffer.from(entity), snapshot, true)
       )
     }
-    return answer.isOk
+    return result.isOk
   }
 
   /** Reads an entity and checks the response. Resolves with undefined if the read failed. */
@@ -92,7 +92,7 @@ export class EntityClient {
     const replaced = known.filter(
       ({ transformation }) => transformation === 'applied' || transformation === 'compacted'
     )
-    const answer = await world.request(server, async () => {
+    const result = await world.request(server, async () => {
       const wasStale = mayBeStale()
       const { found, marker } = await readEntity(replica, entity)
       if (history.epoch !== epoch || !world.ledger.isOwnCluster(server.metadata))
@@ -106,8 +106,8 @@ export class EntityClient {
         checkEntity(server.name, events, isCurrent ? known : [])
       return { history, events, marker }
     })
-    if (answer.isOk) world.counts.reads++
-    return answer.isOk && history.epoch === epoch ? answer.value : undefined
+    if (result.isOk) world.counts.reads++
+    return result.isOk && history.epoch === epoch ? result.value : undefined
   }
 
   /** Reads the entity of the oldest remaining event, which is the most likely to have had its first events deleted. */
@@ -144,7 +144,7 @@ export async function readEntity({ store, history }: Replica, entity: string) {
     sourceRequest({ from: 0, criteria: [{ tags: [`entity=${entity}`] }] })
   )
   const marker = await reads.head()
-  for await (const events of reads.source(selection, marker, PATIENT)) found.push(...events)
+  for await (const events of reads.source(selection, marker, NEVER_CANCELLED)) found.push(...events)
   return { found, marker }
 }
 
@@ -157,7 +157,7 @@ async function append(
   if (!history.isDcb) return store.feature(aggregateFeature).append(events.map(event => classicEvent(event)))
   const request = store.feature(dcbFeature).appends.begin()
   request.add(conditionalAppend(events, marker))
-  return (await store.feature(dcbFeature).appends.commit(request, PATIENT)).firstToken
+  return (await store.feature(dcbFeature).appends.commit(request, NEVER_CANCELLED)).firstToken
 }
 
 function isRejection(error: unknown): boolean {

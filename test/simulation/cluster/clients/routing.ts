@@ -25,13 +25,14 @@ export function route(
   world: ClusterWorld,
   random: SeededRandom,
   context: string,
-  place: 'leader' | 'store'
+  target: 'leader' | 'store'
 ): Replica | undefined {
   const entries = world.servers.filter(
     ({ metadata, cluster }) =>
       metadata.find(context) !== undefined && cluster.router.refusal(context, 'messages') === undefined
   )
-  const node = entries.length === 0 ? undefined : pick(random, entries).cluster.router.nodeFor(context, place)
+  const node =
+    entries.length === 0 ? undefined : pick(random, entries).cluster.router.nodeFor(context, target)
   const server = node === undefined ? undefined : world.machine(node).serving
   if (server === undefined || server.cluster.router.refusal(context, 'events') !== undefined) return undefined
   return replicaOn(server, context)

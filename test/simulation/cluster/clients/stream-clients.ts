@@ -9,8 +9,8 @@ import { StreamClient, streamProperties } from '../../../support/stream-client.j
 import { between } from '../../world/randoms.js'
 import { demand } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
-import { checkEvent, checkNoSkip } from '../oracle/answers.js'
 import type { History } from '../oracle/history.js'
+import { checkEvent, checkNoSkip } from '../oracle/read-checks.js'
 import { type Replica, route } from './routing.js'
 
 const PERMITS = 100_000
@@ -46,14 +46,14 @@ export class StreamClients {
       next = token + 1
       this.#tracked.set(history, next)
     })
-    const answer = await world.request(server, async () => {
+    const result = await world.request(server, async () => {
       const send = (message: Buffer) => receive(decodeMessage(EventWithToken, message).token, message)
       const tracker = store.track(next, { send, end: () => {} })
       tracker.start(PERMITS)
       return tracker
     })
     await world.sleep(between(random, 500, 4000))
-    if (answer.isOk) server.process.run(() => answer.value.stop())
+    if (result.isOk) server.process.run(() => result.value.stop())
   }
 
   /** Consumes a persistent stream with one segment. The stream may redeliver an event, but must not skip one. */

@@ -81,8 +81,8 @@ export class StreamEnd implements PeerStream {
     this.#onLinked()
   }
 
-  async write(piece: Buffer): Promise<void> {
-    const copy = Buffer.from(piece)
+  async write(chunk: Buffer): Promise<void> {
+    const copy = Buffer.from(chunk)
     await this.#send(other => other.#arrived.push(copy))
     await new Promise<void>(resolve => this.process.later(1, resolve))
     if (this.#error !== undefined) throw this.#error
@@ -90,8 +90,8 @@ export class StreamEnd implements PeerStream {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     for (;;) {
-      const piece = this.#arrived.shift()
-      if (piece !== undefined) yield piece
+      const chunk = this.#arrived.shift()
+      if (chunk !== undefined) yield chunk
       else if (this.#hasOtherEnded) return
       else if (this.#error !== undefined) throw this.#error
       else

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { type Logger, reasonOf } from '../../../../src/kernel/index.js'
 import { between, pick } from '../../world/randoms.js'
-import { Violation } from '../../world/violation.js'
+import { InvariantViolation } from '../../world/violation.js'
 import { BackupVolume } from '../backups/backup-volume.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { Disks } from './disks.js'
@@ -56,8 +56,8 @@ export class Machine {
     assert(this.server === undefined, 'disks can be replaced only while the machine is down')
     const old = this.#disks
     this.#disks = disks
-    this.world.copies.watch(disks, this.name)
-    if (old !== undefined && old !== disks && !keepsOld) this.world.copies.forget(old)
+    this.world.durability.watch(disks, this.name)
+    if (old !== undefined && old !== disks && !keepsOld) this.world.durability.forget(old)
   }
 
   start(delayMs = between(this.world.random, 1, 200)): void {
@@ -115,7 +115,7 @@ export class Machine {
     this.hasPower = false
     this.#disks.losePower()
     this.world.guard(() => this.backupVolume.losePower())
-    this.world.copies.checkAll(`the power loss on ${this.name}`)
+    this.world.durability.checkAll(`the power loss on ${this.name}`)
   }
 
   /** Handles a server that exits on its own. Fails the run unless a fault explains the exit. */
@@ -126,7 +126,9 @@ export class Machine {
     // Starting needs a few free bytes for the journal, as documented. A running node must survive a full disk.
     const isDiskFull = !server.isServing && /\/(identity|\d+\.journal) is full/.test(reason)
     if ((!this.mayExit && !isDiskFull) || reason.includes(INJECTED_ERROR))
-      this.world.fail(new Violation('no unexpected error', `${this.name} exited: ${(error as Error).stack}`))
+      this.world.fail(
+        new InvariantViolation('no unexpected error', `${this.name} exited: ${(error as Error).stack}`)
+      )
     // Nothing else may run in the process, but its disks must stay attached until the pending microtasks have finished.
     server.process.pause()
     this.world.clock.after(0, () => {

@@ -55,11 +55,11 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   #cluster: string | undefined
   #lastFromMember: PeerHandshake | undefined
   #known: ReadonlyMap<string, PeerAddress> = new Map()
-  readonly #greeted = new Set<string>()
+  readonly #callers = new Set<string>()
   readonly #peers = new Map<string, Peer>()
   /** The cluster that each caller named in its handshake. */
   readonly #inbound = new Map<Connection, string | undefined>()
-  readonly #greetingListeners: ((greeting: PeerHandshake) => void)[] = []
+  readonly #handshakeListeners: ((handshake: PeerHandshake) => void)[] = []
   readonly #connectionListeners: ((peer: PeerInfo) => void)[] = []
 
   constructor(private readonly process: NodeProcess) {
@@ -83,8 +83,8 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     return [...this.#peers].map(([node, { open }]) => ({ node, isConnected: open !== undefined }))
   }
 
-  onHandshake(listener: (greeting: PeerHandshake) => void): void {
-    this.#greetingListeners.push(listener)
+  onHandshake(listener: (handshake: PeerHandshake) => void): void {
+    this.#handshakeListeners.push(listener)
     if (this.#lastFromMember !== undefined) listener(this.#lastFromMember)
   }
 
@@ -168,7 +168,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
 
   /** Returns the peer, connecting to it on first use, or undefined if this node has no address for it. */
   #peer(node: string): Peer | undefined {
-    if (!this.#peers.has(node) && node !== this.#name && (this.#known.has(node) || this.#greeted.has(node))) {
+    if (!this.#peers.has(node) && node !== this.#name && (this.#known.has(node) || this.#callers.has(node))) {
       const peer: Peer = { open: undefined, calls: undefined, retryMs: RETRY_MS_MIN, retryNow: undefined }
       this.#peers.set(node, peer)
       peer.calls = this.#keepConnected(node, peer)
@@ -177,9 +177,9 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
   }
 
   #keepConnected(node: string, peer: Peer): OutboundCalls {
-    const isWanted = () => this.#peers.get(node) === peer
+    const isCurrent = () => this.#peers.get(node) === peer
     const calls = this.#connectCalls(node, this.#cluster, handshake => {
-      if (!isWanted()) {
+      if (!isCurrent()) {
         if (typeof handshake === 'object') handshake.connection.close()
       } else if (typeof handshake === 'string') {
         peer.calls = undefined
@@ -189,7 +189,7 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
       } else {
         Object.assign(peer, { open: handshake, calls, retryMs: RETRY_MS_MIN })
         handshake.connection.onClose(this.process, () => {
-          if (!isWanted()) return
+          if (!isCurrent()) return
           peer.open = undefined
           peer.calls = this.#keepConnected(node, peer)
           this.#receiver?.unreachable(node, undefined)
@@ -231,10 +231,10 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
     cluster: string | undefined,
     done: (handshake: Handshake) => void
   ): OutboundCalls {
-    let carry: (parts: readonly Buffer[]) => boolean
+    let carry: (buffers: readonly Buffer[]) => boolean
     const { clock } = this.process
     const calls = new OutboundCalls(
-      { write: parts => carry(parts) },
+      { write: buffers => carry(buffers) },
       { node, clock, log: silentLogger },
       false
     )
@@ -290,10 +290,10 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
 
   #accept(connection: Connection, cluster: string | undefined): boolean {
     const node = connection.caller.machine.name
-    const greeting = { node, cluster, address: { host: node, port: INTERNAL_PORT }, target: this.#name }
-    this.#greeted.add(node)
-    if (cluster !== undefined) this.#lastFromMember = greeting
-    for (const listener of this.#greetingListeners) listener(greeting)
+    const handshake = { node, cluster, address: { host: node, port: INTERNAL_PORT }, target: this.#name }
+    this.#callers.add(node)
+    if (cluster !== undefined) this.#lastFromMember = handshake
+    for (const listener of this.#handshakeListeners) listener(handshake)
     if (this.#refuses(cluster)) return false
     this.#inbound.set(connection, cluster)
     connection.onClose(this.process, () => this.#inbound.delete(connection))
@@ -309,8 +309,8 @@ export class PeerEndpoint implements PeerLink, Transport, NodeCalls {
 /** Returns a function that writes frames to the channel at the other end of the connection. */
 function carrier(connection: Connection, to: NodeProcess, channel: InboundCalls | OutboundCalls) {
   const reader = new FrameReader((bytes, start, end) => channel.onFrame(openFrame(bytes, start, end)))
-  return (parts: readonly Buffer[]): boolean => {
-    const bytes = Buffer.concat(parts)
+  return (buffers: readonly Buffer[]): boolean => {
+    const bytes = Buffer.concat(buffers)
     connection.send(to, () => reader.read(bytes))
     return true
   }

@@ -8,7 +8,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'backup-hides-unreadable',
     description: 'a backup is reported as current although it omits a context whose events it could not read',
     patches: [{ file: WRITER, find: 'gaps.set(context, ', replace: 'void (context, ' }],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'tiering', 'bitFlips', 'partition'],
     isExclusive: true,
     seed: 4
@@ -24,7 +24,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
           "await fs.open(join(directory, path), 'write').then(file => file.truncate(0), () => {}); const sha256 = await writeFile("
       }
     ],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'interruptedBackups', 'transformations'],
     isExclusive: true,
     seed: 40
@@ -33,7 +33,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'keep-prunes-expired',
     description: '--keep removes the last backup of events deleted by retention, without being asked to',
     patches: [{ file: PLAN, find: 'policy.pruneExpired', replace: 'true' }],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'deletion', 'earlyDeletion'],
     isExclusive: true,
     seed: 6
@@ -44,7 +44,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'plugins/backup/create/node-state', find: 'await sequencer.readBarrier?.(group)', replace: '' }
     ],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'partition', 'clog'],
     seed: 1
   },
@@ -52,7 +52,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'backup-of-old-checkpoint',
     description: 'a backup is reported as current although its checkpoint is older than the read index',
     patches: [{ file: 'plugins/backup/create/node-state', find: ' && position.index >= index', replace: '' }],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'fullDisk'],
     seed: 14
   },
@@ -62,7 +62,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: WRITER, find: "storedOnly && cause === 'notStored'", replace: "cause === 'notStored'" }
     ],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'members'],
     seed: 2
   },
@@ -70,7 +70,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'backup-copies-corruption',
     description: 'a backup does not verify the events that it has copied',
     patches: [{ file: WRITER, find: 'if (corruption === undefined)', replace: 'if (true)' }],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'bitFlips'],
     seed: 3
   },
@@ -84,7 +84,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: 'undefined'
       }
     ],
-    rule: 'current backup',
+    invariant: 'current backup',
     with: ['backups', 'corruptBackups'],
     seed: 2
   },
@@ -92,7 +92,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'backup-unsynced-directory',
     description: 'a backup is marked complete before its context directories are fsynced',
     patches: [{ file: WRITER, find: 'await fs.syncDirectory(absolute)', replace: '' }],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'interruptedBackups'],
     seed: 1
   },
@@ -106,7 +106,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: 'if (witnesses.length === 0) return; if (false)'
       }
     ],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'contexts'],
     seed: 1
   },
@@ -114,7 +114,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
     name: 'keep-prunes-last-current',
     description: '--keep removes the last current backup in favour of stale ones',
     patches: [{ file: PLAN, find: 'if (isCurrent(candidate) &&', replace: 'if (false &&' }],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'partition'],
     seed: 3
   },
@@ -128,7 +128,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: 'return true'
       }
     ],
-    rule: 'backup retention',
+    invariant: 'backup retention',
     with: ['backups', 'corruptBackups', 'contexts'],
     seed: 7
   },
@@ -142,7 +142,7 @@ export const BACKUP_MUTANTS: readonly ClusterMutant[] = [
         replace: "'contexts', name)"
       }
     ],
-    rule: 'restorable backup',
+    invariant: 'restorable backup',
     with: ['repairFromBackup', 'contexts'],
     seed: 1
   }

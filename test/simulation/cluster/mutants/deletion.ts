@@ -8,7 +8,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
     name: 'no-clock-hold',
     description: 'a single node trusts its clock right after it has jumped',
     patches: [{ file: PLAN, find: 'Math.min(retentionMs, STABILITY_WINDOW_MS_MAX)', replace: '0' }],
-    rule: 'last copy',
+    invariant: 'last copy',
     with: ['deletion', 'earlyDeletion', 'clockSteps'],
     isExclusive: true,
     seed: 14
@@ -19,7 +19,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/eventstore/features/dcb/dcb-reads', find: "deleted === 'fail'", replace: 'false' }
     ],
-    rule: 'complete reads',
+    invariant: 'complete reads',
     with: ['deletion', 'earlyDeletion', 'readDeleted'],
     isExclusive: true,
     seed: 12
@@ -36,7 +36,7 @@ export const DELETION_MUTANTS: readonly ClusterMutant[] = [
     name: 'quiet-contexts-stay',
     description: 'the active segment of an idle context is never sealed, so its events never expire',
     patches: [{ file: PLAN, find: 'Number.isFinite(retentionMs) && isSealDue', replace: 'false' }],
-    rule: 'timely deletion',
+    invariant: 'timely deletion',
     with: ['deletion', 'awaitExpiry'],
     seed: 5
   }

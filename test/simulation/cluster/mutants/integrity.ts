@@ -12,7 +12,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    rule: 'accurate status',
+    invariant: 'accurate status',
     with: ['bitFlips'],
     seed: 7
   },
@@ -26,7 +26,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: ']'
       }
     ],
-    rule: 'liveness',
+    invariant: 'liveness',
     with: ['bitFlips'],
     seed: 1
   },
@@ -36,7 +36,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/cluster/health/problems', find: '...contexts.flatMap(corruptionIn),', replace: '' }
     ],
-    rule: 'accurate status',
+    invariant: 'accurate status',
     with: ['repairFromBackup'],
     seed: 4
   },
@@ -50,7 +50,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
         replace: ''
       }
     ],
-    rule: 'erasure',
+    invariant: 'erasure',
     with: ['staleFile'],
     seed: 10
   },
@@ -60,7 +60,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       { file: 'src/consensus/driver/messages/inbox', find: 'forkGuard.intercept(message)', replace: 'false' }
     ],
-    rule: 'fork detection',
+    invariant: 'fork detection',
     with: ['diskRollback'],
     isExclusive: true,
     seed: 28

@@ -70,7 +70,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       // Without this patch, no SECONDARY is ever removed while it has the last copy; quarantine is only a second line of defense.
       { file: 'src/cluster/membership/admission', find: 'contexts.length > 0', replace: 'false' }
     ],
-    rule: 'last copy',
+    invariant: 'last copy',
     with: ['lateVolume', 'tiering'],
     isExclusive: true,
     seed: 5

@@ -24,8 +24,8 @@ export const load: LoadHook = async (url, context, nextLoad) => {
 
 /** Returns the patched code. Throws unless the patch matches exactly once. */
 export function applyPatch(code: string, { file, find, replace }: Patch): string {
-  const parts = code.split(find)
-  if (parts.length !== 2)
-    throw new Error(`"${find}" occurs ${parts.length - 1} times in ${file}: update the mutant`)
-  return parts.join(replace)
+  const fragments = code.split(find)
+  if (fragments.length !== 2)
+    throw new Error(`"${find}" occurs ${fragments.length - 1} times in ${file}: update the mutant`)
+  return fragments.join(replace)
 }

@@ -27,7 +27,7 @@ export type Action = (console: Console, metadata: ClusterMetadata) => Promise<un
 export const ACTIONS: readonly [Trigger, weight: number, Action][] = [
   ['contexts', 2, createOrDeleteContext],
   ['preserve', 1, onContext(preserveAndCreate)],
-  ['earlyMemberChange', 1, onContext(removeFounder)],
+  ['earlyMemberChange', 1, onContext(removeInitialMember)],
   ['members', 5, changeMember],
   ['nodes', 2, registerOrUnregister],
   ['applications', 2, changeApplication],
@@ -49,14 +49,14 @@ function onContext(
     metadata.contexts.length > 0 && act(console, pick(console.random, metadata.contexts), metadata)
 }
 
-async function removeFounder(console: Console, context: ContextRecord): Promise<unknown> {
+async function removeInitialMember(console: Console, context: ContextRecord): Promise<unknown> {
   await preserveAndCreate(console, context)
-  const { founders: [founder] = [], replicationGroup: group = '' } =
+  const { founders: [member] = [], replicationGroup: group = '' } =
     (await console.currentMetadata()).find(context.name) ?? {}
   return (
-    founder &&
-    console.send(`remove ${founder.node} from ${group}`, ({ administration }) =>
-      administration.removeMember(group, founder.node)
+    member &&
+    console.send(`remove ${member.node} from ${group}`, ({ administration }) =>
+      administration.removeMember(group, member.node)
     )
   )
 }
@@ -78,14 +78,16 @@ async function createOrDeleteContext(console: Console, metadata: ClusterMetadata
     return
   }
   const name = pick(random, CONTEXT_NAMES)
-  const verb = random.chance(0.7) ? 'deleteContext' : 'purgeContext'
+  const command = random.chance(0.7) ? 'deleteContext' : 'purgeContext'
   const before = (await console.currentMetadata()).find(name)
   if (before === undefined) return
   const { retentionMs } = world.ledger.historyOf(before)
   world.ledger.historyOf(before).isErasureOrdered = true
   world.ledger.erasing = name
   const after = (
-    await console.sendUntilCertain(`${verb} ${name}`, ({ administration }) => administration[verb](name))
+    await console.sendUntilCertain(`${command} ${name}`, ({ administration }) =>
+      administration[command](name)
+    )
   ).find(name)
   world.ledger.erasing = undefined
   await provokePowerLoss(console)
@@ -100,7 +102,7 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   if (context === undefined) return
   const history = world.ledger.historyOf(context)
   let roles = metadata.membersOf(context).map(({ node, role }) => ({ node, role }))
-  history.hasDetachedCopies = true
+  history.hasOrphanedReplicas = true
   const after = await console.sendUntilCertain(`delete ${name} and preserve it`, ({ administration }) =>
     administration.deleteContext(name, { preserveEventStore: true })
   )
@@ -111,7 +113,7 @@ export async function preserveAndCreate(console: Console, { name }: ContextRecor
   await world.sleep(between(random, 0, 3000))
   const create = ({ administration }: Server) =>
     administration.createContext({ context: name, roles, dcbContext: history.isDcb })
-  await console.insist(`create ${name} again`, async () => {
+  await console.retry(`create ${name} again`, async () => {
     const [, holder] =
       new RegExp(`of ${name} is on .* create the context with (\\w+).* as a PRIMARY`).exec(
         console.lastError
@@ -145,7 +147,7 @@ async function changeMember(console: Console, metadata: ClusterMetadata): Promis
     )
   }
   const preserveEventStore = group !== ADMIN_CONTEXT && world.has('preserve') && random.chance(0.3)
-  if (preserveEventStore) world.ledger.historyOf(context).hasDetachedCopies = true
+  if (preserveEventStore) world.ledger.historyOf(context).hasOrphanedReplicas = true
   return console.send(
     `remove ${node} from ${group}${preserveEventStore ? ', preserving its event store' : ''}`,
     ({ administration }) => administration.removeMember(group, node, { preserveEventStore })

@@ -13,7 +13,7 @@ import type { Server } from '../machines/server.js'
 const OUTCOME_UNKNOWN = 'AXONIQ-10003'
 const RETRY_MS = 300
 /** How long the operator retries a command before the faults are suspended. The run fails after three times as long. */
-const PATIENCE_MS = 30_000
+const RETRY_TIMEOUT_MS = 30_000
 
 export type Outcome = 'done' | 'rejected' | 'unknown'
 
@@ -38,15 +38,15 @@ export class Console {
     const { world } = this
     if (server === undefined) return 'rejected'
     world.note(`operator, on ${server.name}: ${description}`)
-    const answer = await world.request(server, () => command(server))
-    if (answer.isOk) {
+    const result = await world.request(server, () => command(server))
+    if (result.isOk) {
       world.counts.confChanges++
       world.note(`operator: done: ${description}`)
       return 'done'
     }
-    this.lastError = reasonOf(answer.error ?? 'no response')
+    this.lastError = reasonOf(result.error ?? 'no response')
     world.note(`operator: failed: ${description}: ${this.lastError}`)
-    return answer.error instanceof ServerError && answer.error.code !== OUTCOME_UNKNOWN
+    return result.error instanceof ServerError && result.error.code !== OUTCOME_UNKNOWN
       ? 'rejected'
       : 'unknown'
   }
@@ -56,14 +56,14 @@ export class Console {
     description: string,
     command: (server: Server) => Promise<unknown>
   ): Promise<ClusterMetadata> {
-    await this.insist(description, async () => (await this.send(description, command)) !== 'unknown')
+    await this.retry(description, async () => (await this.send(description, command)) !== 'unknown')
     return this.currentMetadata()
   }
 
   /** Returns metadata that includes every change committed before this call. */
   async currentMetadata(): Promise<ClusterMetadata> {
     let server: Server | undefined
-    await this.insist('read the metadata', async () => {
+    await this.retry('read the metadata', async () => {
       server = this.world.leaderOf('_admin')
       return (
         server !== undefined &&
@@ -74,15 +74,15 @@ export class Console {
   }
 
   /** Retries until `attempt` returns true. Fails the run if it keeps failing after the faults have been suspended. */
-  async insist(description: string, attempt: () => Promise<boolean>): Promise<void> {
+  async retry(description: string, attempt: () => Promise<boolean>): Promise<void> {
     const { world } = this
     const { isCalm } = world
     const startMs = world.clock.now
     while (!(await attempt())) {
       const waitedMs = world.clock.now - startMs
-      world.isCalm ||= waitedMs > PATIENCE_MS
-      demand(waitedMs < 3 * PATIENCE_MS, 'liveness', () => `the operator failed to ${description}`)
-      if (waitedMs > PATIENCE_MS) await this.whenStuck()
+      world.isCalm ||= waitedMs > RETRY_TIMEOUT_MS
+      demand(waitedMs < 3 * RETRY_TIMEOUT_MS, 'liveness', () => `the operator failed to ${description}`)
+      if (waitedMs > RETRY_TIMEOUT_MS) await this.whenStuck()
       await world.sleep(RETRY_MS)
     }
     world.isCalm = isCalm

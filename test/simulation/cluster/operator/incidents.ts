@@ -166,7 +166,7 @@ async function staleFile(operator: Operator, metadata: ClusterMetadata): Promise
     const path = pick(random, candidates.slice(0, -1))
     world.note(`an old version of ${path} is restored on ${machine.name}`)
     events.put(path, backup.contentOf(path))
-    world.copies.excuseLosses()
+    world.durability.excuseLosses()
   }
   machine.start()
 }
@@ -219,14 +219,17 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
   if (victims.length === 0 || !(isAnyChoiceGood || isOneChoiceGood)) return
   const isCorruptOnAll = (context: ContextRecord, i: number) => {
     const intact = replicas[i]!.left.map(({ node }) =>
-      world.copies.readableOn(world.machine(node).disks.events, `${EVENTS_DIRECTORY}/${context.directory}`)
+      world.durability.readableOn(
+        world.machine(node).disks.events,
+        `${EVENTS_DIRECTORY}/${context.directory}`
+      )
     )
     const isLost = ({ id, mustBeReadable }: EventRecord) =>
       mustBeReadable && world.flipped.has(id) && !intact.some(ids => ids.has(id))
     return world.ledger.historyOf(context).events.some(isLost)
   }
   if (metadata.contexts.some(isCorruptOnAll)) return
-  operator.advice.mayHaveLostQuorum = true
+  operator.remedies.mayHaveLostQuorum = true
   for (const machine of victims) {
     machine.losePower()
     Object.assign(machine, { isLost: true, isHeldDown: true })
@@ -235,10 +238,10 @@ async function quorumLoss(operator: Operator, metadata: ClusterMetadata): Promis
   for (const machine of members) machine.mayExit = true
   for (const machine of victims) machine.mount(new Disks(world.random))
   await operator.restoreHealth()
-  operator.advice.mayHaveLostQuorum = false
+  operator.remedies.mayHaveLostQuorum = false
   for (const machine of world.machines) {
     Object.assign(machine, { isLost: false, mayExit: false })
-    machine.autoclusterFirst &&= world.bestInformed!.name
+    machine.autoclusterFirst &&= world.mostUpToDate!.name
   }
 }
 
@@ -269,10 +272,10 @@ function dispensableMachines(
       [metadata.admin, ...metadata.contexts].every(context => hasQuorumWithout(name, context))
     )
     .filter(machine => {
-      const ids = [...world.copies.readableOn(machine.disks.events)]
+      const ids = [...world.durability.readableOn(machine.disks.events)]
       return (
         keepsEvents ||
-        world.copies.isSafeWithout(
+        world.durability.isSafeWithout(
           machine,
           ids.map(id => world.ledger.events[id]!)
         )

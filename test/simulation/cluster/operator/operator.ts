@@ -1,14 +1,14 @@
 import type { SeededRandom } from '../../../../src/storage/testing.js'
 import { between, pick, randomFor } from '../../world/randoms.js'
-import { Violation } from '../../world/violation.js'
+import { InvariantViolation } from '../../world/violation.js'
 import { STEP_MS } from '../cluster-config.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { statusProblem } from '../oracle/status.js'
 import type { Trigger } from '../triggers.js'
 import { ACTIONS, startDeletion } from './actions.js'
-import { Advice } from './advice.js'
 import { Console } from './console.js'
 import { INCIDENTS } from './incidents.js'
+import { RemedyFollower } from './remedy-follower.js'
 
 const EMPHASIS = 4
 const POLL_MS = 500
@@ -21,20 +21,20 @@ const STABLE_MS = 2500
 export class Operator {
   readonly random: SeededRandom
   readonly console: Console
-  readonly advice: Advice
+  readonly remedies: RemedyFollower
 
   constructor(readonly world: ClusterWorld) {
     this.random = randomFor(world.config.seed, 'operator')
     this.console = new Console(world, this.random)
-    this.advice = new Advice(this.console)
-    this.console.whenStuck = () => this.advice.follow()
+    this.remedies = new RemedyFollower(this.console)
+    this.console.whenStuck = () => this.remedies.follow()
   }
 
   /** Forms the cluster. The nodes start in random order. */
   async formCluster(): Promise<void> {
     const { world, console } = this
-    const { founders, usesAutocluster } = world.config
-    const machines = world.machines.slice(0, founders)
+    const { initialNodes, usesAutocluster } = world.config
+    const machines = world.machines.slice(0, initialNodes)
     const [first, ...others] = machines
     for (const machine of machines) {
       if (usesAutocluster) machine.autoclusterFirst = first!.name
@@ -49,19 +49,19 @@ export class Operator {
           ({ administration }) => administration.initialise(['default', 'seats'], ['seats']),
           first!.serving
         )
-      await console.insist(
+      await console.retry(
         'initialize the cluster',
         async () => first!.serving !== undefined && (await initialise()) === 'done'
       )
       for (const other of others)
-        await console.insist(
+        await console.retry(
           `register ${other.name}`,
           async () => (await console.register(other, first!.name)) === 'done'
         )
     }
-    await console.insist(
+    await console.retry(
       'see all nodes join',
-      async () => world.bestInformed?.metadata.nodes.length === founders
+      async () => world.mostUpToDate?.metadata.nodes.length === initialNodes
     )
   }
 
@@ -77,9 +77,9 @@ export class Operator {
     for (let leftMs = world.config.steps * STEP_MS; leftMs > 0 && !world.isForked; ) {
       const startMs = world.clock.now
       await world.sleep(between(random, 0, 3000))
-      const metadata = world.bestInformed?.metadata
+      const metadata = world.mostUpToDate?.metadata
       if (metadata !== undefined && actions.length > 0) await pick(random, actions)(this.console, metadata)
-      await this.advice.follow()
+      await this.remedies.follow()
       leftMs -= world.clock.now - startMs
       if (incidents.length > 0 && random.chance(incidentChance))
         await this.#survive(...pick(random, incidents))
@@ -89,7 +89,7 @@ export class Operator {
   /** Stops the background faults, and follows the remedies in the status until every node reports a healthy cluster. */
   async restoreHealth(): Promise<void> {
     const { world } = this
-    await this.advice.follow()
+    await this.remedies.follow()
     world.isCalm = true
     const startMs = world.clock.now
     let healthySinceMs = startMs
@@ -97,8 +97,8 @@ export class Operator {
       await world.sleep(POLL_MS)
       const problem = statusProblem(world)
       if (problem === undefined) continue
-      if (world.clock.now - startMs > RECOVERY_MS_MAX) throw new Violation('liveness', problem)
-      await this.advice.follow()
+      if (world.clock.now - startMs > RECOVERY_MS_MAX) throw new InvariantViolation('liveness', problem)
+      await this.remedies.follow()
       healthySinceMs = world.clock.now
     }
   }

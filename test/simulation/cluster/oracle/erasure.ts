@@ -12,17 +12,17 @@ const WATCH_MS = 15_000
 /** Searches a machine for the original content of erased events. Describes the first match, or returns undefined. */
 export function findErasedContent(
   machine: Machine,
-  isErased: (event: EventRecord, place: string) => boolean
+  isErased: (event: EventRecord, location: string) => boolean
 ): string | undefined {
   const { name, disks, world } = machine
   const files = disks.volumes.flatMap(volume => [...volume.files])
-  const places: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
-  places.push(['the state store', Buffer.concat(disks.store.storedValues)])
-  for (const [place, content] of places) {
+  const locations: [string, Buffer][] = files.map(([path, { content }]) => [path, content])
+  locations.push(['the state store', Buffer.concat(disks.store.storedValues)])
+  for (const [location, content] of locations) {
     const event = secretsIn(content)
       .map(id => world.ledger.events[id])
-      .find(each => each !== undefined && isErased(each, place))
-    if (event !== undefined) return `${place} on ${name} still has the content of ${event}`
+      .find(each => each !== undefined && isErased(each, location))
+    if (event !== undefined) return `${location} on ${name} still has the content of ${event}`
   }
   return undefined
 }
@@ -38,7 +38,7 @@ export async function watchCompaction(
   const { epoch } = history
   for (
     let waitedMs = 0;
-    waitedMs < WATCH_MS && history.epoch === epoch && !history.hasDetachedCopies;
+    waitedMs < WATCH_MS && history.epoch === epoch && !history.hasOrphanedReplicas;
     waitedMs += STEP_MS
   ) {
     for (const server of world.servers.filter(({ machine }) => !checked.has(machine))) {

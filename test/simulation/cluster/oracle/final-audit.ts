@@ -1,14 +1,14 @@
 import type { ContextRecord } from '../../../../src/cluster/metadata/records.js'
 import { reasonOf } from '../../../../src/kernel/index.js'
 import { randomFor } from '../../world/randoms.js'
-import { type Rule, Violation } from '../../world/violation.js'
+import { type Invariant, InvariantViolation } from '../../world/violation.js'
 import { EntityClient } from '../clients/entity-client.js'
 import { type Replica, replicaOn } from '../clients/routing.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { EVENTS_DIRECTORY } from '../machines/disks.js'
-import { checkEvent, checkNoSkip } from './answers.js'
 import { findErasedContent } from './erasure.js'
 import type { EventRecord } from './history.js'
+import { checkEvent, checkNoSkip } from './read-checks.js'
 import { statusProblem } from './status.js'
 
 const RETRY_MS = 3000
@@ -18,7 +18,7 @@ const AUDIT_MS_MAX = 90_000
 const RETENTION_MS_MAX = 30_000
 
 /** A violation that the cluster may still resolve by itself, or undefined if there is none. */
-type Problem = readonly [Rule, string] | undefined
+type Problem = readonly [Invariant, string] | undefined
 
 /**
  * Audits a cluster after the faults have stopped and the status has become healthy: everything must converge, and the status must be
@@ -36,25 +36,25 @@ export class FinalAudit {
 
   async run(): Promise<void> {
     const { world } = this
-    for (const { name } of world.bestInformed!.metadata.contexts)
+    for (const { name } of world.mostUpToDate!.metadata.contexts)
       await this.#eventually(async () =>
         (await this.#client.handleCommand(name, world.randomId()))
           ? undefined
           : ['liveness', `${name} accepts no appends`]
       )
     await this.#eventually(() => this.#audit())
-    world.copies.checkAll('the run')
+    world.durability.checkAll('the run')
   }
 
   async #eventually(find: () => Promise<Problem>): Promise<void> {
     const { world } = this
     const endMs = world.clock.now + AUDIT_MS_MAX
     for (let problem = await find(); problem !== undefined; problem = await find()) {
-      const [rule, description] = problem
+      const [invariant, description] = problem
       const status = statusProblem(world)
       if (world.clock.now >= endMs)
-        throw new Violation(
-          rule === 'accurate status' && status !== undefined ? 'liveness' : rule,
+        throw new InvariantViolation(
+          invariant === 'accurate status' && status !== undefined ? 'liveness' : invariant,
           `${description}; ${status ?? 'the status is healthy'}`
         )
       await this.beforeRetry()
@@ -64,7 +64,7 @@ export class FinalAudit {
 
   async #audit(): Promise<Problem> {
     const { world } = this
-    const { metadata } = world.bestInformed!
+    const { metadata } = world.mostUpToDate!
     for (const context of metadata.contexts) {
       for (const { node, role } of metadata.membersOf(context)) {
         if (role === 'MESSAGING_ONLY') continue
@@ -84,7 +84,7 @@ export class FinalAudit {
     }
     const existing = new Set(metadata.contexts.map(context => world.ledger.historyOf(context)))
     const isErased = ({ history, transformation }: EventRecord) =>
-      !history.hasDetachedCopies &&
+      !history.hasOrphanedReplicas &&
       (existing.has(history) ? transformation === 'compacted' : history.isErasureOrdered)
     for (const { name } of metadata.nodes) {
       const machine = world.machine(name)
@@ -94,13 +94,16 @@ export class FinalAudit {
         .filter(context => !metadata.membersOf(context).some(({ node }) => node === name))
         .map(context => context.name)
       const entries = (await machine.serving?.cluster.quarantine.list().catch(() => [])) ?? []
-      const kept = entries.filter(
+      const retained = entries.filter(
         ({ context, keptBecause }) =>
           formerContexts.includes(context) && keptBecause.includes('is corrupt, so')
       )
-      const isKept = ({ history }: EventRecord, place: string) =>
-        existing.has(history) && kept.some(({ directory }) => place.startsWith(`${directory}/`))
-      const found = findErasedContent(machine, (event, place) => isErased(event) && !isKept(event, place))
+      const isRetained = ({ history }: EventRecord, location: string) =>
+        existing.has(history) && retained.some(({ directory }) => location.startsWith(`${directory}/`))
+      const found = findErasedContent(
+        machine,
+        (event, location) => isErased(event) && !isRetained(event, location)
+      )
       if (found !== undefined) return ['erasure', found]
     }
     const status = statusProblem(world)
@@ -108,7 +111,7 @@ export class FinalAudit {
   }
 
   #auditFiles({ server, history }: Replica, { directory }: ContextRecord): Problem {
-    const intact = this.world.copies.readableOn(
+    const intact = this.world.durability.readableOn(
       server.machine.disks.events,
       `${EVENTS_DIRECTORY}/${directory}`
     )
@@ -124,7 +127,7 @@ export class FinalAudit {
       ({ transformation }) => transformation === 'applied' || transformation === 'compacted'
     )
     const served = new Set<EventRecord>()
-    const answer = await world.request(server, async () => {
+    const result = await world.request(server, async () => {
       await store.caughtUp()
       const cursor = store.state.segments.cursor(store.firstToken())
       for (let next = 0; ; ) {
@@ -136,8 +139,8 @@ export class FinalAudit {
         next = firstToken + events.length
       }
     })
-    if (!answer.isOk)
-      return ['accurate status', `${server.name} cannot replay ${history.name}: ${reasonOf(answer.error)}`]
+    if (!result.isOk)
+      return ['accurate status', `${server.name} cannot replay ${history.name}: ${reasonOf(result.error)}`]
     const isDue = (event: EventRecord) =>
       event.isScheduled && event.outcome === 'unknown' && !event.isAbandoned && !event.isDeletable
     const missing = history.events.find(event => (event.mustBeReadable || isDue(event)) && !served.has(event))

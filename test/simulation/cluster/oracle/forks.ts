@@ -11,7 +11,7 @@ import type { Machine } from '../machines/machine.js'
 export function expectForkDetection(witness: Machine, metadata: ClusterMetadata): () => void {
   const { world } = witness
   const eventsOn = ({ disks }: Machine, { directory }: ContextRecord) =>
-    world.copies.readableOn(disks.events, `${EVENTS_DIRECTORY}/${directory}`)
+    world.durability.readableOn(disks.events, `${EVENTS_DIRECTORY}/${directory}`)
   // A SECONDARY can have events that the other members lack even without a fork.
   const witnessed = metadata.contexts
     .filter(context =>

@@ -53,7 +53,7 @@ export class History {
   /** Whether the operator has requested the deletion or purge of the context. */
   isErasureOrdered = false
   /** Whether a former member may have a replica that erasure cannot reach. */
-  hasDetachedCopies = false
+  hasOrphanedReplicas = false
   /** Incremented whenever events are abandoned. Reads that span an increment are not checked. */
   epoch = 0
   /** The shortest retention time that may be deleting events now. */

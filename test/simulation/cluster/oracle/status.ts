@@ -5,7 +5,7 @@ import type { ClusterWorld } from '../cluster-world.js'
  * healthy and all changes have taken effect.
  */
 export function statusProblem(world: ClusterWorld): string | undefined {
-  const best = world.bestInformed
+  const best = world.mostUpToDate
   if (best === undefined) return 'no node of the cluster is running'
   for (const { name } of best.metadata.nodes) {
     const { serving: server, exitReason } = world.machine(name)

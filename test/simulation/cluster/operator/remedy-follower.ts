@@ -7,8 +7,8 @@ import type { Server } from '../machines/server.js'
 import type { Console } from './console.js'
 
 /** How long a finding must persist before the operator acts on it. Destructive remedies wait for the longer delay below. */
-const PATIENCE_MS = 3000
-const RECOVERY_PATIENCE_MS = 10_000
+const ACTION_DELAY_MS = 3000
+const RECOVERY_DELAY_MS = 10_000
 
 /**
  * Whether a finding concerns the quarantine. A compaction reports that it is waiting for the quarantine only after a long time, so such a
@@ -22,7 +22,7 @@ export function isAboutQuarantine({ meaning }: Finding): boolean {
  * Reads the status of the nodes and follows its remedies. Like a human operator, it goes by the text and commands of a remedy rather than
  * by the kind of finding.
  */
-export class Advice {
+export class RemedyFollower {
   /** Whether a fault has destroyed so many nodes that a quorum may be permanently lost. */
   mayHaveLostQuorum = false
   #sinceMs = new Map<string, number>()
@@ -40,7 +40,7 @@ export class Advice {
     if (!world.isCalm) this.#troubledAtMs = nowMs
     this.#sinceMs = new Map(findings.map(({ remedy }) => [remedy, this.#sinceMs.get(remedy) ?? nowMs]))
     const ageOf = ({ remedy }: Finding) => nowMs - this.#sinceMs.get(remedy)!
-    const lasting = findings.filter(finding => isRelevant(finding) && ageOf(finding) >= PATIENCE_MS)
+    const lasting = findings.filter(finding => isRelevant(finding) && ageOf(finding) >= ACTION_DELAY_MS)
     if (lasting.length === 0) return
     const finding = pick(this.console.random, lasting)
     await this.#follow(finding, ageOf(finding))
@@ -48,8 +48,8 @@ export class Advice {
 
   /** Returns the running nodes that the cluster lists and that consider themselves part of it. */
   #members(): Server[] {
-    const { servers, bestInformed } = this.console.world
-    const { nodes = [], cluster } = bestInformed?.metadata ?? {}
+    const { servers, mostUpToDate } = this.console.world
+    const { nodes = [], cluster } = mostUpToDate?.metadata ?? {}
     return servers.filter(
       ({ name, metadata }) => metadata.cluster === cluster && nodes.some(node => node.name === name)
     )
@@ -108,7 +108,7 @@ export class Advice {
   /** Whether a finding has persisted long enough in the absence of background faults. */
   #isCertain(ageMs: number): boolean {
     const { isCalm, clock } = this.console.world
-    return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_PATIENCE_MS
+    return isCalm && Math.min(ageMs, clock.now - this.#troubledAtMs) >= RECOVERY_DELAY_MS
   }
 
   /**
@@ -142,10 +142,10 @@ export class Advice {
       for (const { id, directory, keptBecause } of await quarantine.list()) {
         if (!meaning.includes(`entry ${id} `) && !/is corrupt|quorum-loss recovery/.test(keptBecause))
           continue
-        const ids = world.copies.readableOn(server.machine.disks.events, directory)
+        const ids = world.durability.readableOn(server.machine.disks.events, directory)
         const events = [...ids].map(id => world.ledger.events[id]!)
         const needed = events.filter(({ mustBeReadable }) => mustBeReadable)
-        if (!world.copies.isSafeWithout(server.machine, needed)) continue
+        if (!world.durability.isSafeWithout(server.machine, needed)) continue
         for (const event of events) event.isDestroyed ||= event.isAbandoned
         await quarantine.purge(id)
       }
@@ -166,7 +166,7 @@ export class Advice {
   async #readLog(machine: Machine): Promise<unknown> {
     // The node's log says that it was removed from its cluster, and recommends `myelin register-node`.
     if (machine.serving?.administration.isInitialised === false)
-      return this.console.register(machine, this.console.world.bestInformed!.name)
+      return this.console.register(machine, this.console.world.mostUpToDate!.name)
     const failures = machine.serving?.administration.replicas().flatMap(({ failure }) => failure ?? []) ?? []
     if (!machine.mayExit || failures.length === 0) return
     return this.#moveJournalAway(machine, failures[0]!)
@@ -195,12 +195,14 @@ export class Advice {
       const { node, cluster } = await server.cluster.quorumRecovery.preview({ context })
       for (const record of records) {
         const history = world.ledger.historyOf(record)
-        const kept = world.copies.readableOn(survivor.disks.events, `/events/${record.directory}`)
+        const intact = world.durability.readableOn(survivor.disks.events, `/events/${record.directory}`)
         const lastToken = server.eventStore.find(record)?.lastToken() ?? -1
         history.abandon(
-          history.events.filter(({ id, token }) => (token === undefined ? !kept.has(id) : token > lastToken))
+          history.events.filter(({ id, token }) =>
+            token === undefined ? !intact.has(id) : token > lastToken
+          )
         )
-        history.hasDetachedCopies = true
+        history.hasOrphanedReplicas = true
         // The survivor may be missing the newest transformation.
         for (const event of history.events)
           if (event.transformation !== 'none') event.transformation = 'ordered'

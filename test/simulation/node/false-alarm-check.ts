@@ -5,7 +5,7 @@ import type { SimulatedProcess } from './simulated-process.js'
  * Checks that fork and divergence detection raise no false alarms. No disk is rolled back at this level, so no history forks and all states
  * are equal. Only a process whose disk was corrupted or wiped may report that it has lost acknowledged entries.
  */
-export function checkHistory(process: SimulatedProcess, group: number): void {
+export function checkNoFalseAlarm(process: SimulatedProcess, group: number): void {
   const { fork, stateDiffersAt } = process.host!.consensus.status(group)!
   demand(
     fork === undefined || (fork.kind === 'rolledBack' && process.isSuspect),

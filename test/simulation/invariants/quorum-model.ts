@@ -26,11 +26,11 @@ export function quorumIndex({ config, progress }: ProgressTracker): Index {
   return highest
 }
 
-export interface GateInForce {
+export interface CommitGate {
   readonly members: readonly MemberId[]
   readonly required: number
 }
 
-export function isGatePassed({ members, required }: GateInForce, has: (id: MemberId) => boolean): boolean {
+export function isGatePassed({ members, required }: CommitGate, has: (id: MemberId) => boolean): boolean {
   return members.filter(has).length >= Math.min(required, members.length)
 }

@@ -1,6 +1,6 @@
 import type { FaultyFile } from '../../../../src/storage/testing/faulty-file.js'
 import type { Destruction, FaultyFileSystem } from '../../../../src/storage/testing.js'
-import { Violation } from '../../world/violation.js'
+import { InvariantViolation } from '../../world/violation.js'
 import type { ClusterWorld } from '../cluster-world.js'
 import { type Disks, EVENTS_DIRECTORY } from '../machines/disks.js'
 import type { Machine } from '../machines/machine.js'
@@ -22,7 +22,7 @@ interface ParsedFile {
  * The durability oracle. On every unlink, truncate, rename, overwrite and power loss, it checks that each acknowledged event still has an
  * intact, durable copy in some file, unless an operator's command or a policy allows its deletion. File names and locations are irrelevant.
  */
-export class CopyOracle {
+export class DurabilityOracle {
   readonly #disks = new Set<Disks>()
   readonly #parsed = new WeakMap<FaultyFile, ParsedFile>()
 
@@ -55,7 +55,7 @@ export class CopyOracle {
   /** Whether the events would be safe without their copies on this machine, because another member has them and will not offload them. */
   isSafeWithout(machine: Machine, events: readonly EventRecord[]): boolean {
     const { world } = this
-    const metadata = world.bestInformed?.metadata
+    const metadata = world.mostUpToDate?.metadata
     return (metadata?.contexts ?? []).every(context => {
       const members = metadata!.membersOf(context)
       const isSecondary = members.some(({ node, role }) => node === machine.name && role === 'SECONDARY')
@@ -64,9 +64,9 @@ export class CopyOracle {
       )
       const directory = `${EVENTS_DIRECTORY}/${context.directory}`
       // A member may discard the files of an unfinished state transfer.
-      const isKept = (path: string) => !path.includes('/incoming-')
+      const isPermanent = (path: string) => !path.includes('/incoming-')
       const copies = holders.map(({ node }) =>
-        this.readableOn(world.machine(node).disks.events, directory, isKept)
+        this.readableOn(world.machine(node).disks.events, directory, isPermanent)
       )
       const history = world.ledger.historyOf(context)
       // A context with a SECONDARY deletes nothing, so it must still serve the events that it was once allowed to delete.
@@ -78,8 +78,8 @@ export class CopyOracle {
   }
 
   /** Returns the ids of the events that are intact on a volume, optionally only under one directory. */
-  readableOn(volume: FaultyFileSystem, directory = '', isWanted = (_path: string) => true): Set<number> {
-    const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`) && isWanted(path))
+  readableOn(volume: FaultyFileSystem, directory = '', includes = (_path: string) => true): Set<number> {
+    const files = [...volume.files].filter(([path]) => path.startsWith(`${directory}/`) && includes(path))
     return new Set(files.flatMap(([, file]) => [...this.#parse(file).readable]))
   }
 
@@ -96,7 +96,7 @@ export class CopyOracle {
     const lost = this.#withoutCopy(events)
     if (lost.length > 0)
       this.world.fail(
-        new Violation(
+        new InvariantViolation(
           'last copy',
           `${cause} left no intact copy of ${lost.length} acknowledged events, such as ${lost[0]}`
         )

@@ -8,13 +8,13 @@ import type { ParsedBackup } from './backup-parser.js'
  * Records what a backup that starts now must contain: the metadata and every acknowledged event. Returns a function that checks the
  * finished backup, allowing for the gaps that it reports.
  */
-export function expectCurrency(
+export function expectCurrentBackup(
   server: Server,
   { storedOnly }: BackupRequest
 ): (report: BackupReport, backup: ParsedBackup) => void {
   const { world } = server.machine
   const { ledger } = world
-  const { metadata, cluster } = world.bestInformed ?? server
+  const { metadata, cluster } = world.mostUpToDate ?? server
   const { appliedIndex } = cluster.admin
   const expected = metadata.contexts.map(context => {
     const history = ledger.historyOf(context)
@@ -37,8 +37,8 @@ export function expectCurrency(
       if (hasGap(name) || history.epoch !== epoch) continue
       const saved = contexts.find(other => other.group === group)
       if (saved === undefined) {
-        const isGone = (world.bestInformed ?? server).metadata.find(name)?.group !== group
-        const isLeftOut = storedOnly === true && warnings.some(words => words.includes(name))
+        const isGone = (world.mostUpToDate ?? server).metadata.find(name)?.group !== group
+        const isLeftOut = storedOnly === true && warnings.some(warning => warning.includes(name))
         require(isGone || isLeftOut || hasGap(ADMIN_CONTEXT), `omits ${name} without reporting a gap`)
         continue
       }

@@ -11,9 +11,9 @@ export function checkGate(process: SimulatedProcess, group: number): void {
   const backups = membership.members.filter(
     ({ id, role }) => role === 'ACTIVE_BACKUP' && raft.tracker.config.learners.has(id)
   )
-  const wanted = backups.map(({ id }) => id).sort((a, b) => a - b)
+  const expected = backups.map(({ id }) => id).sort((a, b) => a - b)
   const gate = [...raft.gate.members].sort((a, b) => a - b)
-  demand(String(gate) === String(wanted), 'commit gate', () => {
-    return `leader ${process.id} of group ${group} waits for ${gate}, but the active backups are ${wanted}`
+  demand(String(gate) === String(expected), 'commit gate', () => {
+    return `leader ${process.id} of group ${group} waits for ${gate}, but the active backups are ${expected}`
   })
 }
