@@ -1,5 +1,5 @@
 import { checkName, SavedCluster } from '../../src/cluster/index.js'
-import { FROM_BACKUP, PreservedFolder } from '../../src/eventstore/index.js'
+import { BACKUP_CONTEXT_ID, PreservedState } from '../../src/eventstore/index.js'
 import { removeSegments } from '../../src/storage/index.js'
 import { RestoredFiles, type RestoreOptions } from './restored-files.js'
 
@@ -16,9 +16,9 @@ export async function restoreIntoCluster(
   const stores = files.contexts.map(saved => {
     const name = names.get(saved.name)!
     checkName(name)
-    const location = { fs, directory: files.contextDirectories.restored(name), suffix: files.suffix }
+    const location = { fs, directory: files.contextDirectories.restoreTarget(name), suffix: files.suffix }
     const dcb = contexts.find(({ group }) => group === saved.group)?.dcb === true
-    return { name, dcb, saved, location, store: new PreservedFolder(location) }
+    return { name, dcb, saved, location, store: new PreservedState(location) }
   })
   const { events } = target.directories
   if (!(await fs.exists(events)))
@@ -43,7 +43,7 @@ export async function restoreIntoCluster(
     const segments = saved.segments.map(({ summary }) => summary)
     const logEnd = { index: position.index, term: position.term }
     await store.write(
-      { contextId: FROM_BACKUP, dcb, position, checkpoint, logEnd, segments },
+      { contextId: BACKUP_CONTEXT_ID, dcb, position, checkpoint, logEnd, segments },
       { keys: files.keys(saved) }
     )
   }

@@ -53,7 +53,7 @@ export class Restore {
       })
       for (const { group, contextId, directory } of configuration.contexts) {
         const saved = this.#files.contexts.find(context => context.group === group)!
-        await this.#files.copyEvents(saved, await this.#files.contextDirectories.of(directory))
+        await this.#files.copyEvents(saved, await this.#files.contextDirectories.resolve(directory))
         for await (const items of this.#files.keys(saved)) await this.#import.addKeys(contextId, items)
         const summaries = saved.segments.map(({ summary }) => summary)
         await this.#import.addSegments(

@@ -1,4 +1,4 @@
-import { aggregateFeature, type ContextStore, checkSize } from '../../src/eventstore/index.js'
+import { aggregateFeature, type ContextStore, checkTransactionSize } from '../../src/eventstore/index.js'
 import type { ServerCall } from '../../src/wire/grpc/index.js'
 import { encodeInt64Fields, type ServerError, wrapMessage } from '../../src/wire/index.js'
 import { checkDeliverableSize, type EventServiceOptions } from './service-options.js'
@@ -27,12 +27,12 @@ export class AggregateTransaction implements IncomingTransaction<number | undefi
     this.#events.push(event)
     this.#bytes += event.length
     this.heldBytes += Math.max(event.length, EVENT_BYTES_MIN)
-    return checkSize(this.#events.length, this.#bytes, this.store.limits)
+    return checkTransactionSize(this.#events.length, this.#bytes, this.store.limits)
   }
 
   commit(): Promise<number | undefined> {
     const { store } = this
-    return store.stats.appends.watch(
+    return store.stats.appends.measure(
       () => store.feature(aggregateFeature).append(this.#events, this.call),
       this.#events.length
     )

@@ -1,7 +1,7 @@
 import {
   aggregateFeature,
   type ContextStore,
-  checkSize,
+  checkTransactionSize,
   type EventStore,
   snapshotFeature
 } from '../../src/eventstore/index.js'
@@ -41,7 +41,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       operation: 'APPEND_EVENT',
       kind: 'clientStream',
       place: 'leader',
-      refuseSize: (events, bytes) => checkSize(events, bytes, options.limits),
+      refuseSize: (events, bytes) => checkTransactionSize(events, bytes, options.limits),
       open: call =>
         new TransactionCall(call, new AggregateTransaction(store(call), call, options), options.budget)
     },
@@ -51,7 +51,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
         const snapshot = options.interception?.snapshot?.(request, call) ?? request
         checkDeliverableSize(snapshot, options.messageBytesMax)
         const { stats } = store(call)
-        await stats.snapshotAppends.watch(() => store(call).feature(snapshotFeature).append(snapshot))
+        await stats.snapshotAppends.measure(() => store(call).feature(snapshotFeature).append(snapshot))
         return SUCCESS_CONFIRMATION
       },
       { place: 'leader', operation: 'APPEND_SNAPSHOT' }
@@ -71,7 +71,7 @@ export function eventService(eventStore: EventStore, options: EventServiceOption
       place: 'store',
       open: call =>
         new FlowControlledStream(call, options, request =>
-          store(call).stats.snapshotReads.watchPieces(aggregateSnapshots(store(call), request))
+          store(call).stats.snapshotReads.measureStream(aggregateSnapshots(store(call), request))
         )
     },
     {
@@ -115,7 +115,7 @@ function aggregateEvents(store: ContextStore, request: Buffer, call: ServerCall)
   const events = store
     .feature(aggregateFeature)
     .events(decodeMessage(GetAggregateEventsRequest, request), call)
-  return store.stats.aggregateReads.watchPieces(events)
+  return store.stats.aggregateReads.measureStream(events)
 }
 
 /** Reads snapshots in batches. They are never removed, so an aggregate may have more than fit in memory. */

@@ -7,7 +7,7 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
     name: 'localEventStore',
     check: () => {
       const details: Record<string, unknown> = {}
-      const corruptions = new Map(eventStore.refused)
+      const corruptions = new Map(eventStore.corruptContexts)
       for (const store of eventStore.stores()) {
         details[`${store.name}.lastEvent`] = store.lastToken()
         details[`${store.name}.lastSnapshot`] = store.feature(snapshotFeature).count - 1
@@ -15,13 +15,14 @@ export function eventStoreHealth(eventStore: EventStore): HealthCheck {
         details[`${store.name}.waitingSnapshotTransactions`] = store.stats.snapshotAppends.active
         const ahead = store.readersAhead.list()
         if (ahead.length > 0) details[`${store.name}.readersBeyondEnd`] = ahead
-        if (store.damage !== undefined) corruptions.set(store.name, store.damage)
+        if (store.corruption !== undefined) corruptions.set(store.name, store.corruption)
       }
       for (const [name, reason] of corruptions) details[`${name}.damage`] = reason
       const failed = eventStore.unavailable.list('failed')
       for (const [name, reason] of failed) details[`${name}.storageFailure`] = reason
-      if (eventStore.writesRefused !== undefined) details.writesRefused = eventStore.writesRefused
-      const isHealthy = corruptions.size === 0 && failed.size === 0 && eventStore.writesRefused === undefined
+      if (eventStore.lowDiskSpaceReason !== undefined) details.writesRefused = eventStore.lowDiskSpaceReason
+      const isHealthy =
+        corruptions.size === 0 && failed.size === 0 && eventStore.lowDiskSpaceReason === undefined
       return { status: isHealthy ? 'UP' : 'WARN', details }
     }
   }

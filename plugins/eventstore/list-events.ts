@@ -33,7 +33,7 @@ export class ListEventsCall implements StreamListener {
         .filter(name => name !== '' && name.length <= NAME_LENGTH_MAX)
         .join(' of '),
       send: event => this.#writer.write(event),
-      hasRoomFor: bytes => this.#writer.hasCapacityFor(bytes),
+      hasCapacityFor: bytes => this.#writer.hasCapacityFor(bytes),
       end: error => {
         this.#release()
         if (error === undefined) this.call.end()

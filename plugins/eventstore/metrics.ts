@@ -100,7 +100,9 @@ function* legacyMetrics({ stats }: ContextStore, tags: Tags): Iterable<Measureme
   }
 }
 
-function* indexes({ indexMemory: { cache, known, stats } }: EventStore): Iterable<Measurement> {
+function* indexes({
+  indexMemory: { cache, aggregateCacheBudget: known, stats }
+}: EventStore): Iterable<Measurement> {
   const prefix = 'myelin.event.index'
   yield gauge(
     `${prefix}.cache`,
@@ -122,7 +124,7 @@ function* indexes({ indexMemory: { cache, known, stats } }: EventStore): Iterabl
     'Contexts whose aggregate Bloom filter is complete',
     stats.filtersReady
   )
-  yield counter(`${prefix}.absent`, 'Lookups of aggregates that do not exist', stats.searchesInVain)
+  yield counter(`${prefix}.absent`, 'Lookups of aggregates that do not exist', stats.storeMisses)
 }
 
 function* storage(store: ContextStore, tags: Tags): Iterable<Measurement> {

@@ -43,7 +43,7 @@ async function* byToken(store: ContextStore, { fromToken, toToken, sinceMs, newe
   )
   do {
     const last = Math.min(toToken, store.lastToken())
-    const batches = store.readPieces(async function* ({ segments }) {
+    const batches = store.readChunks(async function* ({ segments }) {
       const cursor = segments.cursor(next)
       while (cursor.token <= last) {
         const run = await cursor.next(Math.min(BATCH.events, last + 1 - cursor.token), BATCH.bytes)

@@ -94,9 +94,13 @@ export function createComponents(options: ClusterOptions, lifeCycle: LifeCycle) 
         ...reconciler.failures,
         ...retention.failures,
         ...failingTransformations(eventStore),
-        ...[...eventStore.refused].map(([context, reason]) => ({ context, reason, work: 'open' as const }))
+        ...[...eventStore.corruptContexts].map(([context, reason]) => ({
+          context,
+          reason,
+          work: 'open' as const
+        }))
       ]),
-    isFull: () => eventStore.writesRefused !== undefined,
+    isFull: () => eventStore.lowDiskSpaceReason !== undefined,
     send: (other, report) => rpc.call(other, ClusterRpc.report, report)
   })
   const changes = new MetadataWriter({ ...common, reports })

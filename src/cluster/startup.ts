@@ -34,7 +34,7 @@ export class Startup {
       atMs: clock.now()
     })
     await eventStore.quarantine
-      .adoptSetAside()
+      .adoptLegacyDirectories()
       .catch((error: unknown) =>
         log.warn(
           { error },
@@ -52,7 +52,7 @@ export class Startup {
     const { admin, topology, fence, rejoiner, local } = this.options.components
     const { checkpointer } = eventStore
     const lostCluster = admin.metadata.cluster!
-    await checkpointer.reach(ADMIN_GROUP, admin.appliedIndex)
+    await checkpointer.advanceTo(ADMIN_GROUP, admin.appliedIndex)
     if ((checkpointer.newest(ADMIN_GROUP)?.position.index ?? 0) < admin.appliedIndex)
       throw new ServerError(
         'AXONIQ-9100',

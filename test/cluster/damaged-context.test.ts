@@ -21,7 +21,7 @@ t.test('a node refuses a damaged context, keeps its log, and still carries out l
   const again = await nodes.start('b', disk)
   await a!.administration.createContext({ context: 'later' })
   await until('b has carried out a later change', () => again.eventStore.has('later'))
-  t.same([...again.eventStore.refused.keys()], ['orders'])
+  t.same([...again.eventStore.corruptContexts.keys()], ['orders'])
   t.ok(again.journal.lastIndex(group) >= lastIndex, 'its log is kept')
 })
 

@@ -9,7 +9,7 @@ t.test('a leader below the minimum of free space hands over, and appends go on',
   await until('default has a leader', () => leader() !== undefined)
   const first = leader()!
   first.disk.fs.freeBytes = () => Promise.resolve(500)
-  await until('the node refuses appends', () => first.eventStore.writesRefused !== undefined)
+  await until('the node refuses appends', () => first.eventStore.lowDiskSpaceReason !== undefined)
   await until('another node leads', () => leader() !== undefined && leader() !== first)
   const token = await nodes.append()
   await until('the first node has the event', () => first.eventStore.get('default').lastToken() === token)

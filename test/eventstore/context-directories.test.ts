@@ -36,18 +36,18 @@ t.test(
       older: 'older'
     }
     for (const [name, place] of Object.entries(expected))
-      t.equal(await places.of(name), join(directory, place))
+      t.equal(await places.resolve(name), join(directory, place))
   }
 )
 
 t.test('a context keeps its directory when the other use of its name ends or begins', async t => {
   const directory = t.testdir({ state: { 'store.json': '{}' } })
   const options = { fs: new NodeFileSystem(), directory, suffix: '.events' }
-  const place = await new ContextDirectories({ ...options, usedPaths: [] }).of('state')
+  const place = await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state')
   mkdirSync(place)
-  t.equal(await new ContextDirectories({ ...options, usedPaths: [] }).of('state'), place)
+  t.equal(await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state'), place)
   const own = join(directory, 'orders')
   mkdirSync(own)
   writeFileSync(join(own, SEGMENT), '')
-  t.equal(await new ContextDirectories({ ...options, usedPaths: [own] }).of('orders'), own)
+  t.equal(await new ContextDirectories({ ...options, usedPaths: [own] }).resolve('orders'), own)
 })

@@ -235,7 +235,7 @@ t.test('streams share one copy of a large event, which is dropped when none of t
   const rounds = new RoundQueue(systemClock)
   const large = event('x'.repeat(300_000))
   const send = (token: number) =>
-    new Promise<Buffer>(resolve => rounds.add(() => resolve(rounds.messageOf(token, large))))
+    new Promise<Buffer>(resolve => rounds.add(() => resolve(rounds.encodeMessage(token, large))))
   const messages = await Promise.all([7, 7, 8].map(send))
   t.same(
     messages.map(message => decodeMessage(EventWithToken, message).token),

@@ -83,7 +83,7 @@ t.test('a long log that no checkpoint frees does not cause one early checkpoint 
   const checkpointsAfterOneSecond = async () => {
     for (let i = 0; i < 4; i++) {
       clock.advance(250)
-      await checkpointer.between(() => new Promise(resolve => setImmediate(resolve)))
+      await checkpointer.runExclusive(() => new Promise(resolve => setImmediate(resolve)))
     }
     return checkpointer.stats.checkpoints
   }

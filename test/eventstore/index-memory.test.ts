@@ -1,9 +1,9 @@
 import t from 'tap'
 import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
 import { BloomFilter } from '../../src/eventstore/core/index/bloom-filter.js'
+import { ExtentIndex, NO_TIMESTAMP } from '../../src/eventstore/core/index/extent-index.js'
 import { writeIndexes } from '../../src/eventstore/core/index/index-changes.js'
 import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
-import { NO_TIMESTAMP, SegmentIndex } from '../../src/eventstore/core/index/segment-index.js'
 import { type Logger, silentLogger } from '../../src/kernel/index.js'
 import { MemoryKeyValueStore } from '../../src/storage/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
@@ -18,15 +18,15 @@ async function context(indexMemory: IndexMemory, stored: readonly string[]) {
   const log: Logger = Object.create(silentLogger, {
     warn: { value: (_: object, message: string) => warnings.push(message) }
   })
-  const options = { name: 'orders', keySpace: 1, store, indexMemory, log, knownMax: 10 }
-  const index = new AggregateIndex(options, new SegmentIndex(0, NO_TIMESTAMP), false)
+  const options = { name: 'orders', keySpace: 1, store, indexMemory, log, cachedAggregatesMax: 10 }
+  const index = new AggregateIndex(options, new ExtentIndex(0, NO_TIMESTAMP), false)
   const add = (added: readonly string[]) => {
     for (const [position, id] of added.entries()) index.add(id, 0, 1, position)
   }
   const checkpoint = async () => {
-    index.roll(index.active.part + 1)
+    index.roll(index.active.extent + 1)
     await writeIndexes(store, 1, index.pending)
-    index.written(1)
+    index.markWritten(1)
   }
   const takenForNew = (asked: readonly string[]) =>
     asked.filter(id => index.highestSequence(id) === -1).length
@@ -42,8 +42,8 @@ t.test('a Bloom filter has every added id and few others, in at most 4 bytes for
   const all = ids('order', 100_000)
   const added = all.slice(0, 70_000)
   for (const id of added) filter.add(id, Number.POSITIVE_INFINITY)
-  t.ok(added.every(id => filter.mayHave(id)))
-  t.ok(all.slice(70_000).filter(id => filter.mayHave(id)).length < 300)
+  t.ok(added.every(id => filter.mayContain(id)))
+  t.ok(all.slice(70_000).filter(id => filter.mayContain(id)).length < 300)
   t.ok(filter.bytes <= 4 * added.length)
 })
 
@@ -55,7 +55,7 @@ t.test(
     const { index, takenForNew } = await context(memory, stored)
     await index.load([...stored, ...ids('new', 255)])
     for (let step = 0; step < 10; step++) await memory.runFilterStep(async () => {})
-    t.match(memory.stats, { filterBytes: 0, searchesInVain: 255 })
+    t.match(memory.stats, { filterBytes: 0, storeMisses: 255 })
     await index.runs('one more', 0)
     await ready(memory)
     t.equal(takenForNew(stored), 0)
@@ -67,7 +67,7 @@ t.test('a checkpoint at any step of the build hides no aggregate from the filter
   const [before, during, stored] = [ids('a', 600), ids('b', 20), ids('c', 1100)]
   const all = [...before, ...during, ...stored]
   for (let steps = 0; steps < 16; steps++) {
-    const memory = new IndexMemory({ searchesBeforeFilter: 1 })
+    const memory = new IndexMemory({ missesBeforeFilter: 1 })
     const { index, add, checkpoint, takenForNew } = await context(memory, stored)
     add(before)
     await index.load(['new'])
@@ -81,7 +81,7 @@ t.test('a checkpoint at any step of the build hides no aggregate from the filter
 })
 
 t.test('a filter that outgrows the shared memory is dropped with a warning, and the others stay', async t => {
-  const memory = new IndexMemory({ searchesBeforeFilter: 1, filterBytesMax: 3072 })
+  const memory = new IndexMemory({ missesBeforeFilter: 1, filterBytesMax: 3072 })
   const small = await context(memory, ids('a', 10))
   await small.index.load(['new'])
   await ready(memory)
@@ -100,7 +100,7 @@ t.test('a filter that outgrows the shared memory is dropped with a warning, and 
 
 t.test('a filter never answers when its build failed or its context was closed', async t => {
   for (const closed of ['store', 'index'] as const) {
-    const memory = new IndexMemory({ searchesBeforeFilter: 1 })
+    const memory = new IndexMemory({ missesBeforeFilter: 1 })
     const built = await context(memory, ids('a', 2000))
     await built.index.load(['new'])
     for (let step = 0; step < 10 && memory.stats.filterBytes === 0; step++)
@@ -135,15 +135,15 @@ t.test('contexts with the same aggregate id do not get the runs of each other', 
 })
 
 t.test('the cached sequence numbers of all contexts are bounded together', async t => {
-  const memory = new IndexMemory({ knownMax: 12 })
+  const memory = new IndexMemory({ cachedAggregatesMax: 12 })
   const stored = ids('order', 8)
   const [{ index: idle }, { index: busy }] = [await context(memory, stored), await context(memory, stored)]
   await idle.load(stored)
   await idle.prepare(['order-0'])
   await busy.load(stored)
-  t.equal(memory.known.used, 8)
+  t.equal(memory.aggregateCacheBudget.used, 8)
   t.same([idle.highestSequence('order-1'), busy.highestSequence('order-1')], [undefined, 0])
   t.equal(idle.highestSequence('order-0'), 0, 'what the next entry needs stays')
   busy.close()
-  t.equal(memory.known.used, 0)
+  t.equal(memory.aggregateCacheBudget.used, 0)
 })

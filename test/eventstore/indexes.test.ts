@@ -1,15 +1,15 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
-import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import {
   decodeMarker,
   decodeRun,
+  ExtentIndex,
   encodeMarker,
   encodeRun,
-  NO_TIMESTAMP,
-  SegmentIndex
-} from '../../src/eventstore/core/index/segment-index.js'
+  NO_TIMESTAMP
+} from '../../src/eventstore/core/index/extent-index.js'
+import { IndexMemory } from '../../src/eventstore/core/index/index-memory.js'
 import { TimeIndex } from '../../src/eventstore/core/index/time-index.js'
 import {
   aggregateBucket,
@@ -79,12 +79,12 @@ t.test('the first event that reaches an instant is found, even if timestamps go 
 })
 
 function segmented(times: readonly number[], cuts: ReadonlySet<number>) {
-  const segments = [new SegmentIndex(0, NO_TIMESTAMP)]
+  const segments = [new ExtentIndex(0, NO_TIMESTAMP)]
   times.forEach((time, token) => {
-    if (cuts.has(token)) segments.push(new SegmentIndex(token, segments.at(-1)!.timestampMaxMs))
+    if (cuts.has(token)) segments.push(new ExtentIndex(token, segments.at(-1)!.timestampMaxMs))
     segments.at(-1)!.add(undefined, 0, time, 0)
   })
-  const sealed = segments.slice(0, -1).map(segment => decodeMarker(segment.part, encodeMarker(segment)))
+  const sealed = segments.slice(0, -1).map(segment => decodeMarker(segment.extent, encodeMarker(segment)))
   return { index: new TimeIndex(sealed), inMemory: segments.slice(-1) }
 }
 
@@ -94,8 +94,8 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { ...CONTEXT, store, knownMax: 10 },
-      new SegmentIndex(0, NO_TIMESTAMP),
+      { ...CONTEXT, store, cachedAggregatesMax: 10 },
+      new ExtentIndex(0, NO_TIMESTAMP),
       false
     )
     t.equal(index.highestSequence('a'), -1)
@@ -113,7 +113,7 @@ t.test(
     index.add('a', 2, 1, 300)
     t.equal(index.highestSequence('a'), 2)
     t.same(
-      (await index.runs('a', 0)).map(run => [run.part, run.firstSequence, run.positions]),
+      (await index.runs('a', 0)).map(run => [run.extent, run.firstSequence, run.positions]),
       [
         [0, 0, [100, 200]],
         [2, 2, [300]]
@@ -129,8 +129,8 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { ...CONTEXT, store, knownMax: 10 },
-      new SegmentIndex(0, NO_TIMESTAMP),
+      { ...CONTEXT, store, cachedAggregatesMax: 10 },
+      new ExtentIndex(0, NO_TIMESTAMP),
       false
     )
     index.add('a', 0, 1, 0)
@@ -149,8 +149,8 @@ t.test('a load reads again when a checkpoint ends meanwhile', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
-    { ...CONTEXT, store, knownMax: 10 },
-    new SegmentIndex(0, NO_TIMESTAMP),
+    { ...CONTEXT, store, cachedAggregatesMax: 10 },
+    new ExtentIndex(0, NO_TIMESTAMP),
     true
   )
   const getMany = store.getMany.bind(store)
@@ -173,8 +173,8 @@ t.test('the number of aggregates kept in memory from the store is bounded', asyn
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
-    { ...CONTEXT, store, knownMax: 10 },
-    new SegmentIndex(0, NO_TIMESTAMP),
+    { ...CONTEXT, store, cachedAggregatesMax: 10 },
+    new ExtentIndex(0, NO_TIMESTAMP),
     true
   )
   const ids = Array.from({ length: 30 }, (_, i) => `aggregate-${i}`)
@@ -194,8 +194,8 @@ t.test(
     const store = new MemoryKeyValueStore()
     await store.open()
     const index = new AggregateIndex(
-      { ...CONTEXT, store, knownMax: 1 },
-      new SegmentIndex(0, NO_TIMESTAMP),
+      { ...CONTEXT, store, cachedAggregatesMax: 1 },
+      new ExtentIndex(0, NO_TIMESTAMP),
       true
     )
     const ask = async (id: string) => {
@@ -222,7 +222,7 @@ async function writePending(index: AggregateIndex, store: MemoryKeyValueStore): 
   for (const pending of index.pending) {
     for (const [id, run] of pending.runs()) {
       batch.put(
-        Buffer.concat([aggregateBucket(KeyKind.aggregateRun, 1, id), encodeOrdered(pending.part)]),
+        Buffer.concat([aggregateBucket(KeyKind.aggregateRun, 1, id), encodeOrdered(pending.extent)]),
         encodeRun(run)
       )
       const key = Buffer.concat([contextBucket(KeyKind.highestSequence, 1), Buffer.from(id)])
@@ -230,5 +230,5 @@ async function writePending(index: AggregateIndex, store: MemoryKeyValueStore): 
     }
   }
   await batch.write({ sync: true })
-  index.written(index.pending.length)
+  index.markWritten(index.pending.length)
 }

@@ -48,7 +48,10 @@ t.test('when the state store has lost its newest checkpoint, the affected contex
   const options = await lived(t)
   const store = await stateOfFirstLife(t)
   const node = await StoreFixture.open({ ...options, store })
-  t.match(node.eventStore.refused.get('default'), /group 1 is corrupt: entries \d+ to \d+ are missing/)
+  t.match(
+    node.eventStore.corruptContexts.get('default'),
+    /group 1 is corrupt: entries \d+ to \d+ are missing/
+  )
   t.throws(() => node.store, { code: 'AXONIQ-9000' } as never)
   await node.eventStore.close()
 })
@@ -58,7 +61,7 @@ t.test('events without state store and journal are not changed, and their contex
   const before = eventFiles(options.directory)
   rmSync(join(options.directory, 'log'), { recursive: true })
   const node = await StoreFixture.open({ ...options, store: new MemoryKeyValueStore() })
-  t.match(node.eventStore.refused.get('default'), /holds events that are unknown to both/)
+  t.match(node.eventStore.corruptContexts.get('default'), /holds events that are unknown to both/)
   t.same(eventFiles(options.directory), before)
   await node.contexts.createContext({ context: 'other' })
   await node.eventStore
@@ -90,9 +93,9 @@ t.test(
     bytes.fill(0, bytes.indexOf('a1/2'), bytes.indexOf('a1/2') + 100)
     writeFileSync(file, bytes)
     const node = await StoreFixture.open(options)
-    t.equal(node.store.damage, undefined)
+    t.equal(node.store.corruption, undefined)
     await t.rejects(node.readAggregate('a1/2'), { code: 'AXONIQ-9000', message: /is corrupt/ } as never)
-    t.match(node.store.damage, /is corrupt/)
+    t.match(node.store.corruption, /is corrupt/)
     t.equal((await node.readAggregate('a2/0')).length, 1, 'undamaged events can be read')
     await node.eventStore.close()
   }

@@ -45,7 +45,7 @@ class Trial {
   async open(): Promise<void> {
     const event = {
       ...SIZES,
-      index: { searchesBeforeFilter: 1 + this.#random.below(4), cacheBytesMax: 100_000 }
+      index: { missesBeforeFilter: 1 + this.#random.below(4), cacheBytesMax: 100_000 }
     }
     const known = this.#history.lastIndex
     this.member = await Member.open(
@@ -68,12 +68,7 @@ class Trial {
   async loseIndexes(): Promise<void> {
     await this.member.close()
     await this.#store.open()
-    for (const kind of [
-      KeyKind.aggregateRun,
-      KeyKind.highestSequence,
-      KeyKind.partMarker,
-      KeyKind.segmentPart
-    ])
+    for (const kind of [KeyKind.aggregateRun, KeyKind.highestSequence, KeyKind.extentMarker, KeyKind.extent])
       await purgeRange(this.#store, Buffer.of(kind), Buffer.of(kind + 1))
     await this.#store.close()
     await this.open()

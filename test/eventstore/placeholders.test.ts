@@ -1,9 +1,9 @@
 import t from 'tap'
 import { scanFrames } from '../../src/eventstore/core/append/transaction-scan.js'
 import {
+  findPlaceholderTokens,
   type LostIdentity,
-  placeholderFrames,
-  placeholdersIn
+  placeholderFrames
 } from '../../src/eventstore/core/integrity/placeholders.js'
 import { prepareChange } from '../../src/eventstore/features/transformations/event-change.js'
 import { encodeEventFrames, iterateEvents } from '../../src/storage/index.js'
@@ -46,7 +46,7 @@ t.test(
 )
 
 t.test('a placeholder is recognised however short it is, and a deleted event is none', async t => {
-  const found = (events: Buffer) => placeholdersIn({ firstToken: FIRST.firstToken, events })
+  const found = (events: Buffer) => findPlaceholderTokens({ firstToken: FIRST.firstToken, events })
   const ofAggregate = [{ aggregateId: 'a', sequenceNumber: 1, position: 48 }]
   for (const [identities, isDcb] of [
     [[], false],

@@ -81,7 +81,7 @@ function contentOf(directory: string): Record<string, string> {
 async function holds(t: Test, options: StoreFixtureOptions, count: number): Promise<void> {
   for (const expected of [count, count + 1]) {
     const node = await StoreFixture.open(options)
-    t.equal(node.eventStore.refused.get('default'), undefined)
+    t.equal(node.eventStore.corruptContexts.get('default'), undefined)
     t.equal((await node.readStream()).length, expected)
     t.equal((await node.readAggregate('a')).length, expected)
     await append(node, expected, expected + 1)
@@ -93,7 +93,7 @@ async function refuses(t: Test, options: StoreFixtureOptions, words: RegExp): Pr
   const before = contentOf(eventsOf(options))
   for (let start = 1; start <= 2; start++) {
     const node = await StoreFixture.open(options)
-    t.match(node.eventStore.refused.get('default'), words, `start ${start}`)
+    t.match(node.eventStore.corruptContexts.get('default'), words, `start ${start}`)
     t.same(contentOf(eventsOf(options)), before, 'no event file has changed')
     await node.eventStore.close()
   }
@@ -283,7 +283,7 @@ t.test('a context whose oldest event file is gone opens, and refuses reads of th
   rmSync(join(eventsOf(options), readdirSync(eventsOf(options))[0]!))
   const again = await StoreFixture.open(options)
   t.equal(again.store.firstToken(), 0)
-  t.match(again.store.damage, /the file is missing/)
+  t.match(again.store.corruption, /the file is missing/)
   await t.rejects(again.readAggregate('a'), { code: 'AXONIQ-9000' } as never)
   await again.eventStore.close()
 })

@@ -27,7 +27,7 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     store.crash(new SeededRandom(operations))
 
     const next = await StoreFixture.open({ ...options, fs: fs.attach() })
-    t.same([...next.eventStore.refused], [], `cut after ${operations} operations`)
+    t.same([...next.eventStore.corruptContexts], [], `cut after ${operations} operations`)
     t.same(await next.readStream(), [], 'the events are gone')
     await next.store.feature(aggregateFeature).append([event('b', 0)])
     t.same(await fs.attach().list('/data/events/default'), [], 'and so are their files')

@@ -40,7 +40,7 @@ t.test('an engine that cannot be reopened does not keep later contexts in the jo
     }
   }
   for (const [contextId, name] of ['orders', 'seats'].entries()) {
-    await eraser.after(contextId + 1, name, async () => {})
+    await eraser.eraseAfter(contextId + 1, name, async () => {})
     await passOneMinute()
   }
   t.same(counts, { journalErasures: 2, checkpoints: 2 })

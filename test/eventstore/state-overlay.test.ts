@@ -11,7 +11,7 @@ async function checkpoint(overlay: StateOverlay, store: MemoryKeyValueStore): Pr
   const batch = store.batch()
   for (const change of overlay.frozenChanges()) change(batch)
   await batch.write({ sync: true })
-  overlay.forgetFrozen()
+  overlay.dropFrozen()
 }
 
 t.test('a read prefers values in memory to those in the store', async t => {
@@ -50,7 +50,7 @@ t.test('changes made while a checkpoint is written belong to the next one', asyn
   for (const change of overlay.frozenChanges()) change(batch)
   overlay.put(bucket, bytes('a'), bytes('2'))
   await batch.write({ sync: true })
-  overlay.forgetFrozen()
+  overlay.dropFrozen()
   t.same(await store.get(bytes('bucketa')), bytes('1'))
   t.same(await overlay.get(bucket, bytes('a')), bytes('2'))
 })

@@ -61,7 +61,7 @@ async function tamper(
   return length
 }
 
-const { aggregateRun, highestSequence, partMarker, segmentPart } = KeyKind
+const { aggregateRun, highestSequence, extentMarker: partMarker, extent: segmentPart } = KeyKind
 const cases: Record<
   string,
   readonly [kinds: readonly number[], change: (value: Buffer) => Buffer | undefined]

@@ -1,9 +1,13 @@
 import t from 'tap'
 import { contextBucket, prefixEnd } from '../../src/eventstore/core/state/keys.js'
-import { decodeHave, encodeHave, type StateRange } from '../../src/eventstore/core/transfer/manifest.js'
-import { decodePiece, encodePiece, PIECE_BYTES_MAX } from '../../src/eventstore/core/transfer/pieces.js'
+import { CHUNK_BYTES_MAX, decodeChunk, encodeChunk } from '../../src/eventstore/core/transfer/chunks.js'
+import { absoluteKey, KeySpaceScan, relativeKey } from '../../src/eventstore/core/transfer/key-space-scan.js'
+import {
+  decodeInventory,
+  encodeInventory,
+  type KeyRangeDigest
+} from '../../src/eventstore/core/transfer/manifest.js'
 import { StateStaging } from '../../src/eventstore/core/transfer/state-staging.js'
-import { absoluteKey, relativeKey, StateWalk } from '../../src/eventstore/core/transfer/state-walk.js'
 import { type KeyValueStore, MemoryKeyValueStore } from '../../src/storage/index.js'
 import { SeededRandom } from '../../src/storage/testing.js'
 import { SCHEMA } from './transfer-fixture.js'
@@ -26,7 +30,7 @@ t.test('after any interrupted transfers, a complete one gives exactly the keys o
     await change(source, FROM, random, 200)
     for (let attempt = random.below(5); attempt >= 0; attempt--) {
       const breakAt = attempt === 0 ? Number.POSITIVE_INFINITY : random.below(12)
-      kept += await transfer(new StateWalk(source, SCHEMA.keyKinds, FROM), staging, breakAt)
+      kept += await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, breakAt)
       if (attempt > 0 && random.chance(0.7)) await change(source, FROM, random, 1 + random.below(30))
     }
     if (!staging.complete) t.fail(`seed ${seed}: not complete`)
@@ -39,17 +43,17 @@ t.test('after any interrupted transfers, a complete one gives exactly the keys o
 })
 
 /** Returns how many ranges the receiver could keep. */
-async function transfer(walk: StateWalk, staging: StateStaging, breakAt: number): Promise<number> {
+async function transfer(walk: KeySpaceScan, staging: StateStaging, breakAt: number): Promise<number> {
   let pieces = 0
   let kept = 0
-  const have = decodeHave(encodeHave({ segments: [], ranges: await staging.begin() }))
-  for await (const piece of walk.pieces(have.ranges)) {
+  const have = decodeInventory(encodeInventory({ segments: [], ranges: await staging.begin() }))
+  for await (const piece of walk.chunks(have.ranges)) {
     if (pieces++ === breakAt) break
-    const bytes = encodePiece(piece)
-    if (bytes.length > PIECE_BYTES_MAX) throw new Error(`a piece of ${bytes.length} bytes`)
-    const decoded = decodePiece(bytes)
+    const bytes = encodeChunk(piece)
+    if (bytes.length > CHUNK_BYTES_MAX) throw new Error(`a piece of ${bytes.length} bytes`)
+    const decoded = decodeChunk(bytes)
     if (decoded.kind !== 'range') throw new Error('a range is expected')
-    if (decoded.kept) kept++
+    if (decoded.isUnchanged) kept++
     await staging.write(decoded)
   }
   await walk.close()
@@ -95,14 +99,14 @@ t.test('a walk shows the keys as they were at its beginning, and none after it w
   const random = new SeededRandom(1)
   await change(store, FROM, random, 100)
   const before = await dump(store, FROM)
-  const walk = new StateWalk(store, SCHEMA.keyKinds, FROM)
+  const walk = new KeySpaceScan(store, SCHEMA.keyKinds, FROM)
   await change(store, FROM, random, 100)
   const target = await openStore()
   const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
   await transfer(walk, staging, Number.POSITIVE_INFINITY)
   t.equal(await dump(target, TO), before)
   await t.rejects(async () => {
-    for await (const _ of walk.pieces([])) t.fail('a piece of a walk that was closed')
+    for await (const _ of walk.chunks([])) t.fail('a piece of a walk that was closed')
   })
 })
 
@@ -132,9 +136,9 @@ t.test('an iterator is closed only after its read has finished', async t => {
     }
     return outer
   }
-  const walk = new StateWalk(store, SCHEMA.keyKinds, FROM)
+  const walk = new KeySpaceScan(store, SCHEMA.keyKinds, FROM)
   t.equal(open.size, SCHEMA.keyKinds.length)
-  const walking = walk.pieces([]).next()
+  const walking = walk.chunks([]).next()
   await new Promise(resolve => setImmediate(resolve))
   await walk.close()
   t.equal(open.size, 0)
@@ -142,12 +146,12 @@ t.test('an iterator is closed only after its read has finished', async t => {
 })
 
 t.test('the number of ranges in an answer is bounded, and so is their size', async t => {
-  const ranges: StateRange[] = Array.from({ length: 10_000 }, (_, i) => ({
+  const ranges: KeyRangeDigest[] = Array.from({ length: 10_000 }, (_, i) => ({
     start: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 1]), i),
     end: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 2]), i),
     digest: 'digest'
   }))
-  t.equal(decodeHave(encodeHave({ segments: [1], ranges })).ranges.length, 8192)
+  t.equal(decodeInventory(encodeInventory({ segments: [1], ranges })).ranges.length, 8192)
   const long = ranges.map(range => ({ ...range, end: Buffer.alloc(60_000) }))
-  t.ok(encodeHave({ segments: [1], ranges: long }).length < 4 * 1024 * 1024)
+  t.ok(encodeInventory({ segments: [1], ranges: long }).length < 4 * 1024 * 1024)
 })

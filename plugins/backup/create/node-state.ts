@@ -45,7 +45,7 @@ export async function pinNodeState(options: NodeStateOptions, signal: AbortSigna
   for (let attempt = 1; ; attempt++) {
     await awaitBarriers(options, readIndexes)
     await writeCheckpoint(eventStore, readIndexes)
-    const { state, mayImprove } = await eventStore.checkpointer.between(() =>
+    const { state, mayImprove } = await eventStore.checkpointer.runExclusive(() =>
       pinNewest(eventStore, readIndexes)
     )
     if (!mayImprove || attempt === ATTEMPTS_MAX) return state
@@ -89,7 +89,7 @@ function pinNewest(eventStore: EventStore, indexes: ReadIndexes): { state: NodeS
   const gaps: Gap[] = saved.state.contexts
     .filter(({ group }) => !stored.has(group))
     .map(({ name }) => ({ context: name, cause: 'notStored' }))
-  const { refused } = eventStore
+  const { corruptContexts: refused } = eventStore
   let mayImprove = false
   const pinned = eventStore.pin([...stored.values()], ({ name }, detail) => {
     gaps.push({ context: name, cause: 'unavailable', detail })

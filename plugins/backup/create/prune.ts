@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
-import { BACKUP_SUFFIX, placeholdersIn } from '../../../src/eventstore/index.js'
+import { BACKUP_SUFFIX, findPlaceholderTokens } from '../../../src/eventstore/index.js'
 import { reasonOf } from '../../../src/kernel/index.js'
 import { type FileSystem, scanFile } from '../../../src/storage/index.js'
 import type { BackupReport, RetainedBackup } from '../backup-status.js'
@@ -156,7 +156,7 @@ class FileReplicaChecks implements ReplicaChecks {
         const { firstToken, count, logIndex, logTerm, storedAtMs } = record
         if (firstToken < before)
           hash.update(
-            JSON.stringify([firstToken, count, logIndex, logTerm, storedAtMs, placeholdersIn(record)])
+            JSON.stringify([firstToken, count, logIndex, logTerm, storedAtMs, findPlaceholderTokens(record)])
           )
       }).finally(() => file.close())
     } catch {

@@ -4,9 +4,9 @@ import {
   dcbFeature,
   type EventStore,
   encodeRetryMarker,
-  type FoundEvent,
   isConflict,
   keyedSnapshotFeature,
+  type MatchedEvent,
   selectionBytesMax
 } from '../../../src/eventstore/index.js'
 import { GetSequenceAtRequest } from '../../../src/wire/generated/dcb.js'
@@ -50,7 +50,7 @@ export function dcbEventMethods(eventStore: EventStore, options: EventServiceOpt
     place: 'store',
     open: call =>
       new FlowControlledStream(call, reading, request =>
-        store(call).stats.aggregateReads.watchPieces(respond(store(call), request, call))
+        store(call).stats.aggregateReads.measureStream(respond(store(call), request, call))
       )
   })
   const changeMethod = (name: string, change: 'add' | 'remove') =>
@@ -171,6 +171,6 @@ function stream(store: ContextStore, call: StreamCall, options: FlowControlOptio
 }
 
 /** Encodes events as `SequencedEvent` messages, which have the same fields as `EventWithToken`. */
-function encodeSequenced(events: readonly FoundEvent[], field: number): Buffer[] {
+function encodeSequenced(events: readonly MatchedEvent[], field: number): Buffer[] {
   return events.map(({ token, event }) => wrapMessage(field, eventWithToken(token, asDcbEvent(event))))
 }

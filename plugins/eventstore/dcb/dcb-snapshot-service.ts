@@ -24,7 +24,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
         const snapshot = options.interception?.dcbSnapshot?.(received, call) ?? received
         checkDeliverableSize(snapshot, options.messageBytesMax - key.length)
         const target = store(call)
-        await target.stats.snapshotAppends.watch(() =>
+        await target.stats.snapshotAppends.measure(() =>
           target.feature(keyedSnapshotFeature).add(key, { sequence, snapshot }, prune !== 0n)
         )
         return EMPTY
@@ -47,7 +47,7 @@ export function dcbSnapshotMethods(eventStore: EventStore, options: EventService
       place: 'store',
       open: call =>
         new FlowControlledStream(call, { ...options, heldBytes: request => request.length }, request =>
-          store(call).stats.snapshotReads.watchPieces(list(store(call), request))
+          store(call).stats.snapshotReads.measureStream(list(store(call), request))
         )
     },
     unaryMethod(`${SERVICE}/GetLast`, (request, call) => last(store(call), request), {
@@ -66,7 +66,9 @@ async function* list(store: ContextStore, request: Buffer): AsyncGenerator<Buffe
 
 async function last(store: ContextStore, request: Buffer): Promise<Buffer> {
   const { key } = readSnapshotRequest(request)
-  const snapshot = await store.stats.snapshotReads.watch(() => store.feature(keyedSnapshotFeature).last(key))
+  const snapshot = await store.stats.snapshotReads.measure(() =>
+    store.feature(keyedSnapshotFeature).last(key)
+  )
   if (snapshot !== undefined) return encodeSnapshotResponse(key, snapshot)
   throw new ServerError('AXONIQ-0001', `Context ${store.name} has no snapshot with this key`, {
     status: GrpcStatus.NOT_FOUND

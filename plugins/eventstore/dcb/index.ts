@@ -37,7 +37,7 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
 /** Yields the metrics that are specific to DCB contexts. */
 function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
-  const turns = store.searchTurns
+  const turns = store.searchScheduler
   const { conflicts, slowChecks: longChecks, retries: repeats } = appends
   const { tables, tableBytes, memoryBytes, unindexedEvents } = indexStats
   yield counter(

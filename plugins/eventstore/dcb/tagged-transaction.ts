@@ -3,10 +3,10 @@ import {
   type AppendRequest,
   type AppendResult,
   type ContextStore,
-  checkSize,
+  checkTransactionSize,
   dcbFeature,
   selectionBytesMax,
-  withEvent,
+  withDcbEvent,
   withoutTags
 } from '../../../src/eventstore/index.js'
 import type { ServerCall } from '../../../src/wire/grpc/index.js'
@@ -25,7 +25,7 @@ export function checkMessageLimits(
   bytes: number,
   limits: AppendLimits
 ): ServerError | undefined {
-  return checkSize(
+  return checkTransactionSize(
     messages - EXTRA_MESSAGES_MAX,
     bytes - FIELD_BYTES_MAX * (limits.eventsMax + EXTRA_MESSAGES_MAX),
     limits
@@ -47,7 +47,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
     const intercept = interception?.dcbEvent
     this.#request = store.feature(dcbFeature).appends.begin(received => {
       const event =
-        intercept === undefined ? received : withEvent(received, intercept(withoutTags(received), call))
+        intercept === undefined ? received : withDcbEvent(received, intercept(withoutTags(received), call))
       checkDeliverableSize(event, messageBytesMax)
       this.#eventBytes += Math.max(event.length, EVENT_BYTES_MIN)
       return event
@@ -71,7 +71,7 @@ export class TaggedTransaction implements IncomingTransaction<AppendResult> {
 
   commit(): Promise<AppendResult> {
     const { store } = this
-    return store.stats.appends.watch(
+    return store.stats.appends.measure(
       () => store.feature(dcbFeature).appends.commit(this.#request, this.call),
       this.#request.events.length
     )

@@ -139,7 +139,7 @@ export class Relocation {
     const { admin, eventStore, recoveryFile, log } = this.options
     this.#addresses = new Map()
     await admin.reconciled()
-    await eventStore.checkpointer.reach(ADMIN_GROUP, admin.appliedIndex).then(
+    await eventStore.checkpointer.advanceTo(ADMIN_GROUP, admin.appliedIndex).then(
       () => log.info({ file: recoveryFile!.path }, 'all nodes have moved; the file can be removed'),
       (error: unknown) => log.error({ error }, 'failed to checkpoint the new node addresses')
     )

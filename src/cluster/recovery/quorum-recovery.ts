@@ -147,7 +147,7 @@ export class QuorumRecovery {
       )
     if (metadata.cluster === undefined)
       throw rejection('this node is not in a cluster. Send the request to a node that still has its data')
-    const obstacle = corruption ?? eventStore.writesRefused
+    const obstacle = corruption ?? eventStore.lowDiskSpaceReason
     if (obstacle !== undefined) throw rejection(obstacle)
     const isAdminWorking = this.#withQuorum([metadata.admin]).length > 0
     if (isCluster(scope) && isAdminWorking)

@@ -36,7 +36,7 @@ export async function recoverReplica(
     { context: name, lastToken: eventStore.knownHead(name) - 1 },
     "recovered a context from this node's replica; events that only other nodes had are lost"
   )
-  await eventStore.checkpointer.reach(group, consensus.status(group)?.applied ?? 0)
+  await eventStore.checkpointer.advanceTo(group, consensus.status(group)?.applied ?? 0)
   return true
 }
 

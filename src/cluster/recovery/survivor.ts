@@ -110,7 +110,7 @@ export function listLogs(
   { contexts }: AdminGroup['metadata'],
   { eventStore, consensus }: { eventStore: EventStore; consensus: Pick<Consensus, 'groups' | 'recoveredLog'> }
 ): OpenedGroup[] {
-  const { refused, checkpointer, integrity } = eventStore
+  const { corruptContexts: refused, checkpointer, integrity } = eventStore
   // A replica whose log is marked corrupt is never reopened, so its corrupt event files would never be repaired.
   const repairable = new Set(integrity.corrupt.map(({ group }) => group))
   const corruptions = new Map(

@@ -4,9 +4,9 @@ import {
   type EventStore,
   formatRanges,
   joinRanges,
-  type NamedFolder,
+  type RecoverableEvents,
+  type RepairDirectory,
   type RepairSources,
-  type Supply,
   subtractRanges
 } from '../../eventstore/index.js'
 import type { PeerLink } from '../../peers/index.js'
@@ -64,7 +64,7 @@ export class ClusterRepair {
     return {
       node: this.options.node,
       ...scrubber.progress,
-      closed: [...this.options.eventStore.refused]
+      closed: [...this.options.eventStore.corruptContexts]
         .filter(([context]) => !corrupt.some(({ name }) => name === context))
         .map(([context, reason]) => ({ context, reason })),
       filesFound: repairer.stats.found,
@@ -129,7 +129,7 @@ export class ClusterRepair {
 
   /** Stops using the directories that were previously supplied as repair sources for this context. */
   async forgetDirectories(context: string): Promise<void> {
-    await this.integrity.forgetFolders(this.#replicaOf(context).contextId)
+    await this.integrity.forgetRepairDirectories(this.#replicaOf(context).contextId)
   }
 
   /**
@@ -152,7 +152,7 @@ export class ClusterRepair {
   async #locateSource(
     path: string | undefined,
     { name, directory }: ContextRecord
-  ): Promise<NamedFolder | undefined> {
+  ): Promise<RepairDirectory | undefined> {
     if (path === undefined) return undefined
     const directories = [join(path, 'contexts', directory), path]
     if (await this.integrity.hasEventFiles(directories)) return { path: path, directories }
@@ -195,9 +195,9 @@ export class ClusterRepair {
         void (await Promise.all(
           records.map(member => member.check(joinRanges(ranges, REPORTED_RANGES_MAX)))
         )),
-      supplies: async () => {
-        const own = { node: this.options.node, supply: () => this.integrity.supplyOf(context) }
-        const supplies = new Map<string, Supply>()
+      recoverableEvents: async () => {
+        const own = { node: this.options.node, supply: () => this.integrity.findRecoverable(context) }
+        const supplies = new Map<string, RecoverableEvents>()
         for (const member of [own, ...records]) {
           const supply = await member.supply()
           if (supply !== undefined) supplies.set(member.node, supply)
@@ -229,7 +229,7 @@ export class ClusterRepair {
 /**
  * Merges the supplied ranges. Excess ranges are truncated rather than joined, so that a directory never appears to hold more than it does.
  */
-function reportedSupply(supplies: readonly Supply[]): Supply | undefined {
+function reportedSupply(supplies: readonly RecoverableEvents[]): RecoverableEvents | undefined {
   if (supplies.length === 0) return undefined
   return {
     folders: [...new Set(supplies.flatMap(({ folders }) => folders))],

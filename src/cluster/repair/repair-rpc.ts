@@ -1,4 +1,4 @@
-import type { Supply } from '../../eventstore/index.js'
+import type { RecoverableEvents } from '../../eventstore/index.js'
 import { reasonOf } from '../../kernel/index.js'
 import { defineRpc, RAW_BYTES, type RpcClient, type RpcMethod, rpcHandler } from '../../peers/index.js'
 import {
@@ -42,7 +42,7 @@ const RepairRpc = {
   records: defineRpc<RecordsRequest, Buffer>('/myelin.Repair/ReadRecords', BYTES),
   shifts: defineRpc<ShiftsRequest, Buffer>('/myelin.Repair/ReadShifts', BYTES),
   stubs: defineRpc<StubsRequest, SegmentSummary[] | undefined>('/myelin.Repair/ListStubs', DATA),
-  supply: defineRpc<SourceName, Supply | undefined>('/myelin.Repair/GetSupply', DATA),
+  supply: defineRpc<SourceName, RecoverableEvents | undefined>('/myelin.Repair/GetSupply', DATA),
   check: defineRpc<CheckRequest, void>('/myelin.Repair/Check', DATA),
   requireNoFork: defineRpc<SourceName, void>('/myelin.Repair/RequireNoFork', DATA),
   acceptLoss: defineRpc<SourceName, TokenRange[]>('/myelin.Repair/AcceptLoss', {
@@ -97,7 +97,7 @@ export class MemberSource implements RecordSource {
   }
 
   /** Returns which of the member's corrupt events are intact in the directories supplied to it. Sets `failure` if the call fails. */
-  supply(): Promise<Supply | undefined> {
+  supply(): Promise<RecoverableEvents | undefined> {
     return this.#read(RepairRpc.supply, this.#source)
   }
 
@@ -150,7 +150,7 @@ export function repairMethods({
         const spare = await eventStore.spare.sourceAt(request.name, request.spare)
         return spare === undefined ? rpc.response.decode(EMPTY) : handle(request, spare)
       }
-      const source = integrity.sourceOf(request)
+      const source = integrity.recordSource(request)
       if (source === undefined) throw new ServerError('AXONIQ-7000', 'its replica is not open')
       return handle(request, source)
     })
@@ -164,8 +164,8 @@ export function repairMethods({
       throw new ServerError('AXONIQ-7000', `invalid read of ${length} bytes at offset ${offset}`)
     }),
     method(RepairRpc.shifts, (request, source) => source.shifts(request)),
-    method(RepairRpc.stubs, request => integrity.stubsOf(request, request.range)),
-    method(RepairRpc.supply, request => integrity.supplyOf(request)),
+    method(RepairRpc.stubs, request => integrity.findStubs(request, request.range)),
+    method(RepairRpc.supply, request => integrity.findRecoverable(request)),
     method(RepairRpc.check, async request => {
       await integrity.check(request, request.ranges)
     }),

@@ -77,7 +77,7 @@ export class OrphanedReplicas {
     if (await this.#hasForked(record)) return 'superseded'
     await consensus.recoveredLog.resumeAt(record.group, position)
     await eventStore.openContext({ ...record, resumeAt: withMemberId(position, id) })
-    return eventStore.refused.has(record.name) ? 'removed' : undefined
+    return eventStore.corruptContexts.has(record.name) ? 'removed' : undefined
   }
 
   /**

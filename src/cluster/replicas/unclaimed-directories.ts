@@ -68,7 +68,7 @@ export class UnclaimedDirectories {
 
   async #read(isSelected: (directory: string) => boolean) {
     const unreadable = new Map<string, string>()
-    const labels = await this.options.eventStore.files.labels(isSelected, (directory, error) =>
+    const labels = await this.options.eventStore.files.readLabels(isSelected, (directory, error) =>
       unreadable.set(directory, reasonOf(error))
     )
     for (const label of labels) {

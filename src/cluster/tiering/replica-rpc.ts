@@ -111,7 +111,7 @@ async function summaryFor(
  * offloaded events.
  */
 async function requireVolume({ metadata, eventStore }: RetentionOptions): Promise<void> {
-  for (const name of eventStore.refused.keys()) {
+  for (const name of eventStore.corruptContexts.keys()) {
     const record = metadata().find(name)
     if (record !== undefined && (await eventStore.lacksDirectory(record)))
       throw new Error(`the directory of context ${name} is missing there, so its volume may not be mounted`)

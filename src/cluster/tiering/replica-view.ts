@@ -86,7 +86,7 @@ export class ReplicaView {
   async checkpoint() {
     const { eventStore, sequencer } = this.options
     const { group } = this.record
-    await eventStore.checkpointer.reach(group, sequencer.applied(group).index)
+    await eventStore.checkpointer.advanceTo(group, sequencer.applied(group).index)
     return eventStore.durableRange(group)
   }
 

@@ -1,8 +1,8 @@
 import { basename, join, sep } from 'node:path'
 import { type FileSystem, parseSegmentFileName, StorageIoError } from '../../storage/index.js'
-import { PRESERVED, PreservedFolder } from './preserved/preserved-folder.js'
+import { PRESERVED_DIRECTORY, PreservedState } from './preserved/preserved-state.js'
 import { LABEL_FILE, type ReplicaLabel, readLabel } from './removal/replica-label.js'
-import { isIncoming, RETURNED } from './transfer/segment-install.js'
+import { isStagingDirectory, RETURNED_DIRECTORY } from './transfer/segment-install.js'
 
 export interface ContextDirectoriesOptions {
   readonly fs: FileSystem
@@ -17,7 +17,7 @@ export interface ContextDirectoriesOptions {
 const DIRECTORY_NAME = /^(?:context\.)*?([^.]+)(?:\.(\d+))?$/
 
 /** Returns the generation of a context directory: 1 for the first context with its name, 2 for `orders.2`, and so on. */
-export function generationOf(directory: string): number {
+export function directoryGeneration(directory: string): number {
   return Number(DIRECTORY_NAME.exec(basename(directory))?.[2] ?? 1)
 }
 
@@ -30,7 +30,7 @@ export class ContextDirectories {
   constructor(private readonly options: ContextDirectoriesOptions) {}
 
   /** Returns the path for a `ContextDefinition.directory`. */
-  async of(name: string): Promise<string> {
+  async resolve(name: string): Promise<string> {
     return (await this.inspect(name)).directory
   }
 
@@ -53,15 +53,15 @@ export class ContextDirectories {
     // A label proves that a replica was created here, so the fallback directory is not in use. This saves one stat per context.
     if (names.includes(LABEL_FILE)) return found(own, names)
     if (await fs.exists(other)) return found(other, await fs.list(other))
-    return (await this.#isFree(own, names)) ? found(own, names) : found(other, [])
+    return (await this.#isAvailable(own, names)) ? found(own, names) : found(other, [])
   }
 
   /** Lists the existing directories of all contexts that have had this name, newest first. */
-  async allOf(context: string): Promise<string[]> {
+  async listGenerations(context: string): Promise<string[]> {
     const { fs, directory } = this.options
     return (await fs.list(directory))
       .filter(name => name.includes(context) && DIRECTORY_NAME.exec(name)?.[1] === context)
-      .sort((a, b) => generationOf(b) - generationOf(a))
+      .sort((a, b) => directoryGeneration(b) - directoryGeneration(a))
       .map(name => join(directory, name))
   }
 
@@ -69,19 +69,19 @@ export class ContextDirectories {
    * Reads the labels of the directories whose names pass `filter`. `isPreserved` is set if a directory holds a preserved store. Rejects on
    * an I/O error, unless `onUnreadable` is given, in which case it is called with the name of that directory.
    */
-  async labels(
-    isWanted: (name: string) => boolean = () => true,
+  async readLabels(
+    filter: (name: string) => boolean = () => true,
     onUnreadable?: (name: string, error: StorageIoError) => void
   ): Promise<(ReplicaLabel & { readonly isPreserved: boolean })[]> {
     const { fs } = this.options
     const labels = []
     for (const name of await fs.list(this.options.directory)) {
       const directory = join(this.options.directory, name)
-      if (!isWanted(name) || !DIRECTORY_NAME.test(name)) continue
+      if (!filter(name) || !DIRECTORY_NAME.test(name)) continue
       try {
         const label = (await fs.exists(join(directory, LABEL_FILE))) && (await readLabel({ fs, directory }))
         if (label)
-          labels.push({ ...label, isPreserved: await new PreservedFolder({ fs, directory }).isComplete() })
+          labels.push({ ...label, isPreserved: await new PreservedState({ fs, directory }).isComplete() })
       } catch (error) {
         if (onUnreadable === undefined || !(error instanceof StorageIoError)) throw error
         onUnreadable(name, error)
@@ -91,33 +91,36 @@ export class ContextDirectories {
   }
 
   /** Returns the directory that holds a context restored from a backup until the context is created. */
-  restored(context: string): string {
+  restoreTarget(context: string): string {
     return join(this.options.directory, `${context}.from.backup`)
   }
 
-  async holdsEvents(place: string): Promise<boolean> {
-    return (await this.options.fs.list(place)).some(name => this.#isSegment(name))
+  async holdsEvents(path: string): Promise<boolean> {
+    return (await this.options.fs.list(path)).some(name => this.#isSegment(name))
   }
 
   /** A directory with events counts as available, because older releases put contexts in directories that also had other uses. */
-  async #isFree(place: string, names: readonly string[]): Promise<boolean> {
+  async #isAvailable(path: string, names: readonly string[]): Promise<boolean> {
     const { fs } = this.options
     if (
       names.some(
-        name => this.#isSegment(name) || isIncoming(name) || [PRESERVED, RETURNED, LABEL_FILE].includes(name)
+        name =>
+          this.#isSegment(name) ||
+          isStagingDirectory(name) ||
+          [PRESERVED_DIRECTORY, RETURNED_DIRECTORY, LABEL_FILE].includes(name)
       )
     )
       return true
-    if (names.length > 0 || this.#isUsed(place)) return false
-    return !(await fs.exists(place)) || fs.isDirectory(place)
+    if (names.length > 0 || this.#isUsed(path)) return false
+    return !(await fs.exists(path)) || fs.isDirectory(path)
   }
 
   /** Compares case-insensitively, as some file systems do. */
-  #isUsed(place: string): boolean {
-    const wanted = place.toLowerCase()
+  #isUsed(path: string): boolean {
+    const candidate = path.toLowerCase()
     return this.options.usedPaths.some(path => {
       const used = path.toLowerCase()
-      return used === wanted || used.startsWith(wanted + sep)
+      return used === candidate || used.startsWith(candidate + sep)
     })
   }
 

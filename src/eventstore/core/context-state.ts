@@ -7,7 +7,7 @@ import type { AppendResult, FeatureState, MemberServices, StateCore, Transaction
 import type { FeatureInstances, FeatureSet } from './feature-set.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
 import { addTransaction, type IndexedSegments } from './index/index-loading.js'
-import { openIndexed } from './index/indexed-segments.js'
+import { openIndexedSegments } from './index/indexed-segments.js'
 import type { TimeIndex } from './index/time-index.js'
 import { SegmentManifest } from './integrity/segment-manifest.js'
 import { searchToken } from './read/token-search.js'
@@ -34,7 +34,7 @@ export class ContextState implements StateCore {
   readonly #eventObservers: FeatureState<unknown>[] = []
   readonly #flush: SegmentFlush
   #hasApplied = false
-  #wasRefused = false
+  #wasRejected = false
 
   private constructor(
     readonly options: ContextOptions,
@@ -62,7 +62,7 @@ export class ContextState implements StateCore {
     const context = new ContextState(
       options,
       features,
-      await openIndexed(
+      await openIndexedSegments(
         {
           ...options,
           deletedBefore: features.firstToken(checkpoint),
@@ -107,7 +107,7 @@ export class ContextState implements StateCore {
   apply(entry: CommittedEntry): unknown {
     const header = decodeEntryHeader(entry.data)
     this.overlay.changesDigest = 0
-    this.#wasRefused = false
+    this.#wasRejected = false
     if (header.contextId !== this.options.contextId) return undefined
     const state = this.#byEntryKind[header.kind]
     if (state === undefined)
@@ -116,7 +116,7 @@ export class ContextState implements StateCore {
       )
     this.#hasApplied = true
     const result = state.apply(header, entry)
-    this.#wasRefused = result instanceof ServerError
+    this.#wasRejected = result instanceof ServerError
     return result
   }
 
@@ -125,7 +125,7 @@ export class ContextState implements StateCore {
    * changed. Files, indexes and rewrite progress are excluded, because they may differ between replicas.
    */
   stateDigest(): number {
-    return (2 * this.segments.nextToken + (this.#wasRefused ? 1 : 0)) ^ this.overlay.changesDigest
+    return (2 * this.segments.nextToken + (this.#wasRejected ? 1 : 0)) ^ this.overlay.changesDigest
   }
 
   storeEvents(entry: CommittedEntry, { storedAtMs, frames, scan }: Transaction): AppendResult {
@@ -180,8 +180,8 @@ export class ContextState implements StateCore {
     for (const state of this.#opened) if (state.verifyFiles) await state.verifyFiles(throttle)
   }
 
-  beginWork(services: MemberServices): void {
-    for (const state of this.#opened) state.beginWork?.(services)
+  startWork(services: MemberServices): void {
+    for (const state of this.#opened) state.startWork?.(services)
   }
 
   endRound(): Promise<void> | undefined {

@@ -16,8 +16,8 @@ export class OperationStats {
   }
 
   /** Runs and measures one operation. If it succeeds, `count` is added to the rate. */
-  async watch<T>(operation: () => Promise<T>, count = 1): Promise<T> {
-    const beganMs = this.#begin()
+  async measure<T>(operation: () => Promise<T>, count = 1): Promise<T> {
+    const startedMs = this.#start()
     try {
       const result = await operation()
       this.rate.mark(count)
@@ -26,32 +26,32 @@ export class OperationStats {
       this.errors++
       throw error
     } finally {
-      this.#end(beganMs)
+      this.#finish(startedMs)
     }
   }
 
   /** Measures one operation whose response is streamed. */
-  async *watchPieces<T>(pieces: AsyncIterable<T>): AsyncGenerator<T> {
-    const beganMs = this.#begin()
+  async *measureStream<T>(chunks: AsyncIterable<T>): AsyncGenerator<T> {
+    const startedMs = this.#start()
     this.rate.mark()
     try {
-      yield* pieces
+      yield* chunks
     } catch (error) {
       this.errors++
       throw error
     } finally {
-      this.#end(beganMs)
+      this.#finish(startedMs)
     }
   }
 
-  #begin(): number {
+  #start(): number {
     this.active++
     return this.clock.monotonicMs()
   }
 
-  #end(beganMs: number): void {
+  #finish(startedMs: number): void {
     this.active--
-    this.timer.record(this.clock.monotonicMs() - beganMs)
+    this.timer.record(this.clock.monotonicMs() - startedMs)
   }
 }
 

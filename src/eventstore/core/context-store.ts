@@ -9,11 +9,11 @@ import type { ContextOptions } from './event-store-options.js'
 import type { StoreCore } from './feature.js'
 import type { FeatureInstances } from './feature-set.js'
 import { EventTracker, type TrackerSink } from './read/event-tracker.js'
-import { type Caller, Pace, SearchTurns } from './read/pace.js'
 import { type EventReader, ReadersAhead } from './read/readers-ahead.js'
 import { awaitStreamStart } from './read/stream-start.js'
+import { type Cancellable, SearchScheduler, TimeSlicer } from './read/time-slicer.js'
 import { ReplaceableState, SelectedState } from './state/replaceable-state.js'
-import { readError, throwIfRefused, writeError } from './storage-error.js'
+import { throwIfRefused, toReadError, toWriteError } from './storage-error.js'
 
 /** A new group normally agrees on its feature version within a second or two. */
 const FEATURE_VERSION_WAIT_MS = 5000
@@ -24,7 +24,7 @@ export class ContextStore implements StoreCore {
   readonly name: string
   readonly options: ContextOptions
   readonly stats: ContextStats
-  readonly searchTurns: SearchTurns
+  readonly searchScheduler: SearchScheduler
   readonly readersAhead: ReadersAhead = new ReadersAhead(this)
   readonly #trackers = new Set<EventTracker>()
   /** Open event streams that belong to features. */
@@ -32,7 +32,7 @@ export class ContextStore implements StoreCore {
   readonly #apis: FeatureInstances<unknown>
   readonly #streams = new AbortController()
   readonly #state: ReplaceableState<ContextState>
-  #damage: string | undefined
+  #corruption: string | undefined
 
   constructor(
     state: ContextState,
@@ -43,7 +43,7 @@ export class ContextStore implements StoreCore {
     this.name = state.options.name
     this.stats = new ContextStats(state.options.clock, state.options.metricsWindowMs)
     this.#state = new ReplaceableState(state, error => this.#readFailed(error))
-    this.searchTurns = new SearchTurns(this)
+    this.searchScheduler = new SearchScheduler(this)
     this.#apis = state.features.instances()
     for (const feature of state.features.all) {
       const own = new SelectedState(this.#state, context => context.stateOf(feature))
@@ -71,10 +71,10 @@ export class ContextStore implements StoreCore {
   }
 
   /** A description of the corruption that a read or a scrub has found, if any. Only reads that need the corrupt data fail. */
-  get damage(): string | undefined {
+  get corruption(): string | undefined {
     const [corrupt] = this.state.segments.integrity.corrupt
     return corrupt === undefined
-      ? this.#damage
+      ? this.#corruption
       : `Event segment ${corrupt.path} is corrupt: ${corrupt.reason}`
   }
 
@@ -93,8 +93,8 @@ export class ContextStore implements StoreCore {
     return () => this.#otherReaders.delete(reader)
   }
 
-  pace(caller: Caller): Pace {
-    return new Pace(caller, this.options.clock, this.searchTurns)
+  createTimeSlicer(caller: Cancellable): TimeSlicer {
+    return new TimeSlicer(caller, this.options.clock, this.searchScheduler)
   }
 
   get streamsEnded(): AbortSignal {
@@ -132,7 +132,7 @@ export class ContextStore implements StoreCore {
       clientId: sink.clientId,
       purpose: sink.purpose,
       send: message => sink.send(message),
-      hasRoomFor: bytes => sink.hasRoomFor?.(bytes) ?? true,
+      hasCapacityFor: bytes => sink.hasCapacityFor?.(bytes) ?? true,
       end: error => sink.end(error === undefined ? undefined : this.#readFailed(error))
     }
     const tracker = new EventTracker(source, toCaller, this.options.tracker, start, () =>
@@ -185,8 +185,8 @@ export class ContextStore implements StoreCore {
   }
 
   /** See `LiveState.readChunks`. */
-  readPieces<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
-    return this.#state.readPieces(read)
+  readChunks<T>(read: (state: ContextState) => AsyncIterable<T>): AsyncGenerator<T> {
+    return this.#state.readChunks(read)
   }
 
   header(kind: number): EntryHeader {
@@ -200,7 +200,7 @@ export class ContextStore implements StoreCore {
     try {
       return await this.options.sequencer.propose(this.options.group, entry)
     } catch (error) {
-      throw writeError(error)
+      throw toWriteError(error)
     }
   }
 
@@ -224,7 +224,8 @@ export class ContextStore implements StoreCore {
 
   /** Converts a read error for the client. Corruption that no repair handles is also reported in the node's health until a restart. */
   #readFailed(error: unknown): unknown {
-    if (error instanceof StorageCorruptionError && this.damage === undefined) this.#damage = error.message
-    return readError(error)
+    if (error instanceof StorageCorruptionError && this.corruption === undefined)
+      this.#corruption = error.message
+    return toReadError(error)
   }
 }

@@ -20,11 +20,15 @@ import { DiskGuard } from './disk-guard.js'
 import type { ContextDefinition, CoreOptions, CorePorts, EventStorePorts } from './event-store-options.js'
 import type { FeatureSet } from './feature-set.js'
 import { IndexMemory } from './index/index-memory.js'
-import { Integrity } from './integrity/integrity.js'
+import { IntegrityManager } from './integrity/integrity-manager.js'
 import { PreservedStores } from './preserved/preserved-stores.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
-import { claimUnknownDirectory, mayBeUnmounted, requireNoEvents } from './recovery/directory-checks.js'
-import { pairWithLog } from './recovery/log-pairing.js'
+import {
+  claimUnknownDirectory,
+  missingDirectoryMessage,
+  requireNoEvents
+} from './recovery/directory-checks.js'
+import { checkLogIdentity } from './recovery/log-identity.js'
 import { ContextRemoval } from './removal/context-removal.js'
 import { Quarantine, quarantineFiles } from './removal/quarantine.js'
 import { ReplicaFiles } from './removal/replica-files.js'
@@ -47,7 +51,7 @@ export class EventStore {
   /** Reads offloaded segments from other nodes. The cluster layer sets it before opening any context. */
   readOffloaded: ((context: ContextDefinition, read: OffloadedRead) => Promise<void>) | undefined
   readonly preserved: PreservedStores
-  readonly integrity: Integrity
+  readonly integrity: IntegrityManager
   readonly quarantine: Quarantine
   readonly spare: SpareSegments
   /** Manages the files of replicas that are not running. */
@@ -102,18 +106,18 @@ export class EventStore {
     })
     const { checkpointer, preserved } = this
     this.quarantine = new Quarantine({ ...ports, directory: options.directory, suffix: options.suffix })
-    const places = {
+    const shared = {
       ...ports,
       suffix: options.suffix,
       directories: this.#directories,
       quarantine: this.quarantine
     }
     this.spare = new SpareSegments({
-      ...places,
+      ...shared,
       inUse: context => this.#open.get(context)?.state.options.directory
     })
-    this.files = new ReplicaFiles({ ...places, checkpointer, preserved })
-    this.integrity = new Integrity({
+    this.files = new ReplicaFiles({ ...shared, checkpointer, preserved })
+    this.integrity = new IntegrityManager({
       ...options,
       ports,
       checkpointer,
@@ -151,8 +155,8 @@ export class EventStore {
     const { sequencer, store, log } = this.ports
     const { otherDirectories } = this.options
     const opened = await sequencer.open(this.checkpointer.positions())
-    const { recoveredLog: found } = sequencer
-    if (found !== undefined) await pairWithLog({ store, found, otherDirectories, log })
+    const { recoveredLog } = sequencer
+    if (recoveredLog !== undefined) await checkLogIdentity({ store, recoveredLog, otherDirectories, log })
     return opened
   }
 
@@ -161,13 +165,13 @@ export class EventStore {
    * the reason; other contexts are unaffected. After an I/O error, a context is served again only once its events since the last checkpoint
    * have been rewritten from the log and fsynced.
    */
-  async openContext(definition: ContextDefinition, damage?: string): Promise<void> {
+  async openContext(definition: ContextDefinition, corruption?: string): Promise<void> {
     assert(
       !this.checkpointer.isBeingRemoved(definition.group),
       'a context cannot be opened while its removal is unfinished'
     )
     assert(!this.#open.has(definition.name), 'an earlier context with the same name must be closed first')
-    if (damage !== undefined) return this.unavailable.markDamaged(definition, damage)
+    if (corruption !== undefined) return this.unavailable.markCorrupt(definition, corruption)
     try {
       const { fs, sequencer } = this.ports
       const storage = { fs, sequencer, checkpointer: this.checkpointer, directories: this.#directories }
@@ -189,7 +193,7 @@ export class EventStore {
       if (isNew || definition.resumeAt !== undefined) await label()
       else this.files.labelQueue.add(definition.group, label)
     } catch (error) {
-      await this.#notOpened(definition, error)
+      await this.#handleOpenFailure(definition, error)
     }
   }
 
@@ -225,8 +229,8 @@ export class EventStore {
   /** Writes a checkpoint, and returns its log index if the context has no events or keys as of that index. Otherwise returns undefined. */
   async unusedUpTo(definition: ContextDefinition): Promise<number | undefined> {
     const { group, contextId } = definition
-    await this.checkpointer.reach(group, this.ports.sequencer.applied(group).index)
-    return this.checkpointer.between(async () => {
+    await this.checkpointer.advanceTo(group, this.ports.sequencer.applied(group).index)
+    return this.checkpointer.runExclusive(async () => {
       const isUsed =
         this.durableRange(group).nextToken > 0 ||
         (await hasKeys(this.ports.store, this.features.keyKinds, firstKeySpace(contextId)))
@@ -259,7 +263,7 @@ export class EventStore {
       try {
         const open = this.hasFailed(definition) ? undefined : this.#running(definition)
         if (open !== undefined) return open.transfer.pin()
-        const reason = this.unavailable.errorOf(definition.name)?.message
+        const reason = this.unavailable.clientError(definition.name)?.message
         onSkipped?.(definition, reason ?? 'The replica is not open')
       } catch (error) {
         if (!(error instanceof ServerError)) throw error
@@ -286,7 +290,7 @@ export class EventStore {
 
   /** Returns whether this node has the context, either open or unavailable. */
   has(name: string): boolean {
-    return this.#open.has(name) || this.unavailable.errorOf(name) !== undefined
+    return this.#open.has(name) || this.unavailable.clientError(name) !== undefined
   }
 
   /**
@@ -295,7 +299,7 @@ export class EventStore {
   get(name: string): ContextStore {
     const open = this.#open.get(name)
     if (open !== undefined && !this.hasFailed(open.store.options)) return open.store
-    const error = this.unavailable.errorOf(name)
+    const error = this.unavailable.clientError(name)
     throw error ?? new ServerError('AXONIQ-6000', `Context ${name} has no event store on this node`)
   }
 
@@ -310,17 +314,17 @@ export class EventStore {
   }
 
   /** The contexts that are closed because their data is corrupt, each with the reason. */
-  get refused(): ReadonlyMap<string, string> {
-    return this.unavailable.list('damaged')
+  get corruptContexts(): ReadonlyMap<string, string> {
+    return this.unavailable.list('corrupt')
   }
 
   /** Returns whether a context is closed because its directory is missing or empty, for example because its volume is not mounted. */
   async lacksDirectory(definition: ContextDefinition): Promise<boolean> {
-    return this.unavailable.is('damaged', definition) && this.files.isMissing(definition)
+    return this.unavailable.is('corrupt', definition) && this.files.isMissing(definition)
   }
 
   /** The reason why the disk guard is rejecting writes, or undefined if there is enough free space. */
-  get writesRefused(): string | undefined {
+  get lowDiskSpaceReason(): string | undefined {
     return this.#guard.refusal
   }
 
@@ -373,7 +377,7 @@ export class EventStore {
     if (options.isEmpty)
       requireNoEvents(definition.name, options.directory, this.durableRange(definition.group))
     if (options.isEmpty && this.hasFailed(definition) && this.#hasState(definition.group))
-      throw new StorageCorruptionError(mayBeUnmounted(options.directory))
+      throw new StorageCorruptionError(missingDirectoryMessage(options.directory))
     if (this.hasFailed(definition)) await probeWrites(ports.fs, options.directory)
     if (options.hasOtherFiles) await this.preserved.restoreLog(options.directory, definition)
     return RunningContext.open(options, this.checkpointer.newest(definition.group))
@@ -395,24 +399,24 @@ export class EventStore {
   /** Fails a context's calls immediately. The cluster layer then closes the context and tries to reopen it. */
   #fail(definition: ContextDefinition, error: unknown): void {
     this.unavailable.markFailed(definition, error)
-    this.#running(definition)?.fail(this.unavailable.errorOf(definition.name)!.message)
+    this.#running(definition)?.fail(this.unavailable.clientError(definition.name)!.message)
   }
 
   /**
    * Records a failed open. A context that had an I/O error stays marked as failed, not corrupt, unless a repair takes over: its files may
    * be missing only while the volume is being remounted.
    */
-  async #notOpened(definition: ContextDefinition, error: unknown): Promise<void> {
+  async #handleOpenFailure(definition: ContextDefinition, error: unknown): Promise<void> {
     let isRepairable = false
     if (error instanceof UnreadableSegmentError) {
-      const files = { place: await this.files.locate(definition), expected: error.expected }
+      const files = { location: await this.files.locate(definition), expected: error.expected }
       const reopen = () => this.openContext(definition)
-      isRepairable = await this.integrity.keepClosed(definition, { ...files, reopen })
+      isRepairable = await this.integrity.repairClosedReplica(definition, { ...files, reopen })
     }
     const hasFailed = error instanceof StorageIoError || (this.hasFailed(definition) && !isRepairable)
     if (hasFailed) this.#fail(definition, error)
     if (hasFailed || !(error instanceof StorageCorruptionError)) throw error
-    this.unavailable.markDamaged(definition, error.message)
+    this.unavailable.markCorrupt(definition, error.message)
   }
 }
 

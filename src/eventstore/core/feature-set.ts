@@ -98,8 +98,8 @@ export class FeatureSet implements StateSchema {
     return Math.max(0, ...saved.map(({ manifestFormat = 0 }) => manifestFormat))
   }
 
-  async removeFiles(place: SegmentPlace): Promise<void> {
-    for (const { removeFiles } of this.all) await removeFiles?.(place)
+  async removeFiles(location: SegmentPlace): Promise<void> {
+    for (const { removeFiles } of this.all) await removeFiles?.(location)
   }
 }
 

@@ -7,10 +7,10 @@ import type { ContextStats } from './context-stats.js'
 import type { EntryHeader } from './entry.js'
 import type { ContextOptions } from './event-store-options.js'
 import type { AggregateIndex } from './index/aggregate-index.js'
-import type { RepairSources } from './integrity/replica-files.js'
+import type { RepairSources } from './integrity/repairable-files.js'
 import type { SegmentManifest } from './integrity/segment-manifest.js'
-import type { Caller, Pace } from './read/pace.js'
 import type { EventReader } from './read/readers-ahead.js'
+import type { Cancellable, TimeSlicer } from './read/time-slicer.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { StateOverlay } from './state/state-overlay.js'
 import type { ContextCheckpoint, SegmentPlace } from './state-schema.js'
@@ -50,7 +50,7 @@ export interface Feature<
   /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
   lead?(running: { readonly store: StoreCore; readonly state: State; readonly api: Api }): LeaderWork
   /** Deletes the feature's own files from a context's directory. It must be able to rebuild them from the event files. */
-  removeFiles?(place: SegmentPlace): Promise<void>
+  removeFiles?(location: SegmentPlace): Promise<void>
   /** Returns the token before which events are deleted. Only for features that delete events. */
   firstToken?(saved: Saved): number
   /**
@@ -100,7 +100,7 @@ export interface FeatureState<Saved = undefined> {
   /** Returns the first token whose timestamp may have been raised to `instantMs` or later, if any. Only for features that modify events. */
   firstPostdated?(instantMs: number): number | undefined
   /** Starts the background work that every member does on its own disk. Called once the context is running and included in checkpoints. */
-  beginWork?(services: MemberServices): void
+  startWork?(services: MemberServices): void
   /** Stops all background work. Called before the event files are closed. */
   close?(): Promise<void>
 }
@@ -159,7 +159,7 @@ export interface StoreCore {
   /** Returns `StateCore.tokenAt` after a read barrier (EventStore.GetTokenAt). */
   tokenAt(instantMs: number): Promise<number>
   /** Creates a time slicer for one long search, which shares CPU time with the context's other searches. */
-  pace(caller: Caller): Pace
+  createTimeSlicer(caller: Cancellable): TimeSlicer
   /** Registers an open stream as a reader of the context. Call the returned function to unregister it. */
   addReader(reader: EventReader, fromToken: number): () => void
 }

@@ -16,20 +16,20 @@ import type { ContextDefinition, CoreOptions, CorePorts } from './event-store-op
 import type { LeaderWork, MemberServices } from './feature.js'
 import type { FeatureSet } from './feature-set.js'
 import type { IndexMemory } from './index/index-memory.js'
-import type { Integrity } from './integrity/integrity.js'
-import { OpenFiles } from './integrity/open-files.js'
-import { PreservedFolder } from './preserved/preserved-folder.js'
+import type { IntegrityManager } from './integrity/integrity-manager.js'
+import { OpenReplicaFiles } from './integrity/open-replica-files.js'
+import { PreservedState } from './preserved/preserved-state.js'
 import { ReturnedSegments } from './preserved/returned-segments.js'
 import { TailNotifier } from './read/tail-notifier.js'
-import { takeOverEvents } from './recovery/take-over.js'
+import { recoverUncheckpointedEvents } from './recovery/event-recovery.js'
 import { otherKeySpace } from './state/keys.js'
 import type { ContextCheckpoint } from './state-schema.js'
 import { ContextTransfer } from './transfer/context-transfer.js'
-import { finishInstall, removeIncoming } from './transfer/segment-install.js'
+import { finishInstall, removeStagingDirectories } from './transfer/segment-install.js'
 
 export interface RunningContextOptions extends Pick<MemberServices, 'isCopying'> {
   readonly features: FeatureSet
-  readonly integrity: Integrity
+  readonly integrity: IntegrityManager
   readonly definition: ContextDefinition
   /** Directory of the context's event files. */
   readonly directory: string
@@ -60,7 +60,7 @@ export class RunningContext implements StateMachine {
   readonly featureVersionMax: number
   readonly store: ContextStore
   readonly transfer: ContextTransfer
-  readonly files: OpenFiles
+  readonly files: OpenReplicaFiles
   readonly #participant: ContextParticipant
   #phase: 'opening' | 'running' | 'stopped' = 'opening'
   #isLeader = false
@@ -81,7 +81,7 @@ export class RunningContext implements StateMachine {
     this.transfer = new ContextTransfer(this, { checkpointer, purge: options.purge, ...ports, ...store })
     this.#participant = new ContextParticipant(definition.group, state, ports.sequencer, restored)
     this.store = new ContextStore(state, () => this.#writeRefusal)
-    this.files = new OpenFiles(definition, this.store, checkpointer)
+    this.files = new OpenReplicaFiles(definition, this.store, checkpointer)
   }
 
   /** Opens the state as of the last checkpoint, and replays the log entries after it. */
@@ -90,16 +90,24 @@ export class RunningContext implements StateMachine {
     restored: GroupCheckpoint | undefined
   ): Promise<RunningContext> {
     const { definition, directory, hasOtherFiles, store, ports, cache, checkpointer, features } = options
-    const place = { ...ports, directory, suffix: store.suffix }
+    const location = { ...ports, directory, suffix: store.suffix }
     const received = restored?.payload as ContextCheckpoint | undefined
-    if (received?.installed !== undefined) await finishInstall(place, received)
-    else if (hasOtherFiles) await removeIncoming(place)
+    if (received?.installed !== undefined) await finishInstall(location, received)
+    else if (hasOtherFiles) await removeStagingDirectories(location)
     const { otherDirectories, takeOverUnknown = false } = store
     const resumed = definition.resumeAt && { position: definition.resumeAt, payload: received }
     const checkpoint =
       resumed ??
-      (await takeOverEvents(
-        { definition, ...ports, place, checkpointer, features, otherDirectories, takeOverUnknown },
+      (await recoverUncheckpointedEvents(
+        {
+          definition,
+          ...ports,
+          location,
+          checkpointer,
+          features,
+          otherDirectories,
+          takeOverUnknown
+        },
         restored
       ))
     const payload = checkpoint?.payload as ContextCheckpoint | undefined
@@ -121,10 +129,10 @@ export class RunningContext implements StateMachine {
     const context = new RunningContext(options, state, checkpoint?.position)
     try {
       if (resumed !== undefined) await checkpointer.put(definition.group, resumed, [])
-      if (hasOtherFiles) await new PreservedFolder(place).remove()
-      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(place).release()
+      if (hasOtherFiles) await new PreservedState(location).remove()
+      if (hasOtherFiles && state.segments.nextToken > 0) await new ReturnedSegments(location).release()
       context.#purge(otherKeySpace(state.keySpace))
-      const position = checkpoint?.position ?? (await beginAsMember(options, state))
+      const position = checkpoint?.position ?? (await persistMembership(options, state))
       await ports.sequencer.start(definition.group, context, position)
     } catch (error) {
       await context.close()
@@ -134,9 +142,9 @@ export class RunningContext implements StateMachine {
       throw cause
     }
     checkpointer.add(context.#participant)
-    context.transfer.begin()
+    context.transfer.enable()
     context.#phase = 'running'
-    context.#beginWork()
+    context.#startWork()
     return context
   }
 
@@ -175,7 +183,7 @@ export class RunningContext implements StateMachine {
 
   leaderChanged(isLeader: boolean): void {
     this.#isLeader = isLeader
-    this.#renewLeaderWork()
+    this.#restartLeaderWork()
   }
 
   purged(): Promise<void> {
@@ -187,11 +195,11 @@ export class RunningContext implements StateMachine {
    * the new one. Client calls wait in the meantime, and streams continue at their token.
    */
   async install(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
-    await this.#decide(position, checkpoint)
+    await this.#commitInstall(position, checkpoint)
     const old = this.state
     const replaced = this.store.beginReplacement()
     try {
-      const state = await this.#exchange(old, checkpoint)
+      const state = await this.#swapState(old, checkpoint)
       state.featureVersion = old.featureVersion
       this.#containedIndex = position.index
       this.#participant.replaced(state, position)
@@ -205,7 +213,7 @@ export class RunningContext implements StateMachine {
       else this.options.ports.onFatal(error)
       throw error
     }
-    this.#beginWork()
+    this.#startWork()
     this.options.integrity.changed()
     this.#purge(old.keySpace)
   }
@@ -214,7 +222,7 @@ export class RunningContext implements StateMachine {
   stop(): void {
     this.store.endStreams()
     this.#phase = 'stopped'
-    this.#renewLeaderWork()
+    this.#restartLeaderWork()
   }
 
   /** Like `stop`, but also rejects in-flight and later calls with `reason`. */
@@ -262,21 +270,21 @@ export class RunningContext implements StateMachine {
     await this.prepare(data)
   }
 
-  #beginWork(): void {
+  #startWork(): void {
     const { checkpointer, isCopying, integrity, definition } = this.options
-    const repairSources = () => integrity.sourcesOf(definition)
-    this.state.segments.integrity.repairs = integrity.repairsOf(this.files)
-    this.state.beginWork({
+    const repairSources = () => integrity.repairSources(definition)
+    this.state.segments.integrity.repairs = integrity.repairCoordinator(this.files)
+    this.state.startWork({
       store: this.store,
       discardReceived: () => this.transfer.discardReceived(),
       checkpointer,
       isCopying,
       repairSources
     })
-    this.#renewLeaderWork()
+    this.#restartLeaderWork()
   }
 
-  #renewLeaderWork(): void {
+  #restartLeaderWork(): void {
     for (const work of this.#leaderWork) work.stop()
     const { store, state } = this
     const mayLead = this.#isLeader && this.#phase === 'running'
@@ -288,7 +296,7 @@ export class RunningContext implements StateMachine {
       : []
   }
 
-  async #decide(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
+  async #commitInstall(position: GroupPosition, checkpoint: ContextCheckpoint): Promise<void> {
     const { segments } = this.state
     this.#participant.hold()
     try {
@@ -303,7 +311,7 @@ export class RunningContext implements StateMachine {
     }
   }
 
-  async #exchange(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
+  async #swapState(old: ContextState, checkpoint: ContextCheckpoint): Promise<ContextState> {
     await old.close()
     await finishInstall(old.options, checkpoint)
     await new ReturnedSegments(old.options).release()
@@ -327,7 +335,7 @@ export class RunningContext implements StateMachine {
  * not contain the membership. Without this step, a node that crashed would believe that it had bootstrapped the group, become leader, and
  * replicate its empty state to all other members.
  */
-async function beginAsMember(
+async function persistMembership(
   { definition, checkpointer }: RunningContextOptions,
   state: ContextState
 ): Promise<GroupPosition> {

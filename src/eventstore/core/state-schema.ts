@@ -49,5 +49,5 @@ export interface StateSchema {
   /** Returns the minimum transfer manifest format that can carry a checkpoint's values, or 0 if any format can. */
   manifestFormat(checkpoint: SavedFeatures): number
   /** Deletes the files that features have derived from the event files in a directory. */
-  removeFiles(place: SegmentPlace): Promise<void>
+  removeFiles(location: SegmentPlace): Promise<void>
 }

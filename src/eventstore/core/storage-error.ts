@@ -9,7 +9,7 @@ import { ServerError } from '../../wire/index.js'
 /**
  * Converts a failed write into a client error: AXONIQ-9100 if storage is full or corrupt, AXONIQ-1900 if it is busy. Others pass through.
  */
-export function writeError(error: unknown): unknown {
+export function toWriteError(error: unknown): unknown {
   if (error instanceof StorageFullError || error instanceof StorageCorruptionError)
     return new ServerError('AXONIQ-9100', error.message, { cause: error })
   if (error instanceof StorageBusyError)
@@ -18,7 +18,7 @@ export function writeError(error: unknown): unknown {
 }
 
 /** Converts a failed read into a client error: AXONIQ-9000 if the data is corrupt or deleted. Other errors pass through. */
-export function readError(error: unknown): unknown {
+export function toReadError(error: unknown): unknown {
   return error instanceof StorageCorruptionError || error instanceof EventDeletedError
     ? new ServerError('AXONIQ-9000', error.message, { cause: error })
     : error

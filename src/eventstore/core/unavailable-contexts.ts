@@ -10,7 +10,7 @@ interface Outage {
    * `corrupt` means that the data is corrupt and is left untouched. `failed` means that an I/O error stopped the context, which may be
    * reopened.
    */
-  readonly kind: 'damaged' | 'failed'
+  readonly kind: 'corrupt' | 'failed'
   readonly reason: string
 }
 
@@ -39,18 +39,18 @@ export class UnavailableContexts {
   }
 
   /** Returns the error that the context's clients receive, or undefined if the context has no outage. */
-  errorOf(name: string): ServerError | undefined {
+  clientError(name: string): ServerError | undefined {
     const outage = this.#outages.get(name)
     if (outage === undefined) return undefined
-    if (outage.kind === 'damaged') return new ServerError('AXONIQ-9000', outage.reason)
+    if (outage.kind === 'corrupt') return new ServerError('AXONIQ-9000', outage.reason)
     return new ServerError(
       'AXONIQ-9100',
       `Context ${name} has stopped on this node because its event storage failed: ${outage.reason}. It will resume automatically when the storage recovers`
     )
   }
 
-  markDamaged({ name, group }: ContextName, reason: string): void {
-    this.#outages.set(name, { group, kind: 'damaged', reason })
+  markCorrupt({ name, group }: ContextName, reason: string): void {
+    this.#outages.set(name, { group, kind: 'corrupt', reason })
     this.log.error({ context: name, reason }, 'context refuses all calls because its data is corrupt')
   }
 

@@ -20,7 +20,7 @@ t.test('a closed replica is repaired from a member whose removal waits for its v
   await admin.removeMember(CONTEXT, 'a')
   const { metadata } = cluster.admin
   await until('b knows of the removal', () => metadata.membersOf(metadata.find(CONTEXT)!).length === 1)
-  t.ok(eventStore.refused.has(CONTEXT))
+  t.ok(eventStore.corruptContexts.has(CONTEXT))
   fs.injectFault(undefined)
   await untilHealed(tiered, 'b')
   t.same(await eventually(() => tiered.read('b')), range(0, 5))

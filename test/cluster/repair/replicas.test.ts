@@ -46,7 +46,7 @@ t.test('reads wait for the repair of the events that they meet', async t => {
   for (const name of ['a', 'b']) t.same(await scrub(tiered, name), [])
   await untilHealed(tiered, 'a', 'b')
   for (const name of ['a', 'b']) t.ok(JSON.stringify(eventFiles(diskOf(name))) === JSON.stringify(before))
-  t.equal(tiered.store('a').damage, undefined)
+  t.equal(tiered.store('a').corruption, undefined)
 })
 
 t.test('the background scrub finds corruption that nobody reads, also in the active segment', async t => {

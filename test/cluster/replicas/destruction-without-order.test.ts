@@ -50,7 +50,7 @@ t.test('files of another cluster that a deletion has spared are spared after a c
   await disk.fs.syncDirectory('/events/orders')
 
   const { eventStore, administration } = await nodes.start('a', disk)
-  t.ok(eventStore.refused.has('orders'), 'the wrong volume is noticed')
+  t.ok(eventStore.corruptContexts.has('orders'), 'the wrong volume is noticed')
   // The crash comes before the next checkpoint.
   await eventStore.checkpointer.stop()
   await eventStore.erasure.stop()

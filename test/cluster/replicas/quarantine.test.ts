@@ -143,7 +143,7 @@ t.test(
     await disk.fs.rename(`/events/${CONTEXT}`, '/unmounted')
     await disk.fs.syncDirectory('/')
     const b = await tiered.nodes.start('b', disk)
-    t.match(b.eventStore.refused.get(CONTEXT), /If its volume is not mounted/)
+    t.match(b.eventStore.corruptContexts.get(CONTEXT), /If its volume is not mounted/)
     await tiered.admin.deleteContext(CONTEXT)
     await until('b has removed the state', () => !b.eventStore.has(CONTEXT))
     await checkpointed(b, 0)
@@ -204,7 +204,7 @@ t.test('the quarantine can be listed while entries come and go', async t => {
     { context: 'orders', isComplete: false },
     'a note that is written right after the attempt to open it'
   )
-  t.equal(await quarantine.bytesOf(listed!), 0, 'a file that is purged right after it was listed')
+  t.equal(await quarantine.sizeInBytes(listed!), 0, 'a file that is purged right after it was listed')
 })
 
 async function filled(

@@ -58,7 +58,7 @@ t.test('nothing is deleted before all members know how, and a backup keeps its f
   tiered.nodes.clocks.pass(HOUR_MS)
   await tiered.untilRounds(2)
   t.same([store.firstToken(), store.state.segments.activeSegment], [0, 30])
-  const pinned = await eventStore.checkpointer.between(() => eventStore.pin([store.options]))
+  const pinned = await eventStore.checkpointer.runExclusive(() => eventStore.pin([store.options]))
   store.state.featureVersion = rules
   await until('the events are deleted', () => eventStore.durableRange(tiered.group).firstToken === 30)
   t.equal(tiered.files('a'), 'EEEE')

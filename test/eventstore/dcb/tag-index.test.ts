@@ -114,7 +114,7 @@ t.test('long checks take turns, let other appends pass, and end with their calle
   const { store } = await Member.open(dcbDisk(undefined, LARGE))
   await fill(store, 2000)
   await settled(store)
-  const turns = store.searchTurns
+  const turns = store.searchScheduler
   const never = { tags: ['odd=0', 'odd=1'] }
   const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
     from: -1,

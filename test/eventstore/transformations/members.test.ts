@@ -62,7 +62,7 @@ t.test(
     t.same(filesWithSecret(diskOf(leader)).length, 1, 'only later events have the secret')
     await leader.close()
     const { store } = leader.options
-    await purgeRange(store, Buffer.of(KeyKind.partMarker), Buffer.of(KeyKind.partMarker + 1))
+    await purgeRange(store, Buffer.of(KeyKind.extentMarker), Buffer.of(KeyKind.extentMarker + 1))
     t.same(await wrongTokens((await openMember(leader.options)).store, before), [])
   }
 )

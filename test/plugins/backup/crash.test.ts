@@ -118,11 +118,11 @@ t.test('power loss', async t => {
         disk.crash()
         const nodes = nodesOf(t)
         const { preserved } = (await nodes.start('new', disk)).eventStore
-        if ((await preserved.restored(CONTEXT)) === undefined) {
+        if ((await preserved.findRestored(CONTEXT)) === undefined) {
           t.notOk(hasEnded)
           await restore()
         }
-        t.equal((await preserved.verifyEvents((await preserved.restored(CONTEXT))!)).token, 14)
+        t.equal((await preserved.verifyEvents((await preserved.findRestored(CONTEXT))!)).token, 14)
         await nodes.remove()
       }
     }

@@ -1,13 +1,13 @@
 import type { StateMachine } from '../../../src/consensus/index.js'
 import { decodeEntryHeader } from '../../../src/eventstore/core/entry.js'
-import type { Checked } from '../../../src/eventstore/core/tags/criteria.js'
+import type { CheckProgress } from '../../../src/eventstore/core/tags/criteria.js'
 import { DcbEntry, decodeAppendIf, encodeAppendIf } from '../../../src/eventstore/features/dcb/dcb-entries.js'
 
 export const skippingFirstEvent = trusting(checked => ({ ...checked, head: checked.head + 1 }))
 export const forgettingTagChanges = trusting(checked => ({ ...checked, tagChanges: 2 ** 40 }))
 
 /** Makes a state machine assume that the leader has checked more of a condition than it has. */
-function trusting(exaggerate: (checked: Checked) => Checked) {
+function trusting(exaggerate: (checked: CheckProgress) => CheckProgress) {
   return (machine: StateMachine): StateMachine => {
     const prepare = machine.prepare.bind(machine)
     machine.prepare = data => {

@@ -103,7 +103,7 @@ class EventStoreHost implements Host {
     for (const { id } of world.groups) {
       this.eventStore.openContext({ ...definitionOf(id), dcb: this.#isDcb }, this.corruptions.get(id)).then(
         () => {
-          const reason = this.eventStore.refused.get(nameOf(id))
+          const reason = this.eventStore.corruptContexts.get(nameOf(id))
           if (reason !== undefined) world.startFailed(process, incarnation, new Error(reason))
         },
         (error: unknown) => world.startFailed(process, incarnation, error)

@@ -1,4 +1,4 @@
-import { FROM_BACKUP } from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID } from '../../../eventstore/index.js'
 import { type Clock, reasonOf, sleep } from '../../../kernel/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { InitialStore } from '../../metadata/change.js'
@@ -45,7 +45,7 @@ export class InitialStoreSelector {
       .sort()
     // A manifest may wrongly say "classic", so consult the metadata too. This also applies to the store of an earlier context with this
     // name, which is still the newest if its successor was deleted before it opened.
-    const wasDcb = newest.dcb || (newest.contextId !== FROM_BACKUP && before?.dcb === true)
+    const wasDcb = newest.dcb || (newest.contextId !== BACKUP_CONTEXT_ID && before?.dcb === true)
     if (wasDcb !== dcb)
       throw new ServerError(
         'AXONIQ-2311',
@@ -60,7 +60,7 @@ export class InitialStoreSelector {
    */
   async #findRestored(name: string, isPreserved: boolean): Promise<Stores> {
     const { node: self, query, connected } = this.options
-    const request = { name, contextId: FROM_BACKUP }
+    const request = { name, contextId: BACKUP_CONTEXT_ID }
     const { store: own } = await query(self, request)
     if (own !== undefined) return new Map([[self, own]])
     const found = new Map<string, PreservedStoreInfo>()

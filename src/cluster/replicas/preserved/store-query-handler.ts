@@ -1,4 +1,4 @@
-import { type EventStore, FROM_BACKUP, type Sequencer } from '../../../eventstore/index.js'
+import { BACKUP_CONTEXT_ID, type EventStore, type Sequencer } from '../../../eventstore/index.js'
 import {
   findStamp,
   OfflineSegments,
@@ -29,11 +29,11 @@ export class StoreQueryHandler {
    */
   async store({ name, contextId }: PreservedStoreRequest): Promise<PreservedStoreResponse> {
     const { eventStore, hasPreserved } = this.options
-    const isFromBackup = contextId === FROM_BACKUP
+    const isFromBackup = contextId === BACKUP_CONTEXT_ID
     if (!isFromBackup && !hasPreserved(contextId))
       throw new ServerError('AXONIQ-2107', `Context ${name} is still being deleted`)
     const directory = await (isFromBackup
-      ? eventStore.preserved.restored(name)
+      ? eventStore.preserved.findRestored(name)
       : eventStore.preserved.find(name, false))
     if (directory === undefined) return {}
     try {

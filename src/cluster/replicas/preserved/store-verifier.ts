@@ -1,9 +1,9 @@
 import type { Member } from '../../../consensus/index.js'
 import {
+  BACKUP_CONTEXT_ID,
   type ContextDefinition,
   type EventStore,
-  FROM_BACKUP,
-  type StoreEnd
+  type LastEvent
 } from '../../../eventstore/index.js'
 import { type Clock, type Logger, reasonOf, type Timer } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
@@ -23,7 +23,7 @@ export interface PreservedStoreVerifierOptions extends LeaderHistoryOptions {
 interface Check {
   readonly directory: string | undefined
   /** Set once the event files have been verified. */
-  verified?: StoreEnd
+  verified?: LastEvent
   state: 'due' | 'running' | 'fits' | 'refused'
   report: PendingStore
   /** When to retry a failed repair, on the monotonic clock. */
@@ -70,7 +70,8 @@ export class PreservedStoreVerifier {
     const isInitialMember = record.membership?.members.length !== 0
     if (isInitialMember && firstStore === undefined) return true
     const directory =
-      (await preserved.inPlace(record)) ?? (await preserved.find(name, firstStore === FROM_BACKUP))
+      (await preserved.findInOwnDirectory(record)) ??
+      (await preserved.find(name, firstStore === BACKUP_CONTEXT_ID))
     if (directory !== undefined || isInitialMember) {
       const check = this.#checkOf(group, directory, isInitialMember)
       const isDue =
@@ -79,7 +80,7 @@ export class PreservedStoreVerifier {
       if (check.state !== 'fits') return false
       await (isInitialMember
         ? this.#initialiseFrom(directory!, record, member)
-        : preserved.offer(directory!, record))
+        : preserved.offerForReuse(directory!, record))
       this.options.log.info({ context: name, directory }, 'reusing the preserved event store')
     }
     this.#checks.delete(group)
@@ -155,13 +156,13 @@ export class PreservedStoreVerifier {
     }[compareWithLeader(response, token, last)]
   }
 
-  async #verifyOrRepair(directory: string, record: ContextRecord): Promise<StoreEnd> {
+  async #verifyOrRepair(directory: string, record: ContextRecord): Promise<LastEvent> {
     const { preserved, integrity } = this.options.eventStore
     try {
       return await preserved.verifyEvents(directory)
     } catch (error) {
       if (!(error instanceof StorageCorruptionError)) throw error
-      const sources = await integrity.sourcesOf(record)
+      const sources = await integrity.repairSources(record)
       await preserved.repair(directory, sources.records).catch((cause: unknown) => {
         const reason = [reasonOf(cause), ...sources.unavailable()].join('; ')
         throw new RepairError(`${directory} is corrupt and cannot be repaired yet: ${reason}`)
@@ -192,6 +193,6 @@ export class PreservedStoreVerifier {
     const { position } = await preserved.manifest(directory)
     const { removed: _, ...membership } = asSoleMember(position, member).membership!
     const { index, term, digest = 0 } = position
-    await preserved.beginWith(directory, record, { index: index || 1, term: term || 1, digest, membership })
+    await preserved.adopt(directory, record, { index: index || 1, term: term || 1, digest, membership })
   }
 }

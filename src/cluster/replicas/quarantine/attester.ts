@@ -4,7 +4,7 @@ import {
   appendAwareThrottle,
   type ContextStore,
   type EventStore,
-  placeholdersIn,
+  findPlaceholderTokens,
   type Sequencer
 } from '../../../eventstore/index.js'
 import { Mutex, reasonOf } from '../../../kernel/index.js'
@@ -71,7 +71,7 @@ export class Attester {
     const { state } = store
     // Startup truncates the files to the checkpoint, so only checkpointed events would survive the loss of the journal.
     if (eventStore.durableRange(record.group).nextToken < request.to)
-      await eventStore.checkpointer.reach(record.group, sequencer.applied(record.group).index)
+      await eventStore.checkpointer.advanceTo(record.group, sequencer.applied(record.group).index)
     if (eventStore.durableRange(record.group).nextToken < request.to)
       throw new Error(`it does not have the event with token ${request.to - 1}`)
     await this.#verify(store, request).catch(async (error: unknown) => {
@@ -111,7 +111,7 @@ export class Attester {
     const files = new OfflineSegments(options)
     // The caller may have the real event where this node has only a placeholder.
     const rejectPlaceholders = (record: TransactionRecord) => {
-      const lost = placeholdersIn(record).find(
+      const lost = findPlaceholderTokens(record).find(
         token =>
           Math.max(from, segments.firstToken) <= token &&
           token < to &&

@@ -1,6 +1,11 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
-import type { EventStore, QuarantinedEvents, QuarantineEntry, TokenRange } from '../../../eventstore/index.js'
+import type {
+  EventStore,
+  QuarantinedEvents,
+  QuarantinedRange,
+  QuarantineEntry
+} from '../../../eventstore/index.js'
 import {
   type Clock,
   DelayedTask,
@@ -38,7 +43,7 @@ interface EntryState {
   /** When the next purge attempt is due, on the monotonic clock. */
   dueMs: number
   /** The range that failed attestation last time. It is requested first, so that members do not read the other ranges for nothing. */
-  doubtful?: TokenRange | undefined
+  doubtful?: QuarantinedRange | undefined
   /** Whether an operator command or the automatic purge is modifying the entry. */
   isLocked?: boolean
 }
@@ -135,7 +140,7 @@ export class QuarantineManager {
     const progress = await this.#find(id)
     if (
       metadata().find(context) !== undefined ||
-      (await eventStore.preserved.restored(context)) !== undefined
+      (await eventStore.preserved.findRestored(context)) !== undefined
     )
       throw new ServerError(
         'AXONIQ-1304',
@@ -205,7 +210,7 @@ export class QuarantineManager {
     for (const entry of entries) {
       const existing = this.#entries.get(entry.id)
       if (existing?.isLocked || (entry.isComplete && isDeepStrictEqual(existing?.entry, entry))) continue
-      const bytes = await quarantine.bytesOf(entry)
+      const bytes = await quarantine.sizeInBytes(entry)
       const keptBecause = entry.isComplete
         ? 'no attestation has been requested from the members yet'
         : UNFINISHED
@@ -239,7 +244,7 @@ export class QuarantineManager {
     if (corruptFile !== undefined) return `${corruptFile} is corrupt, so its events cannot be compared`
     if (ranges.length === 0) return this.#purge(progress, { kind: 'empty' })
     const { cluster, nodes } = this.#attesters(entry)
-    const isDoubtful = (range: TokenRange) => Number(range === progress.doubtful)
+    const isDoubtful = (range: QuarantinedRange) => Number(range === progress.doubtful)
     const attested: Attested[] = []
     for (const range of ranges.toReversed().sort((a, b) => isDoubtful(b) - isDoubtful(a))) {
       const outcome = await this.#collect(entry, nodes, {

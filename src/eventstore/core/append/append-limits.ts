@@ -13,7 +13,11 @@ export interface AppendLimits {
  * Returns an error if a transaction has too many events (AXONIQ-2002) or bytes (AXONIQ-2001). Call it as each event arrives, so that an
  * oversized transaction is rejected before it has been received in full.
  */
-export function checkSize(count: number, bytes: number, limits: AppendLimits): ServerError | undefined {
+export function checkTransactionSize(
+  count: number,
+  bytes: number,
+  limits: AppendLimits
+): ServerError | undefined {
   if (count > limits.eventsMax) {
     return new ServerError(
       'AXONIQ-2002',
@@ -61,6 +65,6 @@ export function checkAggregate(aggregateId: string, sequenceNumber: number): Ser
 }
 
 /** Returns whether an aggregate id is short enough to fit in a key. An aggregate with a longer id cannot have been stored. */
-export function mayExist(aggregateId: string): boolean {
+export function isValidAggregateId(aggregateId: string): boolean {
   return checkAggregate(aggregateId, 0) === undefined
 }

@@ -6,7 +6,7 @@ import {
   toDcbEvent,
   withInt64
 } from '../../../wire/index.js'
-import { isClassic, isTagged, withoutMark, withoutTags } from './stored-event.js'
+import { isClassic, isTagged, withoutMarker, withoutTags } from './stored-event.js'
 
 /** Protobuf tag of `Event.aggregate_sequence_number` (event.proto). */
 const SEQUENCE_TAG = 24
@@ -17,7 +17,7 @@ const SEQUENCE_TAG = 24
  */
 export function asClassicEvent(stored: Buffer, token: number): Buffer {
   if (isClassic(stored)) return stored
-  const event = withoutMark(stored)
+  const event = withoutMarker(stored)
   if (isTagged(stored)) return toClassicEvent(event, token)
   return readAggregateKey(event) === undefined ? event : withInt64(event, SEQUENCE_TAG, token)
 }
@@ -25,8 +25,8 @@ export function asClassicEvent(stored: Buffer, token: number): Buffer {
 /**
  * Like `asClassicEvent`, but attributes the event to the aggregate by whose tag it was found. It may carry tags of other aggregates too.
  */
-export function asEventOf(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
-  const event = withoutMark(stored)
+export function asAggregateEvent(aggregate: AggregateKey, stored: Buffer, token: number): Buffer {
+  const event = withoutMarker(stored)
   if (isTagged(stored)) return toClassicEvent(event, token, aggregate)
   if (readAggregateKey(event)?.id.equals(aggregate.id)) return asClassicEvent(stored, token)
   return Buffer.concat([event, encodeAggregateFields(aggregate, token)])
@@ -34,5 +34,5 @@ export function asEventOf(aggregate: AggregateKey, stored: Buffer, token: number
 
 /** Converts a stored event of any form to an `Event` of dcb.proto. */
 export function asDcbEvent(stored: Buffer): Buffer {
-  return isTagged(stored) ? withoutTags(stored) : toDcbEvent(withoutMark(stored))
+  return isTagged(stored) ? withoutTags(stored) : toDcbEvent(withoutMarker(stored))
 }

@@ -38,23 +38,23 @@ export function isPositioned(stored: Buffer): boolean {
 }
 
 /** Returns the stored form of an encoded `TaggedEvent`. */
-export function storeTagged(taggedEvent: Buffer): Buffer {
-  return withMark(TAGGED, taggedEvent)
+export function encodeTagged(taggedEvent: Buffer): Buffer {
+  return withMarker(TAGGED, taggedEvent)
 }
 
 /** Returns the form in which a DCB context stores an `Event` of event.proto. */
-export function storePositioned(event: Buffer): Buffer {
-  return withMark(POSITIONED, event)
+export function encodePositioned(event: Buffer): Buffer {
+  return withMarker(POSITIONED, event)
 }
 
 /** Returns the protobuf message of a stored event of any form. */
-export function withoutMark(stored: Buffer): Buffer {
+export function withoutMarker(stored: Buffer): Buffer {
   return isClassic(stored) ? stored : stored.subarray(1)
 }
 
 /** Returns the stored form of an `Event` of dcb.proto that has no tags. */
-export function storeWithoutTags(event: Buffer): Buffer {
-  return storeTagged(wrapMessage(EVENT_FIELD, event))
+export function encodeUntagged(event: Buffer): Buffer {
+  return encodeTagged(wrapMessage(EVENT_FIELD, event))
 }
 
 /** Extracts the `Event` of dcb.proto from a tagged event, byte for byte as the client sent it. */
@@ -63,17 +63,17 @@ export function withoutTags(stored: Buffer): Buffer {
 }
 
 /** Returns a copy of a tagged event with the same tags, but a different `Event` of dcb.proto. */
-export function withEvent(stored: Buffer, event: Buffer): Buffer {
-  return storeTagged(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
+export function withDcbEvent(stored: Buffer, event: Buffer): Buffer {
+  return encodeTagged(withEmbeddedMessage(stored.subarray(1), EVENT_FIELD, event))
 }
 
 /** Like `scanEvent`, for a stored event of any form. */
-export function scanStored(stored: Buffer): EventHead {
-  return isClassic(stored) ? scanEvent(stored) : scanMarked(stored, 0, stored.length)
+export function scanStoredEvent(stored: Buffer): EventHead {
+  return isClassic(stored) ? scanEvent(stored) : scanMarkedEvent(stored, 0, stored.length)
 }
 
 /** Scans a tagged or positioned event. These are not in the aggregate index, so only the timestamp is read. */
-export function scanMarked(bytes: Buffer, start: number, end: number): EventHead {
+export function scanMarkedEvent(bytes: Buffer, start: number, end: number): EventHead {
   const reader = new FieldReader(bytes, start + 1, end)
   let timestampMs = 0
   if (bytes[start] === POSITIONED) timestampMs = scanEvent(bytes.subarray(start + 1, end)).timestampMs
@@ -85,15 +85,15 @@ export function scanMarked(bytes: Buffer, start: number, end: number): EventHead
 }
 
 /** Returns a copy of a stored event of any form with a new timestamp. Used when a scheduled event is published. */
-export function publishedAt(stored: Buffer, timestampMs: number): Buffer {
+export function withPublishTime(stored: Buffer, timestampMs: number): Buffer {
   if (isClassic(stored)) return withTimestamp(stored, timestampMs)
-  if (isPositioned(stored)) return storePositioned(withTimestamp(withoutMark(stored), timestampMs))
-  return withEvent(stored, withInt64(withoutTags(stored), TIMESTAMP_TAG, timestampMs))
+  if (isPositioned(stored)) return encodePositioned(withTimestamp(withoutMarker(stored), timestampMs))
+  return withDcbEvent(stored, withInt64(withoutTags(stored), TIMESTAMP_TAG, timestampMs))
 }
 
-function withMark(mark: number, message: Buffer): Buffer {
+function withMarker(marker: number, message: Buffer): Buffer {
   const stored = Buffer.allocUnsafe(1 + message.length)
-  stored[0] = mark
+  stored[0] = marker
   stored.set(message, 1)
   return stored
 }

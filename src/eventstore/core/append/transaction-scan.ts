@@ -1,5 +1,5 @@
 import { type EventHead, EventScanner } from '../../../wire/index.js'
-import { isClassic, scanMarked } from './stored-event.js'
+import { isClassic, scanMarkedEvent } from './stored-event.js'
 
 /** A range of sequence numbers, inclusive at both ends. */
 export interface SequenceRange {
@@ -38,14 +38,17 @@ export function scanFrames(frames: Buffer, count: number): TransactionScan {
   for (let i = 0; i < count; i++) {
     const start = offset + FRAME_HEADER_BYTES
     const end = start + frames.readUInt32BE(offset)
-    scan.add(isClassic(frames, start, end) ? events.read(start, end) : scanMarked(frames, start, end), offset)
+    scan.add(
+      isClassic(frames, start, end) ? events.read(start, end) : scanMarkedEvent(frames, start, end),
+      offset
+    )
     offset = end
   }
   return scan
 }
 
 /** Returns whether the frames hold classic events. Only the first is checked, because all events of a transaction have the same form. */
-export function areClassic(frames: Buffer): boolean {
+export function hasClassicEvents(frames: Buffer): boolean {
   return isClassic(frames, FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + frames.readUInt32BE(0))
 }
 

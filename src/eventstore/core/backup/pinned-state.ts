@@ -2,8 +2,8 @@ import type { GroupPosition } from '../../../consensus/index.js'
 import type { SegmentSummary } from '../../../storage/index.js'
 import type { CorePorts } from '../event-store-options.js'
 import type { PortableCheckpoint } from '../state-schema.js'
-import { encodeItem } from '../transfer/pieces.js'
-import { relativeKey } from '../transfer/state-walk.js'
+import { encodeItem } from '../transfer/chunks.js'
+import { relativeKey } from '../transfer/key-space-scan.js'
 
 /** A context as of one checkpoint. Its files may grow, but the bytes within the recorded lengths do not change. */
 export interface PinnedContext {

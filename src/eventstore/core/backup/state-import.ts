@@ -2,8 +2,8 @@ import { CheckpointChain, type KeyValueStore, type SegmentSummary } from '../../
 import { encodeCheckpoints, type GroupCheckpoint } from '../checkpoint/checkpointer.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { firstKeySpace, KeyKind } from '../state/keys.js'
-import { decodeItems } from '../transfer/pieces.js'
-import { absoluteKey } from '../transfer/state-walk.js'
+import { decodeItems } from '../transfer/chunks.js'
+import { absoluteKey } from '../transfer/key-space-scan.js'
 
 /** Populates the empty state store of a stopped node from a backup. */
 export class StateImport {

@@ -50,7 +50,7 @@ interface Replacement {
   readonly checkpoint: GroupCheckpoint
   readonly changes: Iterable<(batch: KeyValueBatch) => void>
   /** Evaluated just before the write. If it returns false, the replacement is skipped. */
-  readonly isWanted?: () => boolean
+  readonly shouldWrite?: () => boolean
 }
 
 interface RemovalPayload {
@@ -78,7 +78,7 @@ export interface CheckpointStats {
 
 const SLICE_MS = 2
 /** A checkpoint in progress may have started before the requested entry was applied, so one run is not always enough. */
-const REACH_RUNS_MAX = 3
+const ADVANCE_RUNS_MAX = 3
 
 /**
  * Writes the node's state to disk. A checkpoint first fsyncs the participants' files. It then writes one batch with all changes, the log
@@ -95,7 +95,7 @@ export class Checkpointer {
   /** Whether the last run skipped any group because a disk was full. */
   #isDiskFull = false
   /** Log bytes that the last run could not release, such as those of a stopped group. */
-  #keptBytes = 0
+  #unreleasedBytes = 0
   /** Serializes writing checkpoints and pinning them for transfers. */
   readonly #mutex = new Mutex()
   /** Every batch rewrites the checkpoints of all groups, so concurrent replacements share one batch. */
@@ -129,7 +129,7 @@ export class Checkpointer {
 
   /** Stops checkpointing a group. Its latest checkpoint and its keys remain unchanged from then on. */
   async freeze(group: number): Promise<void> {
-    await this.between(() => this.#participants.delete(group))
+    await this.runExclusive(() => this.#participants.delete(group))
   }
 
   /** Durably marks a group as being removed. If the node crashes before `remove`, the removal is completed at the next startup. */
@@ -177,15 +177,15 @@ export class Checkpointer {
   /** Writes a checkpoint, or joins the one in progress. A full disk is not an error: the next run retries the same changes. */
   run(): Promise<void> {
     return this.#checkpointing.run(() =>
-      this.between(() => this.#run()).finally(() => {
-        this.#keptBytes = this.options.sequencer.replayBytes
+      this.runExclusive(() => this.#run()).finally(() => {
+        this.#unreleasedBytes = this.options.sequencer.replayBytes
       })
     )
   }
 
   /** Writes checkpoints until the group's latest one includes log index `index`. Gives up silently after three attempts. */
-  async reach(group: number, index: number): Promise<void> {
-    for (let i = 0; i < REACH_RUNS_MAX; i++) {
+  async advanceTo(group: number, index: number): Promise<void> {
+    for (let i = 0; i < ADVANCE_RUNS_MAX; i++) {
       if ((this.newest(group)?.position.index ?? 0) >= index) return
       await this.run()
     }
@@ -194,7 +194,7 @@ export class Checkpointer {
   /** Writes a checkpoint and lets the log discard as much as it can, including entries of idle groups that it retained for catch-up. */
   async releaseLog(): Promise<void> {
     await this.run()
-    await this.between(() => {
+    await this.runExclusive(() => {
       for (const [group, { position }] of this.#groups)
         if (position.index > 0 && position.index === this.options.sequencer.applied(group).index)
           this.options.sequencer.checkpointed(group, position)
@@ -202,7 +202,7 @@ export class Checkpointer {
   }
 
   /** Runs `task` while no checkpoint is being written, so that the contents of the store match `newest`. */
-  between<T>(task: () => T | Promise<T>): Promise<T> {
+  runExclusive<T>(task: () => T | Promise<T>): Promise<T> {
     return this.#mutex.run(task)
   }
 
@@ -211,10 +211,10 @@ export class Checkpointer {
    * store, where they are not read until this batch is written.
    */
   async replace(group: number, checkpoint: GroupCheckpoint): Promise<void> {
-    let isThere = false
-    const isWanted = () => (isThere = this.#participants.has(group))
-    await this.#replace({ group, checkpoint, changes: [], isWanted })
-    assert(isThere, `group ${group} was removed before its state could be replaced`)
+    let isPresent = false
+    const shouldWrite = () => (isPresent = this.#participants.has(group))
+    await this.#replace({ group, checkpoint, changes: [], shouldWrite })
+    assert(isPresent, `group ${group} was removed before its state could be replaced`)
   }
 
   /** Like `replace`, but for a group that is not running. Writes `changes` in the same batch. */
@@ -230,20 +230,20 @@ export class Checkpointer {
   #isLogLong(): boolean {
     const { sequencer, replayBytesMax } = this.options
     const { replayBytes } = sequencer
-    this.#keptBytes = Math.min(this.#keptBytes, replayBytes)
-    return replayBytes >= replayBytesMax && replayBytes - this.#keptBytes >= replayBytesMax / 2
+    this.#unreleasedBytes = Math.min(this.#unreleasedBytes, replayBytes)
+    return replayBytes >= replayBytesMax && replayBytes - this.#unreleasedBytes >= replayBytesMax / 2
   }
 
   async #replaceAll(all: readonly Replacement[]): Promise<void> {
-    const wanted = all.filter(({ isWanted }) => isWanted?.() ?? true)
+    const accepted = all.filter(({ shouldWrite }) => shouldWrite?.() ?? true)
     const batch = this.options.store.batch()
     const groups = new Map(this.#groups)
-    for (const { group, checkpoint, changes } of wanted) {
+    for (const { group, checkpoint, changes } of accepted) {
       for (const change of changes) change(batch)
       groups.set(group, checkpoint)
     }
     await this.#writeBatch(batch, groups)
-    for (const { group, checkpoint } of wanted) this.#groups.set(group, checkpoint)
+    for (const { group, checkpoint } of accepted) this.#groups.set(group, checkpoint)
   }
 
   async #run(): Promise<void> {
@@ -353,13 +353,13 @@ async function syncAll(cuts: readonly [group: number, cut: CheckpointCut][]) {
 }
 
 /** Caches the JSON of each group checkpoint, because idle groups repeat theirs in every node checkpoint. */
-const texts = new WeakMap<GroupCheckpoint, string>()
+const encodedCheckpoints = new WeakMap<GroupCheckpoint, string>()
 
 /** Encodes the checkpoints of all groups as the payload of one `CheckpointChain` record. */
 export function encodeCheckpoints(groups: ReadonlyMap<number, GroupCheckpoint>): Buffer {
   const fields = Array.from(groups, ([group, checkpoint]) => {
-    if (!texts.has(checkpoint)) texts.set(checkpoint, JSON.stringify(checkpoint))
-    return `"${group}":${texts.get(checkpoint)}`
+    if (!encodedCheckpoints.has(checkpoint)) encodedCheckpoints.set(checkpoint, JSON.stringify(checkpoint))
+    return `"${group}":${encodedCheckpoints.get(checkpoint)}`
   })
   return Buffer.from(`{${fields.join()}}`, 'utf8')
 }

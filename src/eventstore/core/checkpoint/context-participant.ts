@@ -46,7 +46,7 @@ export class ContextParticipant implements CheckpointParticipant {
     const { state } = this
     const { keySpace, segments, overlay, index, times } = state
     // Only the extents of the active segment are stored here. A sealed segment has this data in its footer.
-    const parts = new Map(segments.activeExtents().map(part => [part.firstToken, part]))
+    const extents = new Map(segments.activeExtents().map(extent => [extent.firstToken, extent]))
     const payload = state.save()
     const manifest = state.manifest.cut(segments, payload.segments.segment)
     overlay.freeze()
@@ -62,24 +62,25 @@ export class ContextParticipant implements CheckpointParticipant {
         if (manifest !== undefined) yield manifest.write
         for (const complete of pending) {
           yield* indexChanges(keySpace, complete)
-          const known = parts.get(complete.part)
-          if (known !== undefined) yield batch => batch.put(partKey(keySpace, known), encodeExtent(known))
+          const metadata = extents.get(complete.extent)
+          if (metadata !== undefined)
+            yield batch => batch.put(extentKey(keySpace, metadata), encodeExtent(metadata))
         }
       },
       done: () => {
         this.#lastIndex = position.index
-        overlay.forgetFrozen()
+        overlay.dropFrozen()
         manifest?.done()
-        for (const { part, timestampMaxMs, timePoints } of pending) {
-          times.addStored({ part, timestampMaxMs, timePoints })
+        for (const { extent, timestampMaxMs, timePoints } of pending) {
+          times.addStored({ extent, timestampMaxMs, timePoints })
         }
-        index.written(pending.length)
+        index.markWritten(pending.length)
         state.checkpointed(payload)
       }
     }
   }
 }
 
-function partKey(keySpace: number, { firstToken }: SegmentExtent): Buffer {
-  return Buffer.concat([contextBucket(KeyKind.segmentPart, keySpace), encodeOrdered(firstToken)])
+function extentKey(keySpace: number, { firstToken }: SegmentExtent): Buffer {
+  return Buffer.concat([contextBucket(KeyKind.extent, keySpace), encodeOrdered(firstToken)])
 }

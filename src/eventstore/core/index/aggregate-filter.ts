@@ -17,7 +17,7 @@ export interface AggregateFilterOptions {
 export class AggregateFilter {
   #state: 'waiting' | 'building' | 'ready' | 'closed' = 'waiting'
   #ids = new BloomFilter()
-  #searchesInVain = 0
+  #misses = 0
 
   constructor(
     private readonly options: AggregateFilterOptions,
@@ -27,7 +27,7 @@ export class AggregateFilter {
 
   /** Returns true if the aggregate definitely does not exist. Always returns false until the filter is complete. */
   hasNeverSeen(aggregateId: string): boolean {
-    return this.#state === 'ready' && !this.#ids.mayHave(aggregateId)
+    return this.#state === 'ready' && !this.#ids.mayContain(aggregateId)
   }
 
   /** Adds an aggregate. Must be called whenever an aggregate gets its first event. */
@@ -38,20 +38,20 @@ export class AggregateFilter {
     const isAdded = this.#ids.add(aggregateId, filterBytesMax - stats.filterBytes)
     stats.filterBytes += this.#ids.bytes - bytesBefore
     if (isAdded) return
-    this.#giveUp(
+    this.#disable(
       { filterBytesMax },
       'aggregate filter memory is exhausted, so new aggregates are stored more slowly; raise myelin.event.aggregate-filter-size to 4 bytes per aggregate on this node'
     )
   }
 
   /** Records a state store lookup for an aggregate that does not exist. After enough such misses, the filter is built. */
-  searchedInVain(): void {
-    const { stats, searchesBeforeFilter, filterBytesMax } = this.options.indexMemory
-    stats.searchesInVain++
+  recordMiss(): void {
+    const { stats, missesBeforeFilter, filterBytesMax } = this.options.indexMemory
+    stats.storeMisses++
     if (this.#state !== 'waiting' || filterBytesMax === 0) return
-    if (++this.#searchesInVain < searchesBeforeFilter) return
+    if (++this.#misses < missesBeforeFilter) return
     this.#build().catch((error: unknown) =>
-      this.#giveUp(
+      this.#disable(
         { error },
         "failed to list existing aggregates, so new aggregates are stored more slowly; check the state store's disk, then restart this node"
       )
@@ -85,7 +85,7 @@ export class AggregateFilter {
     }
   }
 
-  #giveUp(fields: object, message: string): void {
+  #disable(fields: object, message: string): void {
     if (this.#state === 'closed') return
     this.close()
     this.options.log.warn({ context: this.options.name, ...fields }, message)

@@ -1,11 +1,11 @@
 import assert from 'node:assert'
 import { AggregateFilter, type AggregateFilterOptions } from './aggregate-filter.js'
-import { type AggregateRun, SegmentIndex } from './segment-index.js'
+import { type AggregateRun, ExtentIndex } from './extent-index.js'
 import { StoredIndex, type StoredIndexOptions } from './stored-index.js'
 
 export interface AggregateIndexOptions extends StoredIndexOptions, AggregateFilterOptions {
   /** Maximum number of aggregates whose highest sequence number is cached after being read from the state store. */
-  readonly knownMax: number
+  readonly cachedAggregatesMax: number
 }
 
 const NOTHING: ReadonlyMap<string, number> = new Map()
@@ -18,22 +18,22 @@ const IDS_PER_SLICE = 500
  * extents in memory, then the state store.
  */
 export class AggregateIndex {
-  #active: SegmentIndex
+  #active: ExtentIndex
   /** Indexes of the completed extents that are in memory, oldest first. The first `#written` of them are also in the state store. */
-  #complete: SegmentIndex[] = []
+  #complete: ExtentIndex[] = []
   #written = 0
   /** Cache of highest sequence numbers read from the state store, for aggregates that no in-memory index has. Oldest first. */
-  readonly #known = new Map<string, number>()
-  readonly #emptyKnown = () => this.#known.clear()
+  readonly #sequenceCache = new Map<string, number>()
+  readonly #clearSequenceCache = () => this.#sequenceCache.clear()
   /** The highest sequence numbers that the next entry needs. They are pinned until an event is added, even if the caches evict them. */
   #prepared: ReadonlyMap<string, number> = NOTHING
-  #forgotten = 0
+  #evictions = 0
   readonly #stored: StoredIndex
   readonly #filter: AggregateFilter
 
   constructor(
     private readonly options: AggregateIndexOptions,
-    active: SegmentIndex,
+    active: ExtentIndex,
     /** Whether some extents are indexed only in the state store. If not, an aggregate that is not in memory does not exist. */
     private storeHasRuns: boolean
   ) {
@@ -42,12 +42,12 @@ export class AggregateIndex {
     this.#filter = new AggregateFilter(options, () => this.#listIds([...this.#complete, this.#active]))
   }
 
-  get active(): SegmentIndex {
+  get active(): ExtentIndex {
     return this.#active
   }
 
   /** Indexes of the completed extents that no checkpoint has written yet. */
-  get pending(): readonly SegmentIndex[] {
+  get pending(): readonly ExtentIndex[] {
     return this.#complete.slice(this.#written)
   }
 
@@ -61,87 +61,87 @@ export class AggregateIndex {
       if (highest !== undefined) return highest
     }
     if (!this.storeHasRuns) return -1
-    return this.#known.get(aggregateId) ?? this.#prepared.get(aggregateId)
+    return this.#sequenceCache.get(aggregateId) ?? this.#prepared.get(aggregateId)
   }
 
   /** Loads the sequence numbers that the next entry needs, and pins them until it is applied. */
   async prepare(aggregateIds: readonly string[]): Promise<void> {
-    while (!this.#keep(aggregateIds)) await this.load(aggregateIds)
+    while (!this.#pin(aggregateIds)) await this.load(aggregateIds)
   }
 
   /** Reads any highest sequence numbers that are not in memory from the state store. */
   async load(aggregateIds: readonly string[]): Promise<void> {
     for (;;) {
-      const generation = this.#forgotten
+      const generation = this.#evictions
       const missing = aggregateIds.filter(id => this.highestSequence(id) === undefined)
       if (missing.length === 0) return
       const values = await this.#stored.highestSequences(missing)
       // If an extent was evicted from memory during the read, the values may be stale.
-      if (generation !== this.#forgotten) continue
+      if (generation !== this.#evictions) continue
       missing.forEach((id, i) => {
-        if (values[i] === -1) this.#filter.searchedInVain()
-        if (!this.#inMemory(id)) this.#known.set(id, values[i]!)
+        if (values[i] === -1) this.#filter.recordMiss()
+        if (!this.#inMemory(id)) this.#sequenceCache.set(id, values[i]!)
       })
-      this.options.indexMemory.known.update(this.#emptyKnown, this.#known.size)
+      this.options.indexMemory.aggregateCacheBudget.update(this.#clearSequenceCache, this.#sequenceCache.size)
       return
     }
   }
 
   /** Evicts the oldest cached sequence numbers if the cache is over its limit. */
   trim(): void {
-    const { knownMax } = this.options
-    if (this.#known.size <= knownMax) return
+    const { cachedAggregatesMax } = this.options
+    if (this.#sequenceCache.size <= cachedAggregatesMax) return
     // Evict in bulk, because each new Map iterator has to skip over previously deleted entries.
-    const keep = knownMax - Math.floor(knownMax / 16)
-    for (const id of this.#known.keys()) {
-      if (this.#known.size <= keep) return
-      this.#known.delete(id)
+    const keep = cachedAggregatesMax - Math.floor(cachedAggregatesMax / 16)
+    for (const id of this.#sequenceCache.keys()) {
+      if (this.#sequenceCache.size <= keep) return
+      this.#sequenceCache.delete(id)
     }
   }
 
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void {
     this.#prepared = NOTHING
     if (aggregateId !== undefined && !this.#active.has(aggregateId)) {
-      this.#known.delete(aggregateId)
+      this.#sequenceCache.delete(aggregateId)
       this.#filter.add(aggregateId)
     }
     this.#active.add(aggregateId, sequenceNumber, timestampMs, position)
   }
 
   /** Completes the active extent, and starts the next one at token `extent` in `segment`. */
-  roll(part: number, segment = part): void {
-    assert(part > this.#active.part, 'each extent must start after the previous one')
+  roll(extent: number, segment = extent): void {
+    assert(extent > this.#active.extent, 'each extent must start after the previous one')
     this.#complete.push(this.#active)
-    this.#active = new SegmentIndex(part, this.#active.timestampMaxMs, segment)
-    this.#forgetWritten()
+    this.#active = new ExtentIndex(extent, this.#active.timestampMaxMs, segment)
+    this.#evictWritten()
   }
 
   /** Records that the indexes of older extents were written directly to the state store during startup. */
-  storeHasOlder(): void {
+  markOlderStored(): void {
     this.storeHasRuns = true
   }
 
   /** Records that a checkpoint has written the oldest `count` pending indexes. */
-  written(count: number): void {
+  markWritten(count: number): void {
     this.#written += count
-    this.#forgetWritten()
+    this.#evictWritten()
   }
 
   /** Releases the memory of the filter and the cache for other contexts. */
   close(): void {
     this.#filter.close()
-    this.options.indexMemory.known.remove(this.#emptyKnown)
+    this.options.indexMemory.aggregateCacheBudget.remove(this.#clearSequenceCache)
   }
 
   /** Evicts the indexes that are already in the state store, except those of the active segment. */
-  #forgetWritten(): void {
+  #evictWritten(): void {
     const written = this.#complete.slice(0, this.#written)
     const count = written.filter(({ segment }) => segment !== this.#active.segment).length
     if (count === 0) return
     this.#complete = this.#complete.slice(count)
     this.#written -= count
     this.storeHasRuns = true
-    this.#forgotten++
+    this.#evictions++
   }
 
   /** Returns, oldest first, every run that holds a sequence number of at least `from`. Earlier runs may be included. */
@@ -150,13 +150,13 @@ export class AggregateIndex {
     const first = inMemory[0]
     if (!this.storeHasRuns || (first !== undefined && first.firstSequence <= from)) return inMemory
     const oldestInMemory = this.#complete[0] ?? this.#active
-    const stored = await this.#stored.runs(aggregateId, from, oldestInMemory.part)
-    if (stored.length === 0 && first === undefined) this.#filter.searchedInVain()
+    const stored = await this.#stored.runs(aggregateId, from, oldestInMemory.extent)
+    if (stored.length === 0 && first === undefined) this.#filter.recordMiss()
     return [...stored, ...inMemory]
   }
 
   /** Keeps references to the in-memory indexes, because a checkpoint may move them to keys that the store scan has already passed. */
-  async *#listIds(inMemory: SegmentIndex[]): AsyncGenerator<string[]> {
+  async *#listIds(inMemory: ExtentIndex[]): AsyncGenerator<string[]> {
     const slice: string[] = []
     while (inMemory.length > 0) {
       for (const [id] of inMemory.pop()!.runs()) if (slice.push(id) === IDS_PER_SLICE) yield slice.splice(0)
@@ -166,7 +166,7 @@ export class AggregateIndex {
   }
 
   /** Pins the sequence numbers for the next entry. Returns false if any of them must be loaded first. */
-  #keep(aggregateIds: readonly string[]): boolean {
+  #pin(aggregateIds: readonly string[]): boolean {
     const prepared = new Map<string, number>()
     for (const id of aggregateIds) {
       const highest = this.highestSequence(id)

@@ -13,27 +13,27 @@ export class BloomFilter {
   readonly #layers: Uint8Array[] = []
   #bytes = 0
   /** Number of ids that still fit in the newest layer. */
-  #room = 0
+  #freeCapacity = 0
 
   get bytes(): number {
     return this.#bytes
   }
 
-  mayHave(id: string): boolean {
-    return this.#mayHave(hashesOf(id))
+  mayContain(id: string): boolean {
+    return this.#mayContain(bloomHashes(id))
   }
 
   /** Adds an id, growing by at most `freeBytes`. Returns false, without adding it, if that is not enough. */
   add(id: string, freeBytes: number): boolean {
-    const hashes = hashesOf(id)
-    if (this.#mayHave(hashes)) return true
-    if (this.#room === 0 && !this.#grow(freeBytes)) return false
+    const hashes = bloomHashes(id)
+    if (this.#mayContain(hashes)) return true
+    if (this.#freeCapacity === 0 && !this.#grow(freeBytes)) return false
     setBits(this.#layers.at(-1)!, hashes)
-    this.#room--
+    this.#freeCapacity--
     return true
   }
 
-  #mayHave(hashes: Hashes): boolean {
+  #mayContain(hashes: Hashes): boolean {
     return this.#layers.some(layer => hasAllBits(layer, hashes))
   }
 
@@ -42,7 +42,7 @@ export class BloomFilter {
     const bytes = Math.min(Math.max(this.#bytes, LAYER_BYTES_MIN), LAYER_BYTES_MAX, freeBytes)
     this.#layers.push(new Uint8Array(bytes))
     this.#bytes += bytes
-    this.#room = Math.floor(bytes / BYTES_PER_ID)
+    this.#freeCapacity = Math.floor(bytes / BYTES_PER_ID)
     return true
   }
 }
@@ -56,7 +56,7 @@ interface Hashes {
 /** Sets the bit of every probe in a Bloom filter layer. */
 export function setBits(layer: Uint8Array, hashes: Hashes): void {
   for (let probe = 0; probe < PROBES; probe++) {
-    const bit = bitOf(layer, hashes, probe)
+    const bit = probeBit(layer, hashes, probe)
     layer[bit >>> 3]! |= 1 << (bit & 7)
   }
 }
@@ -64,13 +64,13 @@ export function setBits(layer: Uint8Array, hashes: Hashes): void {
 /** Returns whether the bit of every probe is set in a Bloom filter layer. */
 export function hasAllBits(layer: Uint8Array, hashes: Hashes): boolean {
   for (let probe = 0; probe < PROBES; probe++) {
-    const bit = bitOf(layer, hashes, probe)
+    const bit = probeBit(layer, hashes, probe)
     if ((layer[bit >>> 3]! & (1 << (bit & 7))) === 0) return false
   }
   return true
 }
 
-function bitOf(layer: Uint8Array, { first, step }: Hashes, probe: number): number {
+function probeBit(layer: Uint8Array, { first, step }: Hashes, probe: number): number {
   return ((first + Math.imul(probe, step)) >>> 1) % (layer.length * 8)
 }
 
@@ -78,7 +78,7 @@ function bitOf(layer: Uint8Array, { first, step }: Hashes, probe: number): numbe
  * Hashes an id with FNV-1a, using two different multipliers. Tag tables persist the resulting bits, so changing the hashes or the probes
  * requires a new table `FORMAT`.
  */
-export function hashesOf(id: string): Hashes {
+export function bloomHashes(id: string): Hashes {
   let first = 0x811c9dc5 | 0
   let step = first
   for (let i = 0; i < id.length; i++) {

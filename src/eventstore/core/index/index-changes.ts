@@ -1,13 +1,13 @@
 import type { KeyValueBatch, KeyValueStore } from '../../../storage/index.js'
 import { aggregateBucket, contextBucket, encodeOrdered, KeyKind } from '../state/keys.js'
-import { encodeMarker, encodeRun, type SegmentIndex } from './segment-index.js'
+import { type ExtentIndex, encodeMarker, encodeRun } from './extent-index.js'
 
 type Change = (batch: KeyValueBatch) => void
 
 /**
  * Yields the writes that persist the index of a completed extent. The marker comes last, because an index without one counts as missing.
  */
-export function* indexChanges(keySpace: number, complete: SegmentIndex): Iterable<Change> {
+export function* indexChanges(keySpace: number, complete: ExtentIndex): Iterable<Change> {
   yield* runChanges(keySpace, complete)
   yield markerChange(keySpace, complete)
 }
@@ -19,33 +19,33 @@ export function* indexChanges(keySpace: number, complete: SegmentIndex): Iterabl
 export async function writeIndexes(
   store: KeyValueStore,
   keySpace: number,
-  parts: readonly SegmentIndex[]
+  extents: readonly ExtentIndex[]
 ): Promise<void> {
-  for (const part of parts) {
+  for (const extent of extents) {
     // One batch per extent, because storage engines limit the size of a batch.
     const batch = store.batch()
-    for (const change of runChanges(keySpace, part)) change(batch)
+    for (const change of runChanges(keySpace, extent)) change(batch)
     await batch.write({ sync: false })
   }
   const markers = store.batch()
-  for (const part of parts) markerChange(keySpace, part)(markers)
+  for (const extent of extents) markerChange(keySpace, extent)(markers)
   await markers.write({ sync: true })
 }
 
-function* runChanges(keySpace: number, complete: SegmentIndex): Iterable<Change> {
-  const part = encodeOrdered(complete.part)
+function* runChanges(keySpace: number, complete: ExtentIndex): Iterable<Change> {
+  const extent = encodeOrdered(complete.extent)
   const highest = contextBucket(KeyKind.highestSequence, keySpace)
   for (const [aggregateId, run] of complete.runs()) {
     yield batch => {
       const bucket = aggregateBucket(KeyKind.aggregateRun, keySpace, aggregateId)
-      batch.put(Buffer.concat([bucket, part]), encodeRun(run))
+      batch.put(Buffer.concat([bucket, extent]), encodeRun(run))
       const last = run.firstSequence + run.positions.length - 1
       batch.put(Buffer.concat([highest, Buffer.from(aggregateId, 'utf8')]), encodeOrdered(last))
     }
   }
 }
 
-function markerChange(keySpace: number, complete: SegmentIndex): Change {
-  const key = Buffer.concat([contextBucket(KeyKind.partMarker, keySpace), encodeOrdered(complete.part)])
+function markerChange(keySpace: number, complete: ExtentIndex): Change {
+  const key = Buffer.concat([contextBucket(KeyKind.extentMarker, keySpace), encodeOrdered(complete.extent)])
   return batch => batch.put(key, encodeMarker(complete))
 }

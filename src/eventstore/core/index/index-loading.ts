@@ -11,8 +11,8 @@ import {
 import { scanFrames, type TransactionScan } from '../append/transaction-scan.js'
 import { contextBucket, decodeOrdered, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
 import type { AggregateIndex } from './aggregate-index.js'
+import { decodeMarker, ExtentIndex, type ExtentMarker, NO_TIMESTAMP } from './extent-index.js'
 import { writeIndexes } from './index-changes.js'
-import { decodeMarker, NO_TIMESTAMP, type PartMarker, SegmentIndex } from './segment-index.js'
 import type { TimeIndex } from './time-index.js'
 
 /** A context's event segments together with their aggregate and time indexes. */
@@ -24,7 +24,7 @@ export interface IndexedSegments {
 
 /** Indexes the next transaction, and starts a new extent index wherever the segment file starts a new extent. */
 export function addTransaction(index: AggregateIndex, scan: TransactionScan, at: RecordLocation): void {
-  if (at.extent !== index.active.part) index.roll(at.extent, at.segment)
+  if (at.extent !== index.active.extent) index.roll(at.extent, at.segment)
   addEvents(index, scan, at)
 }
 
@@ -32,25 +32,25 @@ export function addTransaction(index: AggregateIndex, scan: TransactionScan, at:
  * Rebuilds the indexes that are missing from the state store by scanning the sealed segments that have no marker. Each index is written as
  * soon as it is built, because all indexes of a large context would not fit in memory or in one checkpoint.
  */
-export async function rebuildMissing(
+export async function rebuildMissingIndexes(
   { index, segments, times }: IndexedSegments,
   store: KeyValueStore,
   keySpace: number
 ): Promise<void> {
-  const indexed = times.lastPart ?? -1
+  const indexed = times.lastExtent ?? -1
   for (const { segment } of segments.sealed()) {
     if (segment <= indexed) continue
-    const parts = await indexSegment(segments, segment, times.timestampMaxMs).catch((error: unknown) => {
+    const extents = await indexSegment(segments, segment, times.timestampMaxMs).catch((error: unknown) => {
       const expected = segments.summaries().find(summary => summary.segment === segment)
       const isRepairable = expected !== undefined && !segments.retention.isOffloaded(segment)
       throw error instanceof StorageCorruptionError && isRepairable
         ? new UnreadableSegmentError(expected, error)
         : error
     })
-    await writeIndexes(store, keySpace, parts)
-    index.storeHasOlder()
-    for (const { part, timestampMaxMs, timePoints } of parts)
-      times.addStored({ part, timestampMaxMs, timePoints })
+    await writeIndexes(store, keySpace, extents)
+    index.markOlderStored()
+    for (const { extent, timestampMaxMs, timePoints } of extents)
+      times.addStored({ extent, timestampMaxMs, timePoints })
   }
 }
 
@@ -58,16 +58,16 @@ async function indexSegment(
   segments: EventSegments,
   segment: number,
   timestampMaxBeforeMs = NO_TIMESTAMP
-): Promise<SegmentIndex[]> {
-  const parts: SegmentIndex[] = []
+): Promise<ExtentIndex[]> {
+  const extents: ExtentIndex[] = []
   await segments.scan(segment, (record, at) => {
-    if (parts.at(-1)?.part !== at.extent)
-      parts.push(
-        new SegmentIndex(at.extent, parts.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment)
+    if (extents.at(-1)?.extent !== at.extent)
+      extents.push(
+        new ExtentIndex(at.extent, extents.at(-1)?.timestampMaxMs ?? timestampMaxBeforeMs, at.segment)
       )
-    addEvents(parts.at(-1)!, scanFrames(record.events, record.count), at)
+    addEvents(extents.at(-1)!, scanFrames(record.events, record.count), at)
   })
-  return parts
+  return extents
 }
 
 interface EventIndex {
@@ -87,9 +87,9 @@ function addEvents(index: EventIndex, scan: TransactionScan, at: RecordLocation)
 }
 
 /** Reads the markers of all completed extents, in token order. */
-export async function readMarkers(store: KeyValueStore, keySpace: number): Promise<PartMarker[]> {
-  const bucket = contextBucket(KeyKind.partMarker, keySpace)
-  const markers: PartMarker[] = []
+export async function readMarkers(store: KeyValueStore, keySpace: number): Promise<ExtentMarker[]> {
+  const bucket = contextBucket(KeyKind.extentMarker, keySpace)
+  const markers: ExtentMarker[] = []
   for await (const [key, value] of store.iterate({ gte: bucket, lt: prefixEnd(bucket) })) {
     markers.push(decodeMarker(decodeOrdered(key, bucket.length), value))
   }
@@ -99,18 +99,18 @@ export async function readMarkers(store: KeyValueStore, keySpace: number): Promi
 /**
  * Reads the stored extents of the active segment, stopping at the first invalid one. The rest of the segment is rescanned from its file.
  */
-export async function readParts(
+export async function readExtents(
   store: KeyValueStore,
   keySpace: number,
   segment: number
 ): Promise<SegmentExtent[]> {
-  const bucket = contextBucket(KeyKind.segmentPart, keySpace)
-  const parts: SegmentExtent[] = []
+  const bucket = contextBucket(KeyKind.extent, keySpace)
+  const extents: SegmentExtent[] = []
   const range = { gte: Buffer.concat([bucket, encodeOrdered(segment)]), lt: prefixEnd(bucket) }
   for await (const [, value] of store.iterate(range)) {
-    const part = decodeExtent(value)
-    if (part === undefined) break
-    parts.push(part)
+    const extent = decodeExtent(value)
+    if (extent === undefined) break
+    extents.push(extent)
   }
-  return parts
+  return extents
 }

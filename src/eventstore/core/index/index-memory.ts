@@ -2,7 +2,7 @@ import { type Clock, Mutex, Semaphore, systemClock, yieldToEventLoop } from '../
 import { CacheBudget } from '../../../storage/index.js'
 import { createRunCache, type RunCache } from './run-cache.js'
 
-const SEARCHES_AT_ONCE_MAX = 128
+const CONCURRENT_SEARCHES_MAX = 128
 
 export interface IndexMemoryOptions {
   /** Size of the run cache, in bytes (myelin.event.index-cache-size). Defaults to 32 MiB. */
@@ -10,19 +10,19 @@ export interface IndexMemoryOptions {
   /** Total size of all aggregate filters, in bytes (myelin.event.aggregate-filter-size). Defaults to 64 MiB. */
   readonly filterBytesMax?: number
   /** Maximum number of aggregates, across all contexts, whose highest sequence number or snapshot status is cached. Defaults to 400,000. */
-  readonly knownMax?: number
+  readonly cachedAggregatesMax?: number
   /** Number of state store lookups for nonexistent aggregates after which a context builds its filter. Defaults to 256. */
-  readonly searchesBeforeFilter?: number
+  readonly missesBeforeFilter?: number
 }
 
 /** The caches and memory budgets that the aggregate indexes of all contexts on a node share. Memory is allocated on demand. */
 export class IndexMemory {
   readonly cache: RunCache
-  readonly known: CacheBudget
+  readonly aggregateCacheBudget: CacheBudget
   /** Limits concurrent aggregate reads. The state store caps its open iterators, and enough must remain for applying entries. */
-  readonly searchSlots = new Semaphore(SEARCHES_AT_ONCE_MAX)
+  readonly searchSlots = new Semaphore(CONCURRENT_SEARCHES_MAX)
   readonly filterBytesMax: number
-  readonly searchesBeforeFilter: number
+  readonly missesBeforeFilter: number
   readonly stats = {
     cacheHits: 0,
     cacheMisses: 0,
@@ -30,7 +30,7 @@ export class IndexMemory {
     /** Number of filters that are complete and in use. */
     filtersReady: 0,
     /** Number of state store lookups for aggregates that did not exist. A filter avoids nearly all of them. */
-    searchesInVain: 0
+    storeMisses: 0
   }
   readonly #filterSteps = new Mutex()
   #lastIndexId = 0
@@ -40,9 +40,9 @@ export class IndexMemory {
     private readonly clock: Clock = systemClock
   ) {
     this.cache = createRunCache(options.cacheBytesMax ?? 32 * 1024 * 1024)
-    this.known = new CacheBudget(options.knownMax ?? 400_000)
+    this.aggregateCacheBudget = new CacheBudget(options.cachedAggregatesMax ?? 400_000)
     this.filterBytesMax = options.filterBytesMax ?? 64 * 1024 * 1024
-    this.searchesBeforeFilter = options.searchesBeforeFilter ?? 256
+    this.missesBeforeFilter = options.missesBeforeFilter ?? 256
   }
 
   /** Runs one step of building a filter. Steps of all contexts run one at a time, and client calls are served between them. */

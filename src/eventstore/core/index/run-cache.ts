@@ -1,9 +1,9 @@
 import { LRUCache } from 'lru-cache'
-import type { AggregateRun } from './segment-index.js'
+import type { AggregateRun } from './extent-index.js'
 
 /** One aggregate's stored runs in the extents before `beforeExtent`. Those extents are immutable. */
-export interface FoundRuns {
-  readonly beforePart: number
+export interface CachedRuns {
+  readonly beforeExtent: number
   /** Every run that holds a sequence number of at least `from` is included. */
   readonly from: number
   readonly runs: readonly AggregateRun[]
@@ -14,7 +14,7 @@ const ENTRY_BYTES = 260
 const RUN_BYTES = 200
 const POSITION_BYTES = 8
 
-export type RunCache = LRUCache<string, FoundRuns>
+export type RunCache = LRUCache<string, CachedRuns>
 
 /** Creates the run cache that all contexts on a node share. Entries larger than half of `bytesMax` are not cached. */
 export function createRunCache(bytesMax: number): RunCache {
@@ -23,7 +23,7 @@ export function createRunCache(bytesMax: number): RunCache {
   return new LRUCache({ maxSize, maxEntrySize: Math.ceil(maxSize / 2), sizeCalculation: sizeInBytes })
 }
 
-function sizeInBytes({ runs }: FoundRuns, key: string): number {
+function sizeInBytes({ runs }: CachedRuns, key: string): number {
   let bytes = ENTRY_BYTES + 2 * key.length
   for (const { positions } of runs) bytes += RUN_BYTES + POSITION_BYTES * positions.length
   return bytes

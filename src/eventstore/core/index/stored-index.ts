@@ -7,9 +7,9 @@ import {
   KeyKind,
   prefixEnd
 } from '../state/keys.js'
+import { type AggregateRun, decodeRun } from './extent-index.js'
 import type { IndexMemory } from './index-memory.js'
-import type { FoundRuns } from './run-cache.js'
-import { type AggregateRun, decodeRun } from './segment-index.js'
+import type { CachedRuns } from './run-cache.js'
 
 export interface StoredIndexOptions {
   readonly keySpace: number
@@ -38,16 +38,16 @@ export class StoredIndex {
    * and possibly earlier ones. All of those extents must be in the store. A cached result is used only for the same `beforeExtent`, so the
    * cache never needs to be invalidated.
    */
-  async runs(aggregateId: string, from: number, beforePart: number): Promise<readonly AggregateRun[]> {
+  async runs(aggregateId: string, from: number, beforeExtent: number): Promise<readonly AggregateRun[]> {
     const { cache, stats, searchSlots } = this.options.indexMemory
     const key = this.#keyPrefix + aggregateId
     const cached = cache.get(key)
-    if (cached?.beforePart === beforePart && cached.from <= from) {
+    if (cached?.beforeExtent === beforeExtent && cached.from <= from) {
       stats.cacheHits++
       return cached.runs
     }
     stats.cacheMisses++
-    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforePart))
+    const found = await searchSlots.run(() => this.#readRuns(aggregateId, from, beforeExtent))
     cache.set(key, found)
     return found.runs
   }
@@ -65,9 +65,9 @@ export class StoredIndex {
     }
   }
 
-  async #readRuns(aggregateId: string, from: number, beforePart: number): Promise<FoundRuns> {
+  async #readRuns(aggregateId: string, from: number, beforeExtent: number): Promise<CachedRuns> {
     const gte = aggregateBucket(KeyKind.aggregateRun, this.options.keySpace, aggregateId)
-    const lt = Buffer.concat([gte, encodeOrdered(beforePart)])
+    const lt = Buffer.concat([gte, encodeOrdered(beforeExtent)])
     // Forward iteration is faster, but a read that starts from a snapshot needs only the last runs.
     const reverse = from > 0
     const runs: AggregateRun[] = []
@@ -77,6 +77,6 @@ export class StoredIndex {
       if (reverse && run.firstSequence <= from) break
     }
     // Copy the array to drop its spare capacity, which would take up memory in the cache.
-    return { beforePart, from, runs: reverse ? runs.toReversed() : runs.slice() }
+    return { beforeExtent, from, runs: reverse ? runs.toReversed() : runs.slice() }
   }
 }

@@ -1,14 +1,14 @@
-import type { PartMarker, SegmentIndex, TimePoint } from './segment-index.js'
+import type { ExtentIndex, ExtentMarker, TimePoint } from './extent-index.js'
 
 /**
  * Maps a time to a token. Client timestamps can go backwards, so the index tracks their running maximum. The first event whose timestamp is
  * at or after an instant is also the first at which the running maximum reaches that instant.
  */
 export class TimeIndex {
-  readonly #stored: PartMarker[]
+  readonly #stored: ExtentMarker[]
 
   /** `stored` must be in token order. */
-  constructor(stored: readonly PartMarker[]) {
+  constructor(stored: readonly ExtentMarker[]) {
     this.#stored = [...stored]
   }
 
@@ -17,11 +17,11 @@ export class TimeIndex {
   }
 
   /** First token of the newest stored extent. */
-  get lastPart(): number | undefined {
-    return this.#stored.at(-1)?.part
+  get lastExtent(): number | undefined {
+    return this.#stored.at(-1)?.extent
   }
 
-  addStored(marker: PartMarker): void {
+  addStored(marker: ExtentMarker): void {
     this.#stored.push(marker)
   }
 
@@ -29,11 +29,11 @@ export class TimeIndex {
    * Returns the token at which to start scanning for `instantMs`, at most one sample before the match, or undefined if all events are
    * older.
    */
-  searchFrom(instantMs: number, inMemory: readonly SegmentIndex[]): number | undefined {
-    const part =
+  searchFrom(instantMs: number, inMemory: readonly ExtentIndex[]): number | undefined {
+    const extent =
       this.#stored.find(marker => marker.timestampMaxMs >= instantMs) ??
       inMemory.find(index => index.timestampMaxMs >= instantMs)
-    return part === undefined ? undefined : (lastBefore(part.timePoints, instantMs) ?? part.part)
+    return extent === undefined ? undefined : (lastBefore(extent.timePoints, instantMs) ?? extent.extent)
   }
 }
 

@@ -11,10 +11,10 @@ import {
   type TokenRange
 } from '../../../storage/index.js'
 import { scanFrames } from '../append/transaction-scan.js'
-import { decodeRun } from '../index/segment-index.js'
+import { decodeRun } from '../index/extent-index.js'
 import { BUCKET_BYTES, contextBucket, decodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
 import { type LostIdentity, placeholderFrames } from './placeholders.js'
-import type { LossScope } from './replica-files.js'
+import type { LossScope } from './repairable-files.js'
 import { subtractRanges } from './token-ranges.js'
 
 export interface LossOptions {
@@ -26,7 +26,7 @@ export interface LossOptions {
 }
 
 /** Bytes to reserve for the last placeholder, not counting its aggregate id. */
-const LAST_BYTES = 128
+const LAST_PLACEHOLDER_BYTES = 128
 
 interface Loss {
   readonly frames: LostFrames
@@ -76,8 +76,8 @@ export async function planPlaceholders(
       const last = identities.at(-1)
       // The index holds the positions from before any transformation, which may have shortened the segment.
       const end =
-        isAll(frames, trial) && trial.version
-          ? (last?.position ?? 0) + LAST_BYTES + Buffer.byteLength(last?.aggregateId ?? '')
+        coversSegment(frames, trial) && trial.version
+          ? (last?.position ?? 0) + LAST_PLACEHOLDER_BYTES + Buffer.byteLength(last?.aggregateId ?? '')
           : 0
       return placeholderFrames(
         { ...frames, length: Math.max(frames.length, end - frames.position) },
@@ -88,7 +88,7 @@ export async function planPlaceholders(
   }
 }
 
-function isAll({ count }: LostFrames, { segment, nextToken }: SegmentSummary): boolean {
+function coversSegment({ count }: LostFrames, { segment, nextToken }: SegmentSummary): boolean {
   return count === nextToken - segment
 }
 
@@ -98,17 +98,17 @@ function isAll({ count }: LostFrames, { segment, nextToken }: SegmentSummary): b
 async function identifyByIndex({ store, keySpace }: LossOptions, summary: SegmentSummary, losses: Loss[]) {
   const gte = contextBucket(KeyKind.aggregateRun, keySpace)
   for await (const [key, value] of store.iterate({ gte, lt: prefixEnd(gte) })) {
-    const part = decodeOrdered(key, key.length - 8)
-    if (part < summary.segment || part >= summary.nextToken) continue
+    const extent = decodeOrdered(key, key.length - 8)
+    if (extent < summary.segment || extent >= summary.nextToken) continue
     const aggregateId = key.toString('utf8', BUCKET_BYTES + 2, key.length - 8)
-    const { firstSequence, positions } = decodeRun(part, value)
+    const { firstSequence, positions } = decodeRun(extent, value)
     for (const [i, original] of positions.entries()) {
       const position = losses[0]?.frames.currentPositionOf(original) ?? original
       losses
         .find(
           ({ frames }) =>
             frames.position <= position &&
-            (position < frames.position + frames.length || isAll(frames, summary))
+            (position < frames.position + frames.length || coversSegment(frames, summary))
         )
         ?.identities.push({ aggregateId, sequenceNumber: firstSequence + i, position })
     }
@@ -152,10 +152,10 @@ async function findGaps(
     }
   }).finally(() => file.close())
   const gaps: Gap[] = []
-  for (const { from, to, ...place } of jumps) {
-    const first = Math.max(from, await highestIndexed(place.aggregateId)) + 1
+  for (const { from, to, ...gap } of jumps) {
+    const first = Math.max(from, await highestIndexed(gap.aggregateId)) + 1
     for (let sequenceNumber = first; sequenceNumber < to; sequenceNumber++)
-      gaps.push({ ...place, sequenceNumber })
+      gaps.push({ ...gap, sequenceNumber })
   }
   return gaps
 }

@@ -1,15 +1,15 @@
 import { join } from 'node:path'
 import { REPLACEMENT_FILE, type SegmentSummary } from '../../../storage/index.js'
 import type { ContextState } from '../context-state.js'
-import { placeholdersIn } from './placeholders.js'
-import type { RepairSources } from './replica-files.js'
+import { findPlaceholderTokens } from './placeholders.js'
+import type { RepairSources } from './repairable-files.js'
 
 /**
  * Points a stub at the new version of its segment after the members that hold the file have accepted the loss of one of its events. A stub
  * identifies its segment by checksum, so no member could serve the old one. Returns false and changes nothing unless the old file is gone
  * and the new one has placeholders: a file that differs for any other reason may hold erased content or a different history.
  */
-export async function adoptLoss(
+export async function updateOutdatedStub(
   state: ContextState,
   segment: number,
   { summaries }: RepairSources
@@ -19,9 +19,9 @@ export async function adoptLoss(
   const stub = findStub()
   // A transformation in progress adopts the other members' files itself.
   if (stub === undefined || state.isRewritingSegments) return false
-  const copies = await summaries(segment, stub.nextToken)
-  if (copies.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false
-  const [newest] = copies
+  const remote = await summaries(segment, stub.nextToken)
+  if (remote.some(({ recordsCrc }) => recordsCrc === stub.recordsCrc)) return false
+  const [newest] = remote
   if (newest === undefined || (newest.version ?? 0) < (stub.version ?? 0)) return false
   if (!(await hasPlaceholders(state, newest))) return false
   let isAdopted = false
@@ -35,10 +35,10 @@ export async function adoptLoss(
   return isAdopted
 }
 
-async function hasPlaceholders({ segments }: ContextState, copy: SegmentSummary): Promise<boolean> {
+async function hasPlaceholders({ segments }: ContextState, summary: SegmentSummary): Promise<boolean> {
   let isFound = false
-  await segments.versions.scanRemote(copy, record => {
-    isFound ||= placeholdersIn(record).length > 0
+  await segments.versions.scanRemote(summary, record => {
+    isFound ||= findPlaceholderTokens(record).length > 0
   })
   return isFound
 }

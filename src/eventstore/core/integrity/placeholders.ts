@@ -6,7 +6,7 @@ import {
   type TransactionRecord
 } from '../../../storage/index.js'
 import { ServerError, withInt64, wrapMessage } from '../../../wire/index.js'
-import { storeWithoutTags } from '../append/stored-event.js'
+import { encodeUntagged } from '../append/stored-event.js'
 
 /** The aggregate and sequence number of a lost event. */
 export interface LostIdentity {
@@ -24,8 +24,8 @@ const EMPTY_NAME = wrapMessage(3, EMPTY)
 /** An event belongs to an aggregate only if it has an aggregate type. */
 const LOST_TYPE = wrapMessage(4, Buffer.from('lost'))
 /** The byte patterns that identify a placeholder that is too short to include its identifier. */
-const SHORT_OF_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
-const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, storeWithoutTags(EMPTY_NAME)]
+const SHORT_WITH_AGGREGATE = Buffer.concat([LOST_TYPE, EMPTY_PAYLOAD])
+const SHORT_WITHOUT_AGGREGATE = [EMPTY_PAYLOAD, encodeUntagged(EMPTY_NAME)]
 /** Tag of the unused field 15. Its length is encoded in five bytes, so it can pad any gap of six bytes or more. */
 const PADDING_TAG = 0x7a
 const PADDING_BYTES_MIN = 6
@@ -55,9 +55,9 @@ export function placeholderFrames(
     if (i < 0 && end === position) continue
     let identity = i < 0 ? free.pop() : fixed[i]
     for (; free.length > 0; identity = free.pop()) {
-      const room = end - position - 2 * FRAME_HEADER_BYTES - PADDING_BYTES_MIN
+      const availableBytes = end - position - 2 * FRAME_HEADER_BYTES - PADDING_BYTES_MIN
       const next = encode(free.at(-1))
-      const event = encode(identity).find((one, size) => one.length + next[size]!.length <= room)
+      const event = encode(identity).find((one, size) => one.length + next[size]!.length <= availableBytes)
       if (event === undefined) break
       events.push(event)
       position += FRAME_HEADER_BYTES + event.length
@@ -65,12 +65,12 @@ export function placeholderFrames(
     events.push(padded(encode(identity), end - position - FRAME_HEADER_BYTES, lost))
     position = end
   }
-  if (events.length !== lost.count) throw noRoom(lost)
+  if (events.length !== lost.count) throw placeholdersDoNotFit(lost)
   return encodeEventFrames(events)
 }
 
 /** Returns the tokens of the placeholders in a record. */
-export function placeholdersIn({
+export function findPlaceholderTokens({
   firstToken,
   events
 }: Pick<TransactionRecord, 'firstToken' | 'events'>): number[] {
@@ -83,13 +83,13 @@ export function placeholdersIn({
 /** Returns whether an event is a placeholder, judging by its first bytes. A client event that looks identical also counts as one. */
 export function isPlaceholder(event: Buffer, token: number): boolean {
   return (
-    event.includes(identifierOf(token)) ||
-    event.includes(SHORT_OF_AGGREGATE) ||
+    event.includes(placeholderId(token)) ||
+    event.includes(SHORT_WITH_AGGREGATE) ||
     SHORT_WITHOUT_AGGREGATE.some(short => short.equals(event.subarray(0, short.length)))
   )
 }
 
-function identifierOf(token: number): Buffer {
+function placeholderId(token: number): Buffer {
   return wrapMessage(1, Buffer.from(`lost-${token}`))
 }
 
@@ -100,9 +100,9 @@ function encodings(
   identity: LostIdentity | undefined,
   isDcb: boolean
 ) {
-  const id = identifierOf(token)
+  const id = placeholderId(token)
   if (isDcb && identity === undefined)
-    return [withInt64(Buffer.concat([id, EMPTY_NAME]), 2 << 3, storedAtMs), EMPTY_NAME].map(storeWithoutTags)
+    return [withInt64(Buffer.concat([id, EMPTY_NAME]), 2 << 3, storedAtMs), EMPTY_NAME].map(encodeUntagged)
   const aggregate = identity && [
     withInt64(wrapMessage(2, Buffer.from(identity.aggregateId)), 3 << 3, identity.sequenceNumber),
     LOST_TYPE
@@ -113,7 +113,7 @@ function encodings(
 
 function padded(choices: readonly Buffer[], length: number, lost: LostFrames): Buffer {
   const event = choices.find(one => one.length === length || one.length + PADDING_BYTES_MIN <= length)
-  if (event === undefined) throw noRoom(lost)
+  if (event === undefined) throw placeholdersDoNotFit(lost)
   if (event.length === length) return event
   const bytes = Buffer.concat([event, Buffer.of(PADDING_TAG)], length)
   const paddingBytes = length - event.length - PADDING_BYTES_MIN
@@ -122,7 +122,7 @@ function padded(choices: readonly Buffer[], length: number, lost: LostFrames): B
   return bytes
 }
 
-function noRoom({ firstToken, count }: LostFrames): ServerError {
+function placeholdersDoNotFit({ firstToken, count }: LostFrames): ServerError {
   return new ServerError(
     'AXONIQ-9000',
     `Placeholders do not fit in the space of events ${firstToken} to ${firstToken + count - 1}. Nothing was changed. Repair these events from a backup`

@@ -1,26 +1,26 @@
 import { type Clock, DelayedTask, type Logger, Mutex, reasonOf } from '../../../kernel/index.js'
 import { StorageCorruptionError } from '../../../storage/index.js'
-import type { RepairSources, ReplicaFiles } from './replica-files.js'
+import type { RepairableFiles, RepairSources } from './repairable-files.js'
 import { formatRanges } from './token-ranges.js'
-import { repairSegment } from './unproven-repair.js'
+import { repairSegment } from './unverified-repair.js'
 
 export interface RepairerOptions {
   readonly clock: Clock
   readonly log: Logger
   /** Returns the replicas that currently have corrupt files. */
-  readonly corruptReplicas: () => readonly ReplicaFiles[]
-  readonly sourcesOf: (replica: ReplicaFiles) => Promise<RepairSources>
+  readonly corruptReplicas: () => readonly RepairableFiles[]
+  readonly findSources: (replica: RepairableFiles) => Promise<RepairSources>
   /** How long a read waits for a repair. */
   readonly waitMs: number
   /** Called after a segment has been repaired. Must not reject. */
-  readonly onRepaired: (replica: ReplicaFiles, segment: number) => Promise<void>
+  readonly onRepaired: (replica: RepairableFiles, segment: number) => Promise<void>
   /** Called after every repair attempt, successful or not. */
   readonly onAttempt: () => void
 }
 
 /** The pending repair of one segment. */
 interface Task {
-  readonly replica: ReplicaFiles
+  readonly replica: RepairableFiles
   readonly segment: number
   /** Monotonic time of the next attempt. */
   dueMs: number
@@ -29,7 +29,7 @@ interface Task {
   /** The reason why the last attempt failed. */
   problem?: string
   /** Whether every member responded to the last attempt and none had the events, so that reads should not wait for the next attempt. */
-  isHopeless: boolean
+  isUnrecoverable: boolean
   readonly waiters: Set<(isRepaired: boolean) => void>
 }
 
@@ -51,7 +51,7 @@ export class Repairer {
   }
 
   /** Returns the reason why the last attempt to repair a segment failed, or undefined if no attempt has failed. */
-  problemOf(replica: ReplicaFiles, segment: number): string | undefined {
+  lastFailure(replica: RepairableFiles, segment: number): string | undefined {
     return this.#find(replica, segment)?.problem
   }
 
@@ -67,7 +67,7 @@ export class Repairer {
           { context: replica.definition.name, file: path, reason, tokens: formatRanges(ranges) },
           'event segment is damaged; repairing it from other replicas'
         )
-        return { replica, segment, dueMs: 0, failures: 0, isHopeless: false, waiters: new Set() }
+        return { replica, segment, dueMs: 0, failures: 0, isUnrecoverable: false, waiters: new Set() }
       })
     )
     const remaining = new Set(this.#tasks)
@@ -77,15 +77,15 @@ export class Repairer {
 
   /** Resets the backoff of all repairs. Call it when a new source may have become available. */
   retryNow(): void {
-    for (const task of this.#tasks) Object.assign(task, { dueMs: 0, failures: 0, isHopeless: false })
+    for (const task of this.#tasks) Object.assign(task, { dueMs: 0, failures: 0, isUnrecoverable: false })
     this.#schedule()
   }
 
   /** Waits for a segment to be repaired. Resolves with false on a timeout, when `closing` is aborted, or if no source has the events. */
-  async wait(replica: ReplicaFiles, segment: number, closing: AbortSignal): Promise<boolean> {
+  async wait(replica: RepairableFiles, segment: number, closing: AbortSignal): Promise<boolean> {
     this.refresh()
     const task = this.#find(replica, segment)
-    if (task === undefined || task.isHopeless || closing.aborted) return false
+    if (task === undefined || task.isUnrecoverable || closing.aborted) return false
     this.stats.waitingReads++
     return new Promise(resolve => {
       const end = (isRepaired: boolean) => {
@@ -115,7 +115,7 @@ export class Repairer {
   }
 
   /** Makes one repair attempt, and resolves with its error, or with undefined on success. Must run inside `runExclusive`. */
-  async attempt(replica: ReplicaFiles, segment: number, sources: RepairSources): Promise<unknown> {
+  async attempt(replica: RepairableFiles, segment: number, sources: RepairSources): Promise<unknown> {
     const { log, clock } = this.options
     const fields = { context: replica.definition.name, segment }
     const task = this.#find(replica, segment)
@@ -143,9 +143,9 @@ export class Repairer {
       )
         await sources.check(ranges)
       task.problem = problem
-      task.isHopeless =
+      task.isUnrecoverable =
         error instanceof StorageCorruptionError && task.dueMs > 0 && sources.unavailable().length === 0
-      if (task.isHopeless) release(task, false)
+      if (task.isUnrecoverable) release(task, false)
     }
     if (task.dueMs > 0) task.dueMs = clock.monotonicMs() + delayMs
     return failure
@@ -156,7 +156,7 @@ export class Repairer {
     this.refresh()
   }
 
-  #find(replica: ReplicaFiles, segment: number): Task | undefined {
+  #find(replica: RepairableFiles, segment: number): Task | undefined {
     return this.#tasks.find(task => task.replica === replica && task.segment === segment)
   }
 
@@ -171,13 +171,13 @@ export class Repairer {
   }
 
   async #work(): Promise<void> {
-    const { clock, sourcesOf } = this.options
+    const { clock, findSources } = this.options
     const due = this.#tasks.filter(({ dueMs }) => dueMs <= clock.monotonicMs())
     const task = due.find(({ waiters, replica }) => waiters.size > 0 || replica.isClosed) ?? due[0]
     this.#isWorking = true
     if (task !== undefined)
       await this.runExclusive(async () =>
-        this.attempt(task.replica, task.segment, await sourcesOf(task.replica))
+        this.attempt(task.replica, task.segment, await findSources(task.replica))
       )
     this.#isWorking = false
     this.#schedule()

@@ -26,7 +26,7 @@ export interface ScrubProgress {
 }
 
 /** The scrub progress that survives a restart. Stored as JSON. */
-interface Saved {
+interface SavedProgress {
   /** The current pass has verified everything before this context and token. */
   cursor: readonly [contextId: number, token: number]
   /** Time spent in the current pass so far, measured with the monotonic clock. */
@@ -68,7 +68,7 @@ const SUSPECTS_MAX = 1000
 /** Continuously reads and verifies all data on a node: event files, tag tables and the state store. */
 export class Scrubber {
   readonly stats = { bytes: 0, passes: 0 }
-  #saved: Saved = { cursor: [0, 0], runMs: 0, suspects: [] }
+  #saved: SavedProgress = { cursor: [0, 0], runMs: 0, suspects: [] }
   #savedAtMs = 0
   readonly #saves = new Mutex()
   #pass: Pass | undefined
@@ -82,7 +82,7 @@ export class Scrubber {
   #phase: 'new' | 'started' | 'stopped' = 'new'
 
   constructor(private readonly options: ScrubberOptions) {
-    this.#nextPass = new DelayedTask(options.clock, () => void this.#begin(false, undefined))
+    this.#nextPass = new DelayedTask(options.clock, () => void this.#startPass(false, undefined))
   }
 
   get progress(): ScrubProgress {
@@ -102,7 +102,7 @@ export class Scrubber {
   async start(): Promise<void> {
     if (this.#phase !== 'new') return
     const stored = await this.options.store.get(KEY)
-    if (stored !== undefined) this.#saved = JSON.parse(stored.toString('utf8')) as Saved
+    if (stored !== undefined) this.#saved = JSON.parse(stored.toString('utf8')) as SavedProgress
     if (this.#phase !== 'new') return
     this.#phase = 'started'
     for (const store of this.options.stores()) this.opened(store)
@@ -114,7 +114,7 @@ export class Scrubber {
   /** Starts a pass at the maximum rate, replacing any pass in progress. Resolves when it finishes or is replaced in turn. */
   scrubNow(context?: string): Promise<void> {
     const other = this.#pass?.isRequested ? this.#pass : undefined
-    return this.#begin(true, other === undefined || other.context === context ? context : undefined)
+    return this.#startPass(true, other === undefined || other.context === context ? context : undefined)
   }
 
   /**
@@ -128,13 +128,16 @@ export class Scrubber {
   }
 
   /** Persists the set of corrupt segments. Call it whenever the set changes. The suspects of replicas that are not running are retained. */
-  remember(corrupt: Saved['suspects']): void {
+  saveSuspects(corrupt: SavedProgress['suspects']): void {
     const stores = this.options.stores().filter(store => this.#checked.has(store))
     const checked = new Set(stores.map(({ options }) => options.contextId))
     const all = [...corrupt, ...this.#saved.suspects.filter(([contextId]) => !checked.has(contextId))]
-    const kept = [...new Map(all.map(suspect => [suspect.join(), suspect])).values()].slice(0, SUSPECTS_MAX)
-    if (this.#phase !== 'started' || JSON.stringify(kept) === JSON.stringify(this.#saved.suspects)) return
-    this.#saved.suspects = kept
+    const suspects = [...new Map(all.map(suspect => [suspect.join(), suspect])).values()].slice(
+      0,
+      SUSPECTS_MAX
+    )
+    if (this.#phase !== 'started' || JSON.stringify(suspects) === JSON.stringify(this.#saved.suspects)) return
+    this.#saved.suspects = suspects
     this.#save(true)
   }
 
@@ -148,7 +151,7 @@ export class Scrubber {
     await this.#saves.idle()
   }
 
-  async #checkSuspects(store: ContextStore, suspects: Saved['suspects']): Promise<void> {
+  async #checkSuspects(store: ContextStore, suspects: SavedProgress['suspects']): Promise<void> {
     await this.#suspectChecks.run(async () => {
       for (const [, segment] of suspects) {
         if (this.#phase !== 'started' || store.streamsEnded.aborted) return
@@ -159,7 +162,7 @@ export class Scrubber {
     })
   }
 
-  async #begin(isRequested: boolean, context: string | undefined): Promise<void> {
+  async #startPass(isRequested: boolean, context: string | undefined): Promise<void> {
     const { clock, intervalMs, bytesPerSecondMax } = this.options
     if (this.#phase === 'stopped') return this.#passes.idle()
     this.#nextPass.cancel()
@@ -205,7 +208,7 @@ export class Scrubber {
     this.#nextPass.reschedule(BETWEEN_PASSES_MS)
   }
 
-  async #scrubReplica(pass: Pass, store: ContextStore, from: Saved['cursor']): Promise<void> {
+  async #scrubReplica(pass: Pass, store: ContextStore, from: SavedProgress['cursor']): Promise<void> {
     const { contextId } = store.options
     const isOpen = () => !store.streamsEnded.aborted && !pass.cancellation.signal.aborted
     const what = `the files of ${store.name}`
@@ -218,7 +221,7 @@ export class Scrubber {
       if (contextId > from[0] || (contextId === from[0] && nextToken > from[1])) {
         const check = async () => {
           await pass.throttle.wait(FILE_COST_BYTES)
-          await segments.integrity.check(firstToken, bytes => this.#take(pass, bytes, true))
+          await segments.integrity.check(firstToken, bytes => this.#charge(pass, bytes, true))
         }
         await this.#step(pass, what, check, () => isOpen() && store.state === state)
         if (pass.context === undefined && !pass.cancellation.signal.aborted)
@@ -228,7 +231,7 @@ export class Scrubber {
       token = sealed ? nextToken : Number.POSITIVE_INFINITY
     }
     if (contextId < from[0] || !isOpen()) return
-    await this.#step(pass, what, () => store.state.verifyFiles(bytes => this.#take(pass, bytes)), isOpen)
+    await this.#step(pass, what, () => store.state.verifyFiles(bytes => this.#charge(pass, bytes)), isOpen)
   }
 
   /**
@@ -244,7 +247,7 @@ export class Scrubber {
         gte = Buffer.concat([key, Buffer.of(0)])
         if (bytes >= STATE_BYTES_PER_READ) break
       }
-      await this.#take(pass, bytes)
+      await this.#charge(pass, bytes)
     }
   }
 
@@ -264,7 +267,7 @@ export class Scrubber {
     }
   }
 
-  #take(pass: Pass, bytes: number, areEvents = false): Promise<void> {
+  #charge(pass: Pass, bytes: number, areEvents = false): Promise<void> {
     this.stats.bytes += bytes
     if (areEvents) pass.bytesDone += bytes
     if (pass.context === undefined) this.#saveIfDue()

@@ -12,9 +12,9 @@ import {
   segmentFileName
 } from '../../../storage/index.js'
 import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
-import { keysIn } from '../state/purge.js'
+import { listKeys } from '../state/purge.js'
 
-export interface ManifestPlace {
+export interface ManifestLocation {
   readonly store: KeyValueStore
   readonly fs: FileSystem
   readonly directory: string
@@ -34,17 +34,21 @@ export class SegmentManifest {
   readonly #mutex = new Mutex()
 
   private constructor(
-    private readonly place: ManifestPlace,
+    private readonly location: ManifestLocation,
     readonly keySpace: number,
     /** The segments before this token are covered by a checkpoint. Later ones may be truncated and resealed at startup. */
     private durableBefore: number
   ) {}
 
-  static async read(place: ManifestPlace, keySpace: number, activeSegment: number): Promise<SegmentManifest> {
-    const manifest = new SegmentManifest(place, keySpace, activeSegment)
+  static async read(
+    location: ManifestLocation,
+    keySpace: number,
+    activeSegment: number
+  ): Promise<SegmentManifest> {
+    const manifest = new SegmentManifest(location, keySpace, activeSegment)
     if (activeSegment === 0) return manifest
     const gte = contextBucket(KeyKind.manifest, keySpace)
-    for await (const [, value] of place.store.iterate({ gte, lt: prefixEnd(gte) })) {
+    for await (const [, value] of location.store.iterate({ gte, lt: prefixEnd(gte) })) {
       const summaries = JSON.parse(value.toString('utf8')) as ManifestEntry[]
       manifest.#stored.set(summaries[0]!.segment, summaries)
     }
@@ -58,7 +62,7 @@ export class SegmentManifest {
     sealed: readonly SegmentSummary[]
   ): Promise<void> {
     const gte = contextBucket(KeyKind.manifest, keySpace)
-    const earlier = await keysIn(store, { gte, lt: prefixEnd(gte) })
+    const earlier = await listKeys(store, { gte, lt: prefixEnd(gte) })
     const batch = store.batch()
     for (const key of earlier) batch.delete(key)
     putEntries(batch, keySpace, new Map(sealed.map(one => [one.segment, [one]])))
@@ -84,11 +88,12 @@ export class SegmentManifest {
     const changes = new Map<number, readonly ManifestEntry[]>(this.#deletions(segments))
     return {
       prepare: async () => {
-        for (const summary of sealed) changes.set(summary.segment, [await this.#entryOf(summary, segments)])
+        for (const summary of sealed)
+          changes.set(summary.segment, [await this.#createEntry(summary, segments)])
       },
       write: batch => putEntries(batch, this.keySpace, changes),
       done: () => {
-        this.#note(changes)
+        this.#applyInMemory(changes)
         this.durableBefore = activeSegment
       }
     }
@@ -117,22 +122,22 @@ export class SegmentManifest {
       const [stored, successor] = this.#stored.get(summary.segment) ?? []
       const isSame = stored !== undefined && successor === undefined && isSameSegment(stored, summary)
       if (isSame && stored.firstTransaction !== undefined) continue
-      const entry = await this.#entryOf(summary, segments)
+      const entry = await this.#createEntry(summary, segments)
       if (!isSame || entry.firstTransaction !== undefined) changes.set(summary.segment, [entry])
     }
     if (changes.size === 0) return
     // Fsync the directory first, so that the entry cannot be newer than the file after a power failure.
-    await this.place.fs.syncDirectory(this.place.directory)
+    await this.location.fs.syncDirectory(this.location.directory)
     await this.#write(changes)
   }
 
-  async #entryOf(
+  async #createEntry(
     summary: SegmentSummary,
-    { retention: old, integrity }: EventSegments
+    { retention, integrity }: EventSegments
   ): Promise<ManifestEntry> {
-    const { fs, directory, suffix } = this.place
+    const { fs, directory, suffix } = this.location
     const { segment } = summary
-    if (old.isOffloaded(segment) || integrity.isCorrupt(segment)) return summary
+    if (retention.isOffloaded(segment) || integrity.isCorrupt(segment)) return summary
     // A read error must not fail a checkpoint. The scrub will report it, and the next update will complete the entry.
     const path = join(directory, segmentFileName(segment, suffix))
     return { ...summary, firstTransaction: await readFirstTransactionId(fs, path).catch(() => undefined) }
@@ -144,13 +149,13 @@ export class SegmentManifest {
   }
 
   async #write(changes: Changes): Promise<void> {
-    const batch = this.place.store.batch()
+    const batch = this.location.store.batch()
     putEntries(batch, this.keySpace, changes)
     await batch.write({ sync: true })
-    this.#note(changes)
+    this.#applyInMemory(changes)
   }
 
-  #note(changes: Changes): void {
+  #applyInMemory(changes: Changes): void {
     for (const [segment, summaries] of changes) {
       if (summaries.length === 0) this.#stored.delete(segment)
       else this.#stored.set(segment, summaries)

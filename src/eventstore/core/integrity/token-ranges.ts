@@ -1,6 +1,6 @@
 import type { TokenRange } from '../../../storage/index.js'
 
-const NAMED_MAX = 5
+const LISTED_RANGES_MAX = 5
 
 /**
  * Sorts ranges, and merges those that overlap or touch. To return at most `countMax`, the last range absorbs all later ones and the gaps.
@@ -37,7 +37,10 @@ export function intersectRanges(a: readonly TokenRange[], b: readonly TokenRange
 export function formatRanges(ranges: readonly TokenRange[]): string {
   const joined = joinRanges(ranges)
   const named = joined
-    .slice(0, NAMED_MAX)
+    .slice(0, LISTED_RANGES_MAX)
     .map(([from, to]) => (to - from === 1 ? `${from}` : `${from}-${to - 1}`))
-  return named.join(', ') + (joined.length > NAMED_MAX ? ` and ${joined.length - NAMED_MAX} more ranges` : '')
+  return (
+    named.join(', ') +
+    (joined.length > LISTED_RANGES_MAX ? ` and ${joined.length - LISTED_RANGES_MAX} more ranges` : '')
+  )
 }

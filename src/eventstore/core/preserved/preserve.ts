@@ -6,10 +6,10 @@ import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import { contextBucket, firstKeySpace, prefixEnd } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { encodeItem } from '../transfer/pieces.js'
-import { finishInstall, removeIncoming } from '../transfer/segment-install.js'
-import { relativeKey } from '../transfer/state-walk.js'
-import { PreservedFolder } from './preserved-folder.js'
+import { encodeItem } from '../transfer/chunks.js'
+import { relativeKey } from '../transfer/key-space-scan.js'
+import { finishInstall, removeStagingDirectories } from '../transfer/segment-install.js'
+import { PreservedState } from './preserved-state.js'
 import { ReturnedSegments } from './returned-segments.js'
 
 const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken: 0 } }
@@ -19,43 +19,43 @@ const EMPTY: ContextCheckpoint = { segments: { segment: 0, length: 0, nextToken:
  * to be moved to. The log is included because a member may not know yet that its last entries are committed. Idempotent. Does nothing if
  * this node has no data for the context.
  */
-export async function preserve(
+export async function writePreservedStore(
   { name, group, contextId, dcb = false }: ContextDefinition,
-  place: ReplicaDirectory & CorePorts & { readonly checkpointer: Checkpointer },
-  target = place.directory
+  location: ReplicaDirectory & CorePorts & { readonly checkpointer: Checkpointer },
+  target = location.directory
 ): Promise<void> {
-  const { fs, checkpointer, sequencer, store, log, schema } = place
-  const folder = new PreservedFolder({ fs, directory: target })
-  if (checkpointer.isBeingRemoved(group) || (await folder.syncIfComplete())) return
+  const { fs, checkpointer, sequencer, store, log, schema } = location
+  const preserved = new PreservedState({ fs, directory: target })
+  if (checkpointer.isBeingRemoved(group) || (await preserved.syncIfComplete())) return
   const newest = checkpointer.newest(group)
   const position = newest?.position ?? { index: 0, term: 0 }
-  const found = sequencer.recoveredLog!
-  const last = { index: found.lastIndex(group), term: found.lastTerm(group) }
+  const recoveredLog = sequencer.recoveredLog!
+  const last = { index: recoveredLog.lastIndex(group), term: recoveredLog.lastTerm(group) }
   const logEnd = last.index > position.index ? last : { index: position.index, term: position.term }
   if (logEnd.index === 0) return
   const payload = (newest?.payload as ContextCheckpoint | undefined) ?? EMPTY
   const { keySpace = firstKeySpace(contextId), installed: _, ...checkpoint } = payload
-  await finishInstall(place, payload)
-  await removeIncoming(place)
-  await new ReturnedSegments(place).release()
+  await finishInstall(location, payload)
+  await removeStagingDirectories(location)
+  await new ReturnedSegments(location).release()
   // Retention installs stubs without fsyncing the directory, and the manifest must still match the files after a power failure.
-  if (await place.fs.exists(place.directory)) await place.fs.syncDirectory(place.directory)
-  const { entries } = await SegmentManifest.read(place, keySpace, checkpoint.segments.segment)
+  if (await location.fs.exists(location.directory)) await location.fs.syncDirectory(location.directory)
+  const { entries } = await SegmentManifest.read(location, keySpace, checkpoint.segments.segment)
   // The manifest keeps the entries of deleted segments until the next segment is sealed.
   const expected = entries.filter(({ nextToken }) => nextToken > schema.firstToken(payload))
-  const segments = await new OfflineSegments(place).describe(checkpoint.segments, expected)
-  await folder.write(
+  const segments = await new OfflineSegments(location).describe(checkpoint.segments, expected)
+  await preserved.write(
     { contextId, dcb, position, checkpoint, logEnd, segments },
     {
-      keys: keysOf(store, schema.keyKinds, keySpace),
-      entries: untilDamage(found.entries(group, position.index + 1, logEnd.index))
+      keys: readKeys(store, schema.keyKinds, keySpace),
+      entries: untilCorruption(recoveredLog.entries(group, position.index + 1, logEnd.index))
     }
   )
-  if (target === place.directory)
-    log.info({ context: name, directory: place.directory }, 'event store preserved')
+  if (target === location.directory)
+    log.info({ context: name, directory: location.directory }, 'event store preserved')
 }
 
-async function* keysOf(
+async function* readKeys(
   store: KeyValueStore,
   keyKinds: readonly number[],
   keySpace: number
@@ -71,7 +71,7 @@ async function* keysOf(
  * Stops at the first corrupt entry, so that a corrupt log does not block the removal. Opening the store recovers later events from its
  * files.
  */
-async function* untilDamage(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
+async function* untilCorruption(entries: AsyncIterable<CommittedEntry>): AsyncGenerator<CommittedEntry> {
   try {
     yield* entries
   } catch (error) {

@@ -10,7 +10,7 @@ import { SegmentManifest } from '../integrity/segment-manifest.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
 import { labelReplica, removeLabel } from '../removal/replica-label.js'
 import { firstKeySpace } from '../state/keys.js'
-import { PreservedFolder, type PreservedManifest } from './preserved-folder.js'
+import { type PreservedManifest, PreservedState } from './preserved-state.js'
 import { ReturnedSegments } from './returned-segments.js'
 
 export interface PreservedStoresOptions extends CorePorts {
@@ -20,7 +20,7 @@ export interface PreservedStoresOptions extends CorePorts {
 }
 
 /** The last event of a preserved store. */
-export interface StoreEnd {
+export interface LastEvent {
   /** Token of the last event, or -1 if the store is empty or all of its events have been deleted. */
   readonly token: number
   /** The transaction that holds the last event, if it is still in the files. */
@@ -33,34 +33,34 @@ export class PreservedStores {
 
   /** Returns the newest preserved store for a context name. If `isFromBackup` is set, a store restored from a backup takes precedence. */
   async find(name: string, isFromBackup: boolean): Promise<string | undefined> {
-    const restored = isFromBackup ? await this.restored(name) : undefined
-    return restored ?? this.#firstOf(await this.options.directories.allOf(name))
+    const restored = isFromBackup ? await this.findRestored(name) : undefined
+    return restored ?? this.#findFirst(await this.options.directories.listGenerations(name))
   }
 
   /** Returns the store that was restored from a backup for a context name, if there is one. */
-  restored(name: string): Promise<string | undefined> {
-    return this.#firstOf([this.options.directories.restored(name)])
+  findRestored(name: string): Promise<string | undefined> {
+    return this.#findFirst([this.options.directories.restoreTarget(name)])
   }
 
   /** Returns the preserved store in this context's own directory, if there is one. */
-  async inPlace({ directory }: ContextDefinition): Promise<string | undefined> {
-    return this.#firstOf([await this.options.directories.of(directory)])
+  async findInOwnDirectory({ directory }: ContextDefinition): Promise<string | undefined> {
+    return this.#findFirst([await this.options.directories.resolve(directory)])
   }
 
   /** Reads a store's manifest. Throws a StorageCorruptionError if it is missing or corrupt. */
   manifest(directory: string): Promise<PreservedManifest> {
-    return this.#folder(directory).manifest()
+    return this.#state(directory).manifest()
   }
 
   /** Verifies a store's keys and log. Throws a StorageCorruptionError if they are corrupt. */
   verifyState(directory: string): Promise<void> {
-    return this.#folder(directory).verify()
+    return this.#state(directory).verify()
   }
 
   /** Verifies a store's event files, and returns its last event. Throws a StorageCorruptionError if they are corrupt. */
-  async verifyEvents(directory: string): Promise<StoreEnd> {
+  async verifyEvents(directory: string): Promise<LastEvent> {
     const { segments, checkpoint } = await this.manifest(directory)
-    const files = new OfflineSegments(this.#place(directory))
+    const files = new OfflineSegments(this.#location(directory))
     await files.verify(segments, checkpoint.segments)
     const token = (segments.findLast(({ dataLength }) => dataLength > 0)?.nextToken ?? 0) - 1
     return { token, last: await files.lastStamp(segments) }
@@ -68,20 +68,20 @@ export class PreservedStores {
 
   /** Repairs a store's event files to match its manifest. Throws a StorageCorruptionError if the sources lack an event. */
   async repair(directory: string, sources: readonly RecordSource[]): Promise<void> {
-    const place = this.#place(directory)
-    await new OfflineSegments(place).repair((await this.manifest(directory)).segments, {
+    const location = this.#location(directory)
+    await new OfflineSegments(location).repair((await this.manifest(directory)).segments, {
       sources,
-      quarantineFile: path => quarantineFiles(place, 'unclaimed', [path])
+      quarantineFile: path => quarantineFiles(location, 'unclaimed', [path])
     })
   }
 
   /** Makes a verified store the initial state of a context, at `position`. The context must be opened next. */
-  async beginWith(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
+  async adopt(directory: string, definition: ContextDefinition, position: GroupPosition): Promise<void> {
     const { store, checkpointer, sequencer } = this.options
-    const folder = new PreservedFolder(await this.#moveTo(definition, directory))
-    const { checkpoint, segments } = await folder.manifest()
+    const state = new PreservedState(await this.#moveTo(definition, directory))
+    const { checkpoint, segments } = await state.manifest()
     await sequencer.recoveredLog?.reuse?.(definition.group)
-    for await (const items of folder.read('keys')) await importKeys(store, definition.contextId, items)
+    for await (const items of state.read('keys')) await importKeys(store, definition.contextId, items)
     await SegmentManifest.create(
       store,
       firstKeySpace(definition.contextId),
@@ -94,28 +94,28 @@ export class PreservedStores {
   }
 
   /** Keeps a compatible store's event files for reuse by the context's first state transfer. The context must be created next. */
-  async offer(directory: string, definition: ContextDefinition): Promise<void> {
-    const place = await this.#moveTo(definition, directory)
-    await this.options.schema.removeFiles(place)
-    await new ReturnedSegments(place).begin()
+  async offerForReuse(directory: string, definition: ContextDefinition): Promise<void> {
+    const location = await this.#moveTo(definition, directory)
+    await this.options.schema.removeFiles(location)
+    await new ReturnedSegments(location).begin()
   }
 
   /** Completes `adopt`, even after a crash, by appending the preserved log to the group's log. Call it before opening the context. */
   async restoreLog(directory: string, { group, contextId }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
-    const folder = this.#folder(directory)
-    if (checkpointer.newest(group) === undefined || !(await folder.isComplete())) return
+    const state = this.#state(directory)
+    if (checkpointer.newest(group) === undefined || !(await state.isComplete())) return
     // A crash interrupted the removal of this same context, which still has its log.
-    if ((await folder.manifest()).contextId === contextId) return
-    const found = sequencer.recoveredLog!
-    for await (const entries of folder.entries()) {
+    if ((await state.manifest()).contextId === contextId) return
+    const recoveredLog = sequencer.recoveredLog!
+    for await (const entries of state.entries()) {
       const missing = entries
-        .filter(({ index }) => index > found.lastIndex(group))
+        .filter(({ index }) => index > recoveredLog.lastIndex(group))
         .map(({ data, ...at }) => ({
           ...at,
           data: encodeEntry({ ...decodeEntryHeader(data), contextId }, entryBody(data))
         }))
-      if (missing.length > 0) await found.restore(group, missing)
+      if (missing.length > 0) await recoveredLog.restore(group, missing)
     }
   }
 
@@ -123,11 +123,11 @@ export class PreservedStores {
   async undoOffer(directory: string, { group }: ContextDefinition): Promise<void> {
     const { checkpointer, sequencer } = this.options
     const isEmpty = !checkpointer.newest(group)?.position.index && !sequencer.recoveredLog?.lastIndex(group)
-    if (isEmpty) await new ReturnedSegments(this.#place(directory)).undo()
+    if (isEmpty) await new ReturnedSegments(this.#location(directory)).undo()
   }
 
-  async #firstOf(directories: readonly string[]): Promise<string | undefined> {
-    for (const directory of directories) if (await this.#folder(directory).isComplete()) return directory
+  async #findFirst(directories: readonly string[]): Promise<string | undefined> {
+    for (const directory of directories) if (await this.#state(directory).isComplete()) return directory
     return undefined
   }
 
@@ -136,7 +136,7 @@ export class PreservedStores {
    */
   async #moveTo(definition: ContextDefinition, directory: string): Promise<ReplicaDirectory> {
     const { fs, directories } = this.options
-    const own = await directories.of(definition.directory)
+    const own = await directories.resolve(definition.directory)
     if (own !== directory) {
       // Remove the old labels, so that the former context's tombstone does not apply to these files.
       await removeLabel({ fs, directory })
@@ -146,14 +146,14 @@ export class PreservedStores {
     // Unconditional, because an earlier attempt may have crashed between its rename and this fsync.
     await fs.syncDirectory(dirname(own))
     await labelReplica({ fs, directory: own }, definition, definition.membership?.self)
-    return this.#place(own)
+    return this.#location(own)
   }
 
-  #folder(directory: string): PreservedFolder {
-    return new PreservedFolder(this.#place(directory))
+  #state(directory: string): PreservedState {
+    return new PreservedState(this.#location(directory))
   }
 
-  #place(directory: string): ReplicaDirectory {
+  #location(directory: string): ReplicaDirectory {
     return { ...this.options, directory }
   }
 }

@@ -6,9 +6,9 @@ import {
   SegmentViews,
   type TokenRange
 } from '../../../storage/index.js'
-import { quarantineBeside, quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-import { RETURNED } from '../transfer/segment-install.js'
-import { PRESERVED, PreservedFolder } from './preserved-folder.js'
+import { quarantineFiles, quarantineForReplica, type ReplicaDirectory } from '../removal/quarantine.js'
+import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
+import { PRESERVED_DIRECTORY, PreservedState } from './preserved-state.js'
 
 /**
  * The verified event files of a preserved store that a rejoining member has brought back, and whose history matches the leader's. The
@@ -16,38 +16,38 @@ import { PRESERVED, PreservedFolder } from './preserved-folder.js'
  * installed, because they may be the last copy of old events.
  */
 export class ReturnedSegments {
-  readonly #folder: PreservedFolder
+  readonly #state: PreservedState
 
-  constructor(private readonly place: ReplicaDirectory) {
-    this.#folder = new PreservedFolder(place, RETURNED)
+  constructor(private readonly location: ReplicaDirectory) {
+    this.#state = new PreservedState(location, RETURNED_DIRECTORY)
   }
 
   /** Atomically turns the preserved store into returned files. `setAside` must be called next. */
   async begin(): Promise<void> {
     await this.release()
-    await this.#rename(PRESERVED, RETURNED)
+    await this.#rename(PRESERVED_DIRECTORY, RETURNED_DIRECTORY)
   }
 
   /** Moves the event files into the subdirectory, to clear the way for the new context. Idempotent, and does nothing without `begin`. */
   async setAside(): Promise<void> {
-    if (await this.#folder.isComplete()) await this.#move(this.place.directory, this.#folder.path)
+    if (await this.#state.isComplete()) await this.#move(this.location.directory, this.#state.path)
   }
 
   /** Turns the files back into a preserved store, because the member is being removed before it has received anything. */
   async undo(): Promise<void> {
-    if (!(await this.#folder.isComplete())) return
-    await this.#move(this.#folder.path, this.place.directory)
-    await this.#rename(RETURNED, PRESERVED)
+    if (!(await this.#state.isComplete())) return
+    await this.#move(this.#state.path, this.location.directory)
+    await this.#rename(RETURNED_DIRECTORY, PRESERVED_DIRECTORY)
   }
 
   /** Returns the directory and the segments of the returned files, or undefined if the context has none. */
   async find(): Promise<
-    { directory: string; segments: readonly SegmentSummary[]; dropped: ReadonlySet<number> } | undefined
+    { directory: string; segments: readonly SegmentSummary[]; offloaded: ReadonlySet<number> } | undefined
   > {
-    if (!(await this.#folder.isComplete())) return undefined
-    const { segments } = await this.#folder.manifest()
-    const dropped = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))
-    return { directory: this.#folder.path, segments, dropped }
+    if (!(await this.#state.isComplete())) return undefined
+    const { segments } = await this.#state.manifest()
+    const offloaded = new Set(segments.filter(({ isDropped }) => isDropped).map(({ segment }) => segment))
+    return { directory: this.#state.path, segments, offloaded }
   }
 
   /**
@@ -58,30 +58,30 @@ export class ReturnedSegments {
     const { directory, segments = [] } = (await this.find()) ?? {}
     const holding = segments.filter(({ segment, nextToken }) => segment < to && from < nextToken)
     if (holding.length === 0 || holding.some(({ version = 0 }) => version < versionMin)) return undefined
-    return SegmentViews.inDirectory(this.place.fs, directory!, [this.place.suffix]).describe(from, to)
+    return SegmentViews.inDirectory(this.location.fs, directory!, [this.location.suffix]).describe(from, to)
   }
 
   /** Quarantines the files that no transfer has reused. They are not deleted, because the leader may have only stubs for them. */
   async release(): Promise<void> {
-    const files = await quarantineBeside(this.place).eventFiles(this.#folder.path)
-    await quarantineFiles(this.place, 'replaced', files)
-    await this.#folder.remove()
+    const files = await quarantineForReplica(this.location).eventFiles(this.#state.path)
+    await quarantineFiles(this.location, 'replaced', files)
+    await this.#state.remove()
   }
 
   /** Permanently deletes the files, because an operator has deleted the context. */
   async erase(): Promise<void> {
-    await removeSegments({ ...this.place, directory: this.#folder.path }, { kind: 'ordered' })
-    await this.#folder.remove()
+    await removeSegments({ ...this.location, directory: this.#state.path }, { kind: 'ordered' })
+    await this.#state.remove()
   }
 
   async #rename(from: string, to: string): Promise<void> {
-    const { fs, directory } = this.place
+    const { fs, directory } = this.location
     await fs.rename(join(directory, from), join(directory, to))
     await fs.syncDirectory(directory)
   }
 
   async #move(from: string, to: string): Promise<void> {
-    const { fs, suffix } = this.place
+    const { fs, suffix } = this.location
     for (const name of await fs.list(from))
       if (parseSegmentFileName(name, suffix) !== undefined) await fs.rename(join(from, name), join(to, name))
     await fs.syncDirectory(to)

@@ -13,7 +13,7 @@ export interface TrackerSink {
   /** Sends one encoded EventWithToken. Returns false if the tracker must wait for `resume` before sending more. */
   send(message: Buffer): boolean
   /** Returns whether an event of this size can be sent now. If not, the tracker waits for `resume`. */
-  hasRoomFor?(bytes: number): boolean
+  hasCapacityFor?(bytes: number): boolean
   /** Ends the stream with `error`, or with status OK if there is none. */
   end(error?: unknown): void
 }
@@ -203,14 +203,15 @@ export class EventTracker {
       const event = asClassicEvent(run.events[i]!, run.firstToken + i)
       this.#nextToken = run.firstToken + i + 1
       if (this.#blacklist.size > 0 && this.#skip(event)) continue
-      if (this.sink.hasRoomFor?.(event.length) === false) {
+      if (this.sink.hasCapacityFor?.(event.length) === false) {
         this.#waitAt(run.firstToken + i)
         return
       }
       this.#skipped = 0
       this.#permits--
       this.source.tail.rounds.sent(event.length)
-      if (!this.sink.send(this.source.tail.rounds.messageOf(run.firstToken + i, event))) this.#blocked = true
+      if (!this.sink.send(this.source.tail.rounds.encodeMessage(run.firstToken + i, event)))
+        this.#blocked = true
       if (this.#closed) return
     }
     if (this.#permits <= 0) this.#awaitPermits()

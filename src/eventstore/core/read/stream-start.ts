@@ -1,6 +1,6 @@
 import type { StoreCore } from '../feature.js'
 
-const LOOK_AGAIN_MS = 1000
+const POLL_MS = 1000
 
 /**
  * Resolves when a new stream may start sending stored events. A lagging node may have missed a transformation, so it first catches up with
@@ -8,25 +8,25 @@ const LOOK_AGAIN_MS = 1000
  */
 export async function awaitStreamStart(
   store: Pick<StoreCore, 'options' | 'caughtUp'>,
-  isWanted: () => boolean
+  isOpen: () => boolean
 ): Promise<void> {
   const { clock, sequencer, group } = store.options
-  let isAsking = false
+  let isCatchingUp = false
   await new Promise<void>(resolve => {
     const start = () => {
       timer.cancel()
       resolve()
     }
-    const ask = () => {
-      isAsking = true
+    const catchUp = () => {
+      isCatchingUp = true
       Promise.resolve(store.caughtUp()).then(start, () => {
-        isAsking = false
+        isCatchingUp = false
       })
     }
-    const timer = clock.every(LOOK_AGAIN_MS, () => {
-      if (!isWanted() || sequencer.leaderOf?.(group) === undefined) start()
-      else if (!isAsking) ask()
+    const timer = clock.every(POLL_MS, () => {
+      if (!isOpen() || sequencer.leaderOf?.(group) === undefined) start()
+      else if (!isCatchingUp) catchUp()
     })
-    ask()
+    catchUp()
   })
 }

@@ -32,7 +32,7 @@ export class TailNotifier {
   }
 }
 
-const BYTES_PER_TURN = 2 * 1024 * 1024
+const BYTES_PER_TICK = 2 * 1024 * 1024
 const SHARED_BYTES_MIN = 256 * 1024
 
 /**
@@ -58,7 +58,7 @@ export class RoundQueue {
   }
 
   /** Encodes an EventWithToken. Streams that send the same large event in succession share one buffer, so callers must not modify it. */
-  messageOf(token: number, event: Buffer): Buffer {
+  encodeMessage(token: number, event: Buffer): Buffer {
     if (event.length < SHARED_BYTES_MIN) return eventWithToken(token, event)
     if (this.#shared?.token !== token) this.#shared = { token, message: eventWithToken(token, event) }
     return this.#shared.message
@@ -68,7 +68,7 @@ export class RoundQueue {
     const due = this.#rounds.length
     let done = 0
     this.#sentBytes = 0
-    while (done < due && this.#sentBytes < BYTES_PER_TURN) this.#rounds[done++]!()
+    while (done < due && this.#sentBytes < BYTES_PER_TICK) this.#rounds[done++]!()
     this.#rounds = this.#rounds.slice(done)
     if (this.#rounds.length > 0) this.clock.defer(() => this.#run())
     else this.#shared = undefined

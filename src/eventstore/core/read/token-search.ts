@@ -1,4 +1,4 @@
-import { scanStored } from '../append/stored-event.js'
+import { scanStoredEvent } from '../append/stored-event.js'
 import type { IndexedSegments } from '../index/index-loading.js'
 
 const EVENTS_PER_STEP = 1024
@@ -22,7 +22,7 @@ export async function searchToken(
     for (;;) {
       const run = await cursor.next(EVENTS_PER_STEP, BYTES_PER_STEP)
       if (run.events.length === 0) return segments.nextToken
-      const found = run.events.findIndex(event => scanStored(event).timestampMs >= instantMs)
+      const found = run.events.findIndex(event => scanStoredEvent(event).timestampMs >= instantMs)
       if (found >= 0) return run.firstToken + found
     }
   } finally {

@@ -1,12 +1,12 @@
 import { dirname } from 'node:path'
 import { type FileSystem, REPLACE_ADVICE, StorageCorruptionError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
-import { type ContextDirectories, generationOf } from '../context-directories.js'
+import { type ContextDirectories, directoryGeneration } from '../context-directories.js'
 import type { ContextDefinition } from '../event-store-options.js'
 import type { Sequencer } from '../ports.js'
-import { PreservedFolder } from '../preserved/preserved-folder.js'
+import { PreservedState } from '../preserved/preserved-state.js'
 import { LABEL_FILE } from '../removal/replica-label.js'
-import { unknownEvents } from './take-over.js'
+import { unknownEventsError } from './event-recovery.js'
 
 export interface UnknownDirectoryOptions {
   readonly fs: FileSystem
@@ -24,26 +24,20 @@ export interface UnknownDirectoryOptions {
  */
 export async function claimUnknownDirectory(
   { name, directory, group }: ContextDefinition,
-  {
-    fs,
-    directories,
-    sequencer: { recoveredLog: found },
-    checkpointer,
-    takeOverUnknown
-  }: UnknownDirectoryOptions
+  { fs, directories, sequencer: { recoveredLog }, checkpointer, takeOverUnknown }: UnknownDirectoryOptions
 ): Promise<void> {
-  const isNew = checkpointer.newest(group) === undefined && found?.lastIndex(group) === 0
+  const isNew = checkpointer.newest(group) === undefined && recoveredLog?.lastIndex(group) === 0
   // A member of a larger group gets its events from the leader, never from a directory that it finds on disk.
-  if (!isNew || !found.isSingleMember({ index: 0, term: 0 })) return
-  const own = await directories.of(directory)
-  for (const other of await directories.allOf(name)) {
+  if (!isNew || !recoveredLog.isSingleMember({ index: 0, term: 0 })) return
+  const own = await directories.resolve(directory)
+  for (const other of await directories.listGenerations(name)) {
     if (!(await directories.holdsEvents(other))) continue
     if (other === own) return
     // An earlier generation does not imply lost metadata, because a deleted context may have left it behind.
-    const isEarlier = generationOf(other) <= generationOf(own)
-    if (isEarlier && (!takeOverUnknown || (await new PreservedFolder({ fs, directory: other }).isComplete())))
+    const isEarlier = directoryGeneration(other) <= directoryGeneration(own)
+    if (isEarlier && (!takeOverUnknown || (await new PreservedState({ fs, directory: other }).isComplete())))
       return
-    if (!takeOverUnknown) throw unknownEvents(other, name)
+    if (!takeOverUnknown) throw unknownEventsError(other, name)
     if ((await fs.list(own)).length > 0)
       throw new StorageCorruptionError(
         `Both ${own} and ${other} contain files of a context named ${name}; the directory with the higher number is the newer one. Nothing was changed. Stop this node, and move the unwanted directory out of ${dirname(own)}`
@@ -68,6 +62,6 @@ export function requireNoEvents(
 }
 
 /** Returns the error message, including the remedy, for a directory that may be an unmounted volume. */
-export function mayBeUnmounted(directory: string): string {
+export function missingDirectoryMessage(directory: string): string {
   return `${directory} is missing or empty. If its volume is not mounted, mount it. If the files are lost, create an empty file named ${LABEL_FILE} in that directory`
 }

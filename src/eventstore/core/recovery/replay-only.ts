@@ -5,12 +5,16 @@ import type { RecoveredLog, Sequencer } from '../ports.js'
  * the last one), so that the events reach the event files. It never contacts other nodes, and reports an applied index of -1 so that no
  * checkpoint is taken.
  */
-export function replayOnly(found: RecoveredLog, upTo?: number): Sequencer {
+export function replayOnlySequencer(recoveredLog: RecoveredLog, upTo?: number): Sequencer {
   return {
-    recoveredLog: found,
+    recoveredLog,
     async start(group, machine, applied) {
       machine.useFeatureVersion?.(machine.featureVersionMax ?? 1)
-      for await (const entry of found.entries(group, applied.index + 1, upTo ?? found.lastIndex(group))) {
+      for await (const entry of recoveredLog.entries(
+        group,
+        applied.index + 1,
+        upTo ?? recoveredLog.lastIndex(group)
+      )) {
         await machine.prepare(entry.data)
         machine.apply(entry)
         await machine.endRound()

@@ -1,12 +1,12 @@
 import { StorageCorruptionError, StorageFullError } from '../../../storage/index.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, CorePorts } from '../event-store-options.js'
-import { preserve } from '../preserved/preserve.js'
-import { replayOnly } from '../recovery/replay-only.js'
+import { writePreservedStore } from '../preserved/preserve.js'
+import { replayOnlySequencer } from '../recovery/replay-only.js'
 import type { RunningContext } from '../running-context.js'
 import type { KeySpacePurger } from '../state/purge.js'
 import type { UnavailableContexts } from '../unavailable-contexts.js'
-import type { QuarantinedRemoval, ReplicaFiles } from './replica-files.js'
+import type { RemovalDetails, ReplicaFiles } from './replica-files.js'
 import { readLabel } from './replica-label.js'
 import type { ResidueEraser } from './residue-eraser.js'
 
@@ -49,12 +49,16 @@ export class ContextRemoval {
     await this.needs.files.requireMounted(definition)
     if (this.needs.hasFailed(definition)) await this.#writeOutLog(definition, 0)
     const { checkpointer, ports } = this.needs
-    await preserve(definition, { ...ports, ...(await this.needs.files.locate(definition)), checkpointer })
+    await writePreservedStore(definition, {
+      ...ports,
+      ...(await this.needs.files.locate(definition)),
+      checkpointer
+    })
     await this.#remove(definition, () => this.needs.files.keepPreserved(definition))
   }
 
   /** Removes a context, and moves its data to quarantine. */
-  async quarantineContext(definition: ContextDefinition, removal: QuarantinedRemoval): Promise<void> {
+  async quarantineContext(definition: ContextDefinition, removal: RemovalDetails): Promise<void> {
     const isCertain = await this.#ownsFiles(definition)
     await this.#halt(definition)
     if (removal.reason === 'superseded') await this.needs.files.requireMounted(definition)
@@ -70,7 +74,7 @@ export class ContextRemoval {
 
   /** Deletes the log and keys of a context that is not open and whose directory is unknown. */
   async discardState(contextId: number): Promise<void> {
-    await this.needs.erasure.after(contextId, `with id ${contextId}`, () =>
+    await this.needs.erasure.eraseAfter(contextId, `with id ${contextId}`, () =>
       this.#removeState({ contextId, group: contextId }, async () => {})
     )
   }
@@ -81,18 +85,18 @@ export class ContextRemoval {
    */
   async #writeOutLog(definition: ContextDefinition, upTo?: number): Promise<void> {
     const { group } = definition
-    const { recoveredLog: found } = this.needs.ports.sequencer
+    const { recoveredLog } = this.needs.ports.sequencer
     if (
-      found === undefined ||
-      this.needs.unavailable.is('damaged', definition) ||
+      recoveredLog === undefined ||
+      this.needs.unavailable.is('corrupt', definition) ||
       this.needs.checkpointer.isBeingRemoved(group)
     )
       return
-    if (found.lastIndex(group) <= (this.needs.checkpointer.newest(group)?.position.index ?? 0)) return
+    if (recoveredLog.lastIndex(group) <= (this.needs.checkpointer.newest(group)?.position.index ?? 0)) return
     try {
       const open = await this.needs.openContext(definition, {
         ...this.needs.ports,
-        sequencer: replayOnly(found, upTo)
+        sequencer: replayOnlySequencer(recoveredLog, upTo)
       })
       await open.state.syncEvents().finally(() => open.close())
     } catch (error) {
@@ -106,7 +110,7 @@ export class ContextRemoval {
     const { group, contextId, cluster } = definition
     const label = await readLabel(await this.needs.files.locate(definition))
     const isLabelled = label?.contextId === contextId && label.cluster === cluster
-    return isLabelled && (this.needs.hasState(group) || !this.needs.unavailable.is('damaged', definition))
+    return isLabelled && (this.needs.hasState(group) || !this.needs.unavailable.is('corrupt', definition))
   }
 
   /** Stops a context permanently. It is checkpointed first, so that its log does not pin journal files if the removal fails. */
@@ -115,7 +119,7 @@ export class ContextRemoval {
     const { sequencer } = this.needs.ports
     const open = this.needs.running(definition)
     open?.store.closeStreams()
-    if (open !== undefined) await this.needs.checkpointer.reach(group, sequencer.applied(group).index)
+    if (open !== undefined) await this.needs.checkpointer.advanceTo(group, sequencer.applied(group).index)
     await this.needs.closeContext(definition, async () => sequencer.halt?.(group))
     const newest = this.needs.checkpointer.newest(group)
     if (open !== undefined && newest !== undefined) sequencer.checkpointed(group, newest.position)
@@ -124,7 +128,7 @@ export class ContextRemoval {
   async #remove(definition: ContextDefinition, disposeOfFiles: () => Promise<void>): Promise<void> {
     // Erase the residue even if the context still exists elsewhere. It may be deleted later, while this node is not in the cluster and
     // cannot be notified.
-    await this.needs.erasure.after(definition.contextId, definition.name, async () => {
+    await this.needs.erasure.eraseAfter(definition.contextId, definition.name, async () => {
       this.needs.running(definition)?.store.closeStreams()
       await this.needs.closeContext(definition, async () =>
         this.needs.ports.sequencer.halt?.(definition.group)

@@ -8,7 +8,7 @@ import {
   parseSegmentFileName,
   removeSegments
 } from '../../../storage/index.js'
-import { PreservedFolder } from '../preserved/preserved-folder.js'
+import { PreservedState } from '../preserved/preserved-state.js'
 import { readJsonFile, writeJsonFile } from './json-file.js'
 import { LABEL_FILE, readLabel, readMovedLabel } from './replica-label.js'
 
@@ -19,9 +19,9 @@ const NOTE = 'note.json'
 /** File name of the note until all of the entry's files have been moved in. */
 const UNFINISHED_NOTE = 'note.unfinished.json'
 /** Name prefix of an entry that was created next to the quarantine directory because the disk was full. Its id ends with the reason. */
-const BESIDE = `${QUARANTINE_DIRECTORY}.`
+const SIBLING_PREFIX = `${QUARANTINE_DIRECTORY}.`
 /** Matches the directories that release 0.3.0 and earlier set aside instead of using the quarantine. */
-const SET_ASIDE = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
+const LEGACY_DIRECTORY = /^(?:context\.)*([^.]+).*\.superseded-\d+$/
 
 export type QuarantineReason =
   /** This member was removed from the group. */
@@ -84,12 +84,12 @@ export class Quarantine {
     for (const id of await this.options.fs.list(this.#root))
       if (await this.options.fs.isDirectory(join(this.#root, id))) entries.push(await this.#read(id))
     for (const name of await this.options.fs.list(this.options.directory))
-      if (name.startsWith(BESIDE)) entries.push(await this.#readBeside(name))
+      if (name.startsWith(SIBLING_PREFIX)) entries.push(await this.#readSibling(name))
     return entries
   }
 
   /** Lists the entries that hold, or may hold, events of this context. */
-  async entriesOf(context: {
+  async listForContext(context: {
     readonly name: string
     readonly contextId: number
   }): Promise<QuarantineEntry[]> {
@@ -106,7 +106,7 @@ export class Quarantine {
   }
 
   /** Returns the total size of an entry's event files, in bytes. */
-  async bytesOf({ directory }: QuarantineEntry): Promise<number> {
+  async sizeInBytes({ directory }: QuarantineEntry): Promise<number> {
     let bytes = 0
     for (const path of await this.eventFiles(directory)) {
       const file = await openIfExists(this.options.fs, path)
@@ -143,7 +143,7 @@ export class Quarantine {
   /** Durably moves event files, all from the same directory, into an entry. Safe to retry after a crash. */
   async admit(stem: string, note: QuarantineNote, files: readonly string[]): Promise<void> {
     const { fs, log } = this.options
-    if (files.length === 0 && !(await this.#isBegun(stem))) return
+    if (files.length === 0 && !(await this.#hasUnfinishedEntry(stem))) return
     const directory = await this.begin(stem, note, files)
     for (const file of files) await fs.rename(file, join(directory, basename(file)))
     await fs.syncDirectory(directory)
@@ -163,7 +163,7 @@ export class Quarantine {
    */
   async admitDirectory(directory: string, id: string): Promise<boolean> {
     const { fs, log } = this.options
-    const target = join(this.options.directory, BESIDE + id)
+    const target = join(this.options.directory, SIBLING_PREFIX + id)
     const isPlain = (await fs.list(directory)).length === (await this.eventFiles(directory)).length + 1
     if (!isPlain || (await fs.exists(target))) return false
     await fs.rename(directory, target)
@@ -173,10 +173,10 @@ export class Quarantine {
   }
 
   /** Converts the directories that earlier releases set aside into quarantine entries. */
-  async adoptSetAside(): Promise<void> {
+  async adoptLegacyDirectories(): Promise<void> {
     const { fs, directory } = this.options
     for (const name of await fs.list(directory)) {
-      const context = SET_ASIDE.exec(name)?.[1]
+      const context = LEGACY_DIRECTORY.exec(name)?.[1]
       if (context === undefined) continue
       await this.admit(name, { reason: 'superseded', context }, await this.eventFiles(join(directory, name)))
       await fs.removeIfEmpty(join(directory, name))
@@ -187,10 +187,10 @@ export class Quarantine {
   async purge({ directory }: QuarantineEntry, evidence: Evidence): Promise<void> {
     const { fs, suffix } = this.options
     assert(
-      dirname(directory) === this.#root || basename(directory).startsWith(BESIDE),
+      dirname(directory) === this.#root || basename(directory).startsWith(SIBLING_PREFIX),
       'only quarantine entries can be purged'
     )
-    await new PreservedFolder({ fs, directory }).remove()
+    await new PreservedState({ fs, directory }).remove()
     await removeSegments({ fs, directory, suffix }, evidence)
     await this.removeNote(directory)
     await fs.syncDirectory(dirname(directory))
@@ -203,7 +203,7 @@ export class Quarantine {
     await fs.removeIfEmpty(directory)
   }
 
-  async #isBegun(stem: string): Promise<boolean> {
+  async #hasUnfinishedEntry(stem: string): Promise<boolean> {
     const { fs } = this.options
     for (const id of await fs.list(this.#root))
       if (`${id}.`.startsWith(`${stem}.`) && (await fs.exists(join(this.#root, id, UNFINISHED_NOTE))))
@@ -211,9 +211,9 @@ export class Quarantine {
     return false
   }
 
-  async #readBeside(name: string): Promise<QuarantineEntry> {
+  async #readSibling(name: string): Promise<QuarantineEntry> {
     const directory = join(this.options.directory, name)
-    const id = name.slice(BESIDE.length)
+    const id = name.slice(SIBLING_PREFIX.length)
     const {
       cluster,
       contextId,
@@ -238,7 +238,7 @@ export class Quarantine {
 export type ReplicaDirectory = QuarantineOptions
 
 /** Returns the quarantine of the event storage that contains this replica. */
-export function quarantineBeside(replica: ReplicaDirectory): Quarantine {
+export function quarantineForReplica(replica: ReplicaDirectory): Quarantine {
   return new Quarantine({ ...replica, directory: dirname(replica.directory) })
 }
 
@@ -256,7 +256,7 @@ export async function quarantineFiles(
     member,
     name = stem.replace(/^context\./, '').split('.')[0]!
   } = (await readLabel(replica)) ?? {}
-  await quarantineBeside(replica).admit(
+  await quarantineForReplica(replica).admit(
     `${stem}.${reason}`,
     { reason, context: name, cluster, contextId, member },
     files

@@ -10,14 +10,14 @@ import {
   StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
-import { areClassic } from '../append/transaction-scan.js'
-import { placeholdersIn } from '../integrity/placeholders.js'
+import { hasClassicEvents } from '../append/transaction-scan.js'
+import { findPlaceholderTokens } from '../integrity/placeholders.js'
 import { joinRanges } from '../integrity/token-ranges.js'
-import { FROM_BACKUP, PreservedFolder } from '../preserved/preserved-folder.js'
+import { BACKUP_CONTEXT_ID, PreservedState } from '../preserved/preserved-state.js'
 import type { Quarantine, QuarantineEntry } from './quarantine.js'
 
 /** The half-open token range `[from, to)`. */
-export interface TokenRange {
+export interface QuarantinedRange {
   readonly from: number
   readonly to: number
 }
@@ -25,7 +25,7 @@ export interface TokenRange {
 /** Describes the events in a quarantine entry. */
 export interface QuarantinedEvents {
   /** One range per non-empty file, in token order. If files are missing in between, the preceding range includes their tokens. */
-  readonly ranges: readonly TokenRange[]
+  readonly ranges: readonly QuarantinedRange[]
   /** The last transaction of the last range. */
   readonly last: TransactionStamp | undefined
   /** Path of the newest file if it is corrupt, in which case the end of its events is unknown. */
@@ -45,7 +45,7 @@ export async function findQuarantinedEvents(
   { directory }: QuarantineEntry,
   { fs, suffix, quarantine }: Storage
 ): Promise<QuarantinedEvents> {
-  const ranges: TokenRange[] = []
+  const ranges: QuarantinedRange[] = []
   let last: TransactionStamp | undefined
   let to = 0
   for (const path of (await quarantine.eventFiles(directory)).reverse()) {
@@ -72,7 +72,7 @@ export async function findQuarantinedEvents(
 /** Returns the token ranges of the placeholders within one of an entry's ranges. Reads the whole file. */
 export async function findPlaceholders(
   { directory }: QuarantineEntry,
-  { from, to }: TokenRange,
+  { from, to }: QuarantinedRange,
   { fs, suffix }: Storage
 ) {
   const tokens: number[][] = []
@@ -80,7 +80,7 @@ export async function findPlaceholders(
     from,
     to
   ]))
-    tokens.push(placeholdersIn(run))
+    tokens.push(findPlaceholderTokens(run))
   return joinRanges(tokens.flat().map(token => [token, token + 1]))
 }
 
@@ -94,13 +94,13 @@ export async function restoreQuarantined(
   storage: Storage
 ): Promise<{ readonly dcb: boolean; readonly nextToken: number; readonly hasState: boolean }> {
   const { fs, suffix, quarantine } = storage
-  const place = { fs, directory: entry.directory, suffix }
-  const folder = new PreservedFolder(place)
-  if (!(await folder.isComplete())) await describeBareFiles(entry, storage)
-  const { segments, checkpoint, dcb, logEnd } = await folder.manifest()
-  await folder.verify()
-  await new OfflineSegments(place).verify(segments, checkpoint.segments)
-  await folder.reassign(FROM_BACKUP)
+  const location = { fs, directory: entry.directory, suffix }
+  const state = new PreservedState(location)
+  if (!(await state.isComplete())) await describeBareFiles(entry, storage)
+  const { segments, checkpoint, dcb, logEnd } = await state.manifest()
+  await state.verify()
+  await new OfflineSegments(location).verify(segments, checkpoint.segments)
+  await state.reassign(BACKUP_CONTEXT_ID)
   await fs.removeIfEmpty(target)
   await fs.rename(entry.directory, target)
   await fs.syncDirectory(dirname(target))
@@ -111,10 +111,10 @@ export async function restoreQuarantined(
 
 /** Writes an empty checkpoint for event files that have no state. Opening the store then recovers all events from the files. */
 async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Promise<void> {
-  const place = { ...storage, directory: entry.directory }
+  const location = { ...storage, directory: entry.directory }
   let dcb = false
-  const found = await findUncheckpointedTransactions(place, START, ({ events }) => {
-    dcb ||= !areClassic(events)
+  const found = await findUncheckpointedTransactions(location, START, ({ events }) => {
+    dcb ||= !hasClassicEvents(events)
   })
   const { ranges } = await findQuarantinedEvents(entry, storage)
   if (found === undefined || found.gap !== undefined || found.end.nextToken !== ranges.at(-1)?.to)
@@ -122,9 +122,16 @@ async function describeBareFiles(entry: QuarantineEntry, storage: Storage): Prom
       `${entry.directory} has no intact event with token ${found?.end.nextToken ?? 0}, and a context cannot be restored with a gap in its events`
     )
   const position = { index: 0, term: 0 }
-  const segments = await new OfflineSegments(place).describe(START)
-  await new PreservedFolder(place).write(
-    { contextId: FROM_BACKUP, dcb, position, checkpoint: { segments: START }, logEnd: position, segments },
+  const segments = await new OfflineSegments(location).describe(START)
+  await new PreservedState(location).write(
+    {
+      contextId: BACKUP_CONTEXT_ID,
+      dcb,
+      position,
+      checkpoint: { segments: START },
+      logEnd: position,
+      segments
+    },
     {}
   )
 }

@@ -11,27 +11,27 @@ import {
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDirectories } from '../context-directories.js'
 import type { ContextDefinition, CorePorts } from '../event-store-options.js'
-import { preserve } from '../preserved/preserve.js'
-import { PreservedFolder } from '../preserved/preserved-folder.js'
+import { writePreservedStore } from '../preserved/preserve.js'
+import { PreservedState } from '../preserved/preserved-state.js'
 import type { PreservedStores } from '../preserved/preserved-stores.js'
 import { ReturnedSegments } from '../preserved/returned-segments.js'
-import { mayBeUnmounted } from '../recovery/directory-checks.js'
+import { missingDirectoryMessage } from '../recovery/directory-checks.js'
 import type { ContextCheckpoint } from '../state-schema.js'
-import { removeIncoming } from '../transfer/segment-install.js'
+import { removeStagingDirectories } from '../transfer/segment-install.js'
 import { LabelQueue } from './label-queue.js'
 import type { Quarantine, QuarantineEntry, QuarantineNote, ReplicaDirectory } from './quarantine.js'
 import {
   findPlaceholders,
   findQuarantinedEvents,
   type QuarantinedEvents,
-  restoreQuarantined,
-  type TokenRange
+  type QuarantinedRange,
+  restoreQuarantined
 } from './quarantined-events.js'
 import { LABEL_FILE, labelReplica, readLabel, removeLabel } from './replica-label.js'
-import { RESTORED } from './spare-segments.js'
+import { RESTORED_DIRECTORY } from './spare-segments.js'
 
 /** The details of a removal that are recorded in the quarantine note. */
-export type QuarantinedRemoval = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
+export type RemovalDetails = Pick<QuarantineNote, 'reason' | 'member' | 'peers'>
 
 export interface ReplicaFilesOptions extends CorePorts {
   readonly suffix: string
@@ -51,12 +51,14 @@ export class ReplicaFiles {
   constructor(private readonly options: ReplicaFilesOptions) {}
 
   async locate({ directory }: ContextDefinition): Promise<ReplicaDirectory> {
-    return { ...this.options, directory: await this.options.directories.of(directory) }
+    return { ...this.options, directory: await this.options.directories.resolve(directory) }
   }
 
   /** See `ContextDirectories.labels`. */
-  labels(...args: Parameters<ContextDirectories['labels']>): ReturnType<ContextDirectories['labels']> {
-    return this.options.directories.labels(...args)
+  readLabels(
+    ...args: Parameters<ContextDirectories['readLabels']>
+  ): ReturnType<ContextDirectories['readLabels']> {
+    return this.options.directories.readLabels(...args)
   }
 
   /** Returns whether a replica's directory is missing or empty, for example because its volume is not mounted. */
@@ -72,7 +74,7 @@ export class ReplicaFiles {
       | undefined
     if ((checkpoint?.segments?.nextToken ?? 0) <= schema.firstToken(checkpoint)) return
     const { directory, isEmpty } = await directories.inspect(definition.directory)
-    if (isEmpty) throw new Error(mayBeUnmounted(directory))
+    if (isEmpty) throw new Error(missingDirectoryMessage(directory))
   }
 
   /** Returns the newest transaction that a closed replica's files hold beyond its checkpoint, or undefined if there is none. */
@@ -97,13 +99,16 @@ export class ReplicaFiles {
   }
 
   /** See `findPlaceholders`. */
-  quarantinedPlaceholders(entry: QuarantineEntry, range: TokenRange): ReturnType<typeof findPlaceholders> {
+  quarantinedPlaceholders(
+    entry: QuarantineEntry,
+    range: QuarantinedRange
+  ): ReturnType<typeof findPlaceholders> {
     return findPlaceholders(entry, range, this.options)
   }
 
   /** Turns a quarantine entry into the store that the next context named `name` starts from. See `restoreQuarantined`. */
   restoreQuarantined(entry: QuarantineEntry, name: string): ReturnType<typeof restoreQuarantined> {
-    return restoreQuarantined(entry, this.options.directories.restored(name), this.options)
+    return restoreQuarantined(entry, this.options.directories.restoreTarget(name), this.options)
   }
 
   /**
@@ -140,13 +145,16 @@ export class ReplicaFiles {
     const replica = await this.locate(definition)
     const { directory } = replica
     // These entries can no longer be finished, and the quarantine cleanup purges only finished ones.
-    for (const entry of await quarantine.entriesOf(definition))
+    for (const entry of await quarantine.listForContext(definition))
       if (!entry.isComplete && entry.contextId !== undefined && entry.cluster === definition.cluster)
         await quarantine.purge(entry, { kind: 'ordered' })
-    if (await new PreservedFolder(replica).isComplete()) return
+    if (await new PreservedState(replica).isComplete()) return
     if (isCertain) {
       await new ReturnedSegments(replica).erase()
-      await removeSegments({ ...replica, directory: join(directory, RESTORED) }, { kind: 'ordered' })
+      await removeSegments(
+        { ...replica, directory: join(directory, RESTORED_DIRECTORY) },
+        { kind: 'ordered' }
+      )
       await removeSegments(replica, { kind: 'ordered' })
       await this.#clear(replica)
       return
@@ -164,7 +172,7 @@ export class ReplicaFiles {
   async keepPreserved(definition: ContextDefinition): Promise<void> {
     const replica = await this.locate(definition)
     const isUsed =
-      (await new PreservedFolder(replica).isComplete()) ||
+      (await new PreservedState(replica).isComplete()) ||
       (await this.options.directories.holdsEvents(replica.directory))
     if (!isUsed) await this.#clear(replica)
   }
@@ -175,13 +183,13 @@ export class ReplicaFiles {
    */
   async prepareQuarantine(
     definition: ContextDefinition,
-    { isCertain, ...removal }: QuarantinedRemoval & { readonly isCertain: boolean }
+    { isCertain, ...removal }: RemovalDetails & { readonly isCertain: boolean }
   ): Promise<() => Promise<void>> {
     const { quarantine, log } = this.options
     const { name: context, cluster, contextId } = definition
     await this.returnUnused(definition)
     const replica = await this.locate(definition)
-    if (await new PreservedFolder(replica).syncIfComplete()) return async () => {}
+    if (await new PreservedState(replica).syncIfComplete()) return async () => {}
     const stem = `${basename(replica.directory)}.member-${removal.member ?? 'unknown'}`
     const note = isCertain ? { ...removal, context, cluster, contextId } : { reason: removal.reason, context }
     const files = await quarantine.eventFiles(replica.directory)
@@ -191,12 +199,12 @@ export class ReplicaFiles {
       let target: string | undefined
       try {
         target = await quarantine.begin(stem, note, files)
-        await preserve(definition, { ...this.options, ...replica }, target)
+        await writePreservedStore(definition, { ...this.options, ...replica }, target)
       } catch (error) {
         // Continue without the state. The group has it too, and removing a member is how operators free a disk or replace a corrupt
         // replica.
         if (!(error instanceof StorageFullError || error instanceof StorageCorruptionError)) throw error
-        if (target !== undefined) await new PreservedFolder({ ...replica, directory: target }).remove()
+        if (target !== undefined) await new PreservedState({ ...replica, directory: target }).remove()
         log.warn(
           { context, reason: error.message },
           "failed to save the replica's state; quarantining only its event files"
@@ -224,7 +232,7 @@ export class ReplicaFiles {
 
   /** Removes indexes and temporary files. */
   async #removeDerived(replica: ReplicaDirectory): Promise<void> {
-    await removeIncoming(replica)
+    await removeStagingDirectories(replica)
     await this.options.schema.removeFiles(replica)
     if (await replica.fs.isDirectory(replica.directory))
       for (const name of TEMPORARY_FILES) await replica.fs.remove(join(replica.directory, name))

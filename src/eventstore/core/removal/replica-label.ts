@@ -42,7 +42,7 @@ export async function readLabel(location: Location): Promise<ReplicaLabel | unde
 export async function readMovedLabel({ fs, directory }: Location): Promise<ReplicaLabel | undefined> {
   const stored = (await readJsonFile(fs, join(directory, LABEL_FILE))) ?? {}
   const { checksum, ...label } = stored as ReplicaLabel & { readonly checksum?: number }
-  return checksum === checksumOf(label) ? label : undefined
+  return checksum === labelChecksum(label) ? label : undefined
 }
 
 /** Labels a directory as this member's replica of a context. Does nothing if the definition has no cluster id. */
@@ -59,7 +59,7 @@ export async function writeLabel(location: Location, label: ReplicaLabel): Promi
   const found = await readLabel(location)
   if (JSON.stringify(found) === JSON.stringify(label)) return
   const { fs, directory } = location
-  const stored = { ...label, checksum: checksumOf(label) }
+  const stored = { ...label, checksum: labelChecksum(label) }
   if (found?.contextId !== label.contextId) return writeJsonFile(fs, join(directory, LABEL_FILE), stored)
   await writeJsonFile(fs, join(directory, NEXT_LABEL_FILE), stored)
   await fs.rename(join(directory, NEXT_LABEL_FILE), join(directory, LABEL_FILE))
@@ -75,6 +75,6 @@ export async function removeLabel({ fs, directory }: Location): Promise<void> {
   await fs.removeIfEmpty(directory)
 }
 
-function checksumOf(label: ReplicaLabel): number {
+function labelChecksum(label: ReplicaLabel): number {
   return crc32(JSON.stringify(label))
 }

@@ -84,7 +84,7 @@ export class ResidueEraser {
    * Records a pending erasure, runs `remove`, which must delete the context's keys and log, and then erases their residue in the
    * background.
    */
-  async after(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
+  async eraseAfter(contextId: number, name: string, remove: () => Promise<void>): Promise<void> {
     const task = { name, isReady: false }
     this.#tasks.set(contextId, task)
     const batch = this.options.store.batch()
@@ -136,7 +136,7 @@ export class ResidueEraser {
         return "the entries of other contexts have not been copied out of old journal files yet. If this persists, check the node's log"
       if (isCopying()) return 'a backup or a state transfer is reading the state store'
       for (const [contextId, task] of pass.tasks) {
-        if (this.#isDue(contextId, task)) await this.#compact(contextId)
+        if (this.#isCurrent(contextId, task)) await this.#compact(contextId)
         task.isCompacted = true
       }
       // End the pass before reopening the engine. Reopening needs free disk space, which a later pass may have to reclaim first.
@@ -145,12 +145,12 @@ export class ResidueEraser {
     if (!this.#nextRun.isStopped && (await store.eraseKeyTraces?.()) === false)
       return 'the state store cannot be reopened while it is busy or its disk is nearly full'
     for (const [contextId, task] of [...this.#tasks])
-      if (task.isCompacted && this.#isDue(contextId, task)) await this.#finish(contextId, task)
+      if (task.isCompacted && this.#isCurrent(contextId, task)) await this.#finish(contextId, task)
     return undefined
   }
 
   /** Returns whether a task is still current. A replica that was added and removed again during the pass has a new task. */
-  #isDue(contextId: number, task: Task): boolean {
+  #isCurrent(contextId: number, task: Task): boolean {
     return !this.#nextRun.isStopped && this.#tasks.get(contextId) === task
   }
 

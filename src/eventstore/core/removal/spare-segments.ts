@@ -9,11 +9,11 @@ import {
 } from '../../../storage/index.js'
 import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { ContextDirectories } from '../context-directories.js'
-import { RETURNED } from '../transfer/segment-install.js'
+import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 
 /** Subdirectory of a context into which operators copy event files from a backup, to replace offloaded segments that are lost. */
-export const RESTORED = 'restored'
+export const RESTORED_DIRECTORY = 'restored'
 
 /** How long a source is reused for reads from other nodes. A source lists its files only once, and caches where it found records. */
 const SOURCE_REUSE_MS = 10_000
@@ -64,7 +64,7 @@ export class SpareSegments {
     length: number
   ): Promise<Buffer | undefined> {
     const { fs, suffix } = this.options
-    const directories = await this.directoriesOf(context)
+    const directories = await this.listDirectories(context)
     const recent = this.#recent.get(context)
     const candidates = directories.map(directory => ({
       directory,
@@ -83,7 +83,7 @@ export class SpareSegments {
 
   /** Returns one record source for each directory that currently holds spare files. */
   async sources(context: string): Promise<RecordSource[]> {
-    return this.directoriesOf(context).then(directories => directories.map(one => this.#sourceIn(one)))
+    return this.listDirectories(context).then(directories => directories.map(one => this.#sourceIn(one)))
   }
 
   /** Returns the source at an index of `sources`, or undefined if it is out of range. Cached, because peers make many small reads. */
@@ -99,16 +99,16 @@ export class SpareSegments {
    * in complete quarantine entries. Files of preserved stores are excluded, because those stores must stay intact. `segment` is parsed from
    * the file name, and is not verified.
    */
-  async movable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
+  async listMovable(context: string): Promise<{ readonly segment: number; readonly path: string }[]> {
     const { fs, suffix, quarantine, inUse } = this.options
     const own = inUse(context)
     if (own === undefined) return []
     const entries = (await quarantine.list()).filter(entry => entry.context === context && entry.isComplete)
     const files = []
-    for (const folder of [join(own, RESTORED), ...entries.map(({ directory }) => directory)]) {
-      for (const file of await fs.list(folder)) {
+    for (const parent of [join(own, RESTORED_DIRECTORY), ...entries.map(({ directory }) => directory)]) {
+      for (const file of await fs.list(parent)) {
         const segment = parseEventFileName(file, suffix)
-        if (segment !== undefined) files.push({ segment, path: join(folder, file) })
+        if (segment !== undefined) files.push({ segment, path: join(parent, file) })
       }
     }
     return files
@@ -118,13 +118,17 @@ export class SpareSegments {
    * Lists the directories with spare files of all contexts that have had this name: first the quarantine entries, then the context
    * directories, each newest first. The order matters, because other nodes request only the first few.
    */
-  async directoriesOf(context: string): Promise<string[]> {
+  async listDirectories(context: string): Promise<string[]> {
     const { fs, suffix, directories, quarantine, inUse } = this.options
-    const stores = await directories.allOf(context)
+    const stores = await directories.listGenerations(context)
     const entries = (await quarantine.list()).filter(entry => entry.context === context)
     const candidates = [
       ...entries.sort((a, b) => b.atMs - a.atMs).map(({ directory }) => directory),
-      ...stores.flatMap(directory => [directory, join(directory, RETURNED), join(directory, RESTORED)])
+      ...stores.flatMap(directory => [
+        directory,
+        join(directory, RETURNED_DIRECTORY),
+        join(directory, RESTORED_DIRECTORY)
+      ])
     ].filter(directory => directory !== inUse(context))
     const isEventFile = (name: string) => parseEventFileName(name, suffix) !== undefined
     const found: string[] = []
@@ -138,7 +142,7 @@ export class SpareSegments {
     const files = LocalRecordSource.inDirectory(fs, directory, [suffix, BACKUP_SUFFIX])
     return {
       origin: 'spare',
-      shifts: wanted => files.shifts(wanted),
+      shifts: request => files.shifts(request),
       records: async (...range) => this.#counted(await files.records(...range))
     }
   }

@@ -13,9 +13,9 @@ export const KeyKind = {
   /** Suffix: aggregate id. Value: the aggregate's highest sequence number in completed extents. */
   highestSequence: 0x48,
   /** Suffix: first token of an extent that is complete, fsynced and indexed. Value: the extent's time index. */
-  partMarker: 0x4d,
+  extentMarker: 0x4d,
   /** Suffix: first token of an extent. Value: the metadata that lets recovery skip the extent until its segment is sealed. */
-  segmentPart: 0x51,
+  extent: 0x51,
   /** Suffix: first token of a sealed segment. Value: the expected content of its file. Node-local, so it is neither sent nor backed up. */
   manifest: 0x49,
   /** No bucket. Value: the scrub progress, or, with the suffix 1, the recorded repair directories. */

@@ -53,7 +53,7 @@ async function firstUsed(
 /** Deletes all keys in `[gte, lt)`, in batches and without an fsync. */
 export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer): Promise<void> {
   for (;;) {
-    const keys = await keysIn(store, { gte, lt, limit: PURGE_BATCH })
+    const keys = await listKeys(store, { gte, lt, limit: PURGE_BATCH })
     if (keys.length === 0) return
     const batch = store.batch()
     for (const key of keys) batch.delete(key)
@@ -63,7 +63,7 @@ export async function purgeRange(store: KeyValueStore, gte: Buffer, lt: Buffer):
 }
 
 /** Returns the keys in a range. Call it before opening the batch that deletes them, so that a read error cannot leak the batch. */
-export async function keysIn(store: KeyValueStore, range: KeyRange): Promise<Buffer[]> {
+export async function listKeys(store: KeyValueStore, range: KeyRange): Promise<Buffer[]> {
   const keys: Buffer[] = []
   for await (const [key] of store.iterate(range)) keys.push(key)
   return keys

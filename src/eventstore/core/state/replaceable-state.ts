@@ -9,7 +9,7 @@ export interface LiveState<State> {
    */
   read<T>(read: (state: State) => Promise<T>): Promise<T>
   /** Like `read`, for a streamed result. When the callback is retried, it must resume after the last chunk that was yielded. */
-  readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
+  readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T>
 }
 
 /** The state that client reads use. During a state transfer's switchover, reads wait and then continue with the new state. */
@@ -20,7 +20,7 @@ export class ReplaceableState<State> implements LiveState<State> {
   constructor(
     private state: State,
     /** Converts a read error into the error that the client receives. */
-    private readonly failed: (error: unknown) => unknown
+    private readonly toClientError: (error: unknown) => unknown
   ) {}
 
   get current(): State {
@@ -39,8 +39,8 @@ export class ReplaceableState<State> implements LiveState<State> {
   /**
    * Rejects all reads from now on, including those in flight, because some of the state may already be gone and their results incomplete.
    */
-  close(words: string): void {
-    this.#refusal ??= new ServerError('AXONIQ-6000', words)
+  close(message: string): void {
+    this.#refusal ??= new ServerError('AXONIQ-6000', message)
   }
 
   /** Blocks reads until the returned function is called with the new state. */
@@ -63,21 +63,21 @@ export class ReplaceableState<State> implements LiveState<State> {
         const result = await read(state)
         if (this.#isCurrent(state)) return result
       } catch (error) {
-        if (this.#isCurrent(state)) throw this.failed(error)
+        if (this.#isCurrent(state)) throw this.toClientError(error)
       }
     }
   }
 
-  async *readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
+  async *readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
     for (;;) {
       const state = await this.#settled()
       try {
-        for await (const piece of read(state)) {
+        for await (const chunk of read(state)) {
           if (!this.#isCurrent(state)) break
-          yield piece
+          yield chunk
         }
       } catch (error) {
-        if (this.#isCurrent(state)) throw this.failed(error)
+        if (this.#isCurrent(state)) throw this.toClientError(error)
       }
       if (this.#isCurrent(state)) return
     }
@@ -109,7 +109,7 @@ export class SelectedState<Whole, State> implements LiveState<State> {
     return this.whole.read(whole => read(this.select(whole)))
   }
 
-  readPieces<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
-    return this.whole.readPieces(whole => read(this.select(whole)))
+  readChunks<T>(read: (state: State) => AsyncIterable<T>): AsyncGenerator<T> {
+    return this.whole.readChunks(whole => read(this.select(whole)))
   }
 }

@@ -53,7 +53,7 @@ export class SegmentFlush {
   endRound(): Promise<void> | undefined {
     const flushing = this.run()
     return this.#unwrittenBytes > this.options.unwrittenBytesMax
-      ? flushing.then(() => this.#untilRoom())
+      ? flushing.then(() => this.#awaitDiskSpace())
       : undefined
   }
 
@@ -66,10 +66,10 @@ export class SegmentFlush {
    * Waits while the disk is full and more than twice `unwrittenBytesMax` is unwritten. Only a leader can reject appends. A follower keeps
    * receiving entries, so it must stop applying them and leave them in the journal.
    */
-  async #untilRoom(): Promise<void> {
+  async #awaitDiskSpace(): Promise<void> {
     const { clock, unwrittenBytesMax } = this.options
-    const mayGetRoom = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
-    while (mayGetRoom() && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
+    const canRecover = () => this.#isDiskFull && !this.#isClosed && this.segments.failure === undefined
+    while (canRecover() && this.#unwrittenBytes > 2 * unwrittenBytesMax) {
       await sleep(clock, FULL_DISK_RETRY_MS)
       await this.run()
     }

@@ -11,7 +11,7 @@ interface Layer {
   bytes: number
 }
 
-export interface StateRange {
+export interface OverlayRange {
   /** Suffix bounds: `gte` is inclusive, and `lt` is exclusive. An absent bound is unlimited. */
   readonly gte?: Buffer
   readonly lt?: Buffer
@@ -19,14 +19,14 @@ export interface StateRange {
   readonly limit?: number
 }
 
-export interface StateItem {
+export interface OverlayItem {
   readonly suffix: Buffer
   readonly value: Buffer
 }
 
 const ENTRY_OVERHEAD_BYTES = 120
 /** Shared by all contexts of a state store, which caps its open iterators. Exceeding that cap in `prepare` would stop a group. */
-const RANGES_AT_ONCE_MAX = 128
+const CONCURRENT_RANGES_MAX = 128
 const rangeSlots = new WeakMap<KeyValueStore, Semaphore>()
 
 /**
@@ -44,7 +44,7 @@ export class StateOverlay {
   readonly #slots: Semaphore
 
   constructor(private readonly store: KeyValueStore) {
-    this.#slots = rangeSlots.get(store) ?? new Semaphore(RANGES_AT_ONCE_MAX)
+    this.#slots = rangeSlots.get(store) ?? new Semaphore(CONCURRENT_RANGES_MAX)
     rangeSlots.set(store, this.#slots)
   }
 
@@ -83,12 +83,12 @@ export class StateOverlay {
   }
 
   /** Returns the items of one bucket, ordered by suffix. Waits if too many other range reads are in progress. */
-  range(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+  range(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
     return this.#slots.run(() => this.#readRange(bucket, range))
   }
 
   /** Reads the buffer before the store, so that no item is missed if a checkpoint moves it in between. */
-  async #readRange(bucket: Buffer, range: StateRange): Promise<StateItem[]> {
+  async #readRange(bucket: Buffer, range: OverlayRange): Promise<OverlayItem[]> {
     const inMemory = this.#memoryItems(bucket, range)
     const limit = range.limit ?? Number.POSITIVE_INFINITY
     const found = new Map<string, Buffer>()
@@ -131,7 +131,7 @@ export class StateOverlay {
   }
 
   /** Drops the frozen layers. Call it once the checkpoint that contains them is durable. */
-  forgetFrozen(): void {
+  dropFrozen(): void {
     this.#layers = this.#layers.slice(-1)
   }
 
@@ -150,7 +150,7 @@ export class StateOverlay {
     layer.bytes += bucket.length + suffix.length + (value?.length ?? 0) + ENTRY_OVERHEAD_BYTES
   }
 
-  #memoryItems(bucket: Buffer, range: StateRange): Bucket {
+  #memoryItems(bucket: Buffer, range: OverlayRange): Bucket {
     const bucketKey = bucket.toString('latin1')
     const gte = range.gte?.toString('latin1')
     const lt = range.lt?.toString('latin1')

@@ -1,5 +1,5 @@
 import { encodeInt64Fields, encodePair, FieldReader, ServerError, wrapMessage } from '../../../wire/index.js'
-import type { Pace } from '../read/pace.js'
+import type { TimeSlicer } from '../read/time-slicer.js'
 import { nameTerm, type Term, tagTerm } from './terms.js'
 
 /** Matches an event that has all of the `tags` and, unless `names` is empty, one of the `names`. */
@@ -24,7 +24,7 @@ export interface Condition extends Selection {
 }
 
 /** How far a condition has been checked. It counts only applied entries, so it means the same on every member. */
-export interface Checked {
+export interface CheckProgress {
   /** No event before this token violated the condition. */
   readonly head: number
   /** Number of tag changes that had been applied when the check started. */
@@ -32,7 +32,7 @@ export interface Checked {
 }
 
 /** A stored event together with its token. */
-export interface FoundEvent {
+export interface MatchedEvent {
   readonly token: number
   readonly event: Buffer
 }
@@ -40,9 +40,9 @@ export interface FoundEvent {
 /** Evaluates criteria against events that retention has deleted. */
 export interface DeletedEvents {
   /** Whether deleted events must be taken into account. False if there are none, or if the context is configured to ignore them. */
-  readonly areInForce: boolean
+  readonly areRelevant: boolean
   /** Returns an upper bound for the token of the last deleted event that matches, or undefined if none at or after `from` matches. */
-  lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined>
+  lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined>
   /** Returns the error for a read that would have included the deleted event at `token`. `subject` describes what is being read. */
   readError(subject: string, token: number): ServerError
 }

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { FieldReader, readAggregateKey, readPayloadType } from '../../../wire/index.js'
-import { isTagged, withoutMark } from '../append/stored-event.js'
+import { isTagged, withoutMarker } from '../append/stored-event.js'
 
 /**
  * An index term: an event's name, or one of its tags, as a latin1 string with one byte per character. A name has one field. A tag has two,
@@ -20,15 +20,15 @@ const TagField = { key: 10, value: 18 } as const
  */
 export const AGGREGATE_KEY = Buffer.of(0xff, 0xfe, 0x41)
 
-const PIECE_BYTES_MAX = 200
+const FIELD_BYTES_MAX = 200
 const HASHED = 0xff
 const HASH_BYTES = 32
 const NO_NAME: Term = '\0'
-const SCRATCH = Buffer.allocUnsafeSlow(2 * (1 + PIECE_BYTES_MAX))
+const SCRATCH = Buffer.allocUnsafeSlow(2 * (1 + FIELD_BYTES_MAX))
 
 /** Returns the terms of a stored event: its name, followed by the tags that it was stored with. Tags may be repeated. */
-export function termsOf(stored: Buffer): Term[] {
-  if (!isTagged(stored)) return aggregateTerms(withoutMark(stored))
+export function eventTerms(stored: Buffer): Term[] {
+  if (!isTagged(stored)) return aggregateTerms(withoutMarker(stored))
   const terms = [NO_NAME]
   const reader = new FieldReader(stored, 1)
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -42,37 +42,37 @@ export function termsOf(stored: Buffer): Term[] {
 }
 
 /** Encodes the term of a tag. Without `key`, it encodes the term of a name, which is also the prefix of all tags with that value. */
-export function termOf(value: Buffer, key?: Buffer): Term {
-  const end = writePiece(value, [0, value.length], 0)
-  return SCRATCH.toString('latin1', 0, key === undefined ? end : writePiece(key, [0, key.length], end))
+export function encodeTerm(value: Buffer, key?: Buffer): Term {
+  const end = writeField(value, [0, value.length], 0)
+  return SCRATCH.toString('latin1', 0, key === undefined ? end : writeField(key, [0, key.length], end))
 }
 
 /** Returns the encoded key field of a tag's term, or an empty string for a name. */
-export function keyPiece(term: Term): string {
+export function keyField(term: Term): string {
   const length = term.charCodeAt(0)
   return term.slice(1 + (length === HASHED ? HASH_BYTES : length))
 }
 
 /** Returns the key of a tag, or undefined if the term holds only its hash. */
-export function keyOf(tag: Term): Buffer | undefined {
-  return decodeKeyPiece(keyPiece(tag))
+export function decodeTagKey(tag: Term): Buffer | undefined {
+  return decodeKeyField(keyField(tag))
 }
 
 /** Decodes a result of `keyField`. Returns undefined if the field holds only the hash of the key. */
-export function decodeKeyPiece(piece: string): Buffer | undefined {
-  return piece.charCodeAt(0) === HASHED ? undefined : Buffer.from(piece.slice(1), 'latin1')
+export function decodeKeyField(field: string): Buffer | undefined {
+  return field.charCodeAt(0) === HASHED ? undefined : Buffer.from(field.slice(1), 'latin1')
 }
 
 /** Reads the string at the reader's position, and returns it as the term of a name. */
 export function nameTerm(reader: FieldReader): Term {
   const start = reader.bytes()
-  return SCRATCH.toString('latin1', 0, writePiece(reader.buffer, [start, reader.position], 0))
+  return SCRATCH.toString('latin1', 0, writeField(reader.buffer, [start, reader.position], 0))
 }
 
 /** Reads a whole `Tag` message, and returns its term. */
 export function tagTerm(tag: FieldReader): Term {
   const { key, value } = scanTag(tag)
-  return SCRATCH.toString('latin1', 0, writePiece(tag.buffer, key, writePiece(tag.buffer, value, 0)))
+  return SCRATCH.toString('latin1', 0, writeField(tag.buffer, key, writeField(tag.buffer, value, 0)))
 }
 
 /** Reads a whole `Tag` message, and returns the combined length of its key and value, in bytes. */
@@ -83,10 +83,10 @@ export function tagBytes(tag: FieldReader): number {
 
 /** Returns the terms of an `Event` of event.proto. */
 function aggregateTerms(event: Buffer): Term[] {
-  const name = termOf(readPayloadType(event))
+  const name = encodeTerm(readPayloadType(event))
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return [name]
-  return [name, termOf(aggregate.id, aggregate.type), termOf(aggregate.id, AGGREGATE_KEY)]
+  return [name, encodeTerm(aggregate.id, aggregate.type), encodeTerm(aggregate.id, AGGREGATE_KEY)]
 }
 
 type Span = readonly [start: number, end: number]
@@ -104,11 +104,11 @@ function scanTag(tag: FieldReader): { key: Span; value: Span } {
 }
 
 /** Writes one field to `SCRATCH` at `offset`, and returns the offset just past it. */
-function writePiece(source: Buffer, span: Span, offset: number): number {
+function writeField(source: Buffer, span: Span, offset: number): number {
   const start = span[0]
   const end = span[1]
   let at = offset + 1
-  if (end - start > PIECE_BYTES_MAX) {
+  if (end - start > FIELD_BYTES_MAX) {
     SCRATCH[offset] = HASHED
     return at + createHash('sha256').update(source.subarray(start, end)).digest().copy(SCRATCH, at)
   }

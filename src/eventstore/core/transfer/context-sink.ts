@@ -5,8 +5,8 @@ import { isSameSegment, type KeyValueStore, type SegmentSummary } from '../../..
 import { ServerError } from '../../../wire/index.js'
 import { SegmentManifest } from '../integrity/segment-manifest.js'
 import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
-import { decodeManifest, encodeHave, type Manifest } from './manifest.js'
-import { decodePiece } from './pieces.js'
+import { decodeChunk } from './chunks.js'
+import { decodeManifest, encodeInventory, type TransferManifest } from './manifest.js'
 import type { SegmentStaging } from './segment-staging.js'
 import type { StateStaging } from './state-staging.js'
 
@@ -23,10 +23,10 @@ export interface ContextSinkOptions {
   readonly schema: StateSchema
   /** Flushes this node's segments, and returns their summaries. */
   readonly ownSegments: () => Promise<readonly SegmentSummary[]>
-  readonly isDropped: (segment: number) => boolean
+  readonly isOffloaded: (segment: number) => boolean
   readonly isCorrupt: (segment: number) => boolean
   /** Returns the reason why the disk cannot take this many more bytes, or undefined if it can. */
-  readonly refuse: (bytes: number) => Promise<string | undefined>
+  readonly checkDiskSpace: (bytes: number) => Promise<string | undefined>
   /** Throws unless the received segments continue this node's events. No entries are applied in the meantime. */
   readonly requireContinuation: (received: readonly SegmentSummary[]) => Promise<void>
   readonly install: (position: GroupPosition, checkpoint: ContextCheckpoint) => Promise<void>
@@ -35,7 +35,7 @@ export interface ContextSinkOptions {
 
 /** Receives a context's state from a peer. */
 export class ContextSink implements StateSink {
-  #manifest: Manifest | undefined
+  #manifest: TransferManifest | undefined
   #state: 'open' | 'committing' | 'ended' = 'open'
   readonly #running = new InFlight()
   #isClosing = false
@@ -68,7 +68,7 @@ export class ContextSink implements StateSink {
   async #begin(bytes: Buffer): Promise<Buffer> {
     this.#assertOpen()
     const manifest = decodeManifest(bytes)
-    const { contextId, staging, ownSegments, isDropped, isCorrupt, refuse } = this.options
+    const { contextId, staging, ownSegments, isOffloaded, isCorrupt, checkDiskSpace } = this.options
     if (manifest.contextId !== contextId) {
       const what = `A peer offered the state of context ${manifest.contextId}, but context ${contextId} was expected`
       throw new ServerError('AXONIQ-2200', what)
@@ -77,29 +77,29 @@ export class ContextSink implements StateSink {
     const own = all.filter(
       mine =>
         !isCorrupt(mine.segment) &&
-        (!isDropped(mine.segment) || manifest.segments.some(wanted => isSameSegment(mine, wanted)))
+        (!isOffloaded(mine.segment) || manifest.segments.some(offered => isSameSegment(mine, offered)))
     )
-    const stubs = stubsOf(manifest, all, isDropped)
+    const stubs = chooseStubs(manifest, all, isOffloaded)
     const missing = manifest.segments.reduce(
       (sum, { segment, fileLength }) => (stubs.has(segment) ? sum : sum + fileLength),
       0
     )
     const known = own.reduce((sum, { dataLength }) => sum + dataLength, 0)
-    const refusal = await refuse(Math.max(0, missing - known))
+    const refusal = await checkDiskSpace(Math.max(0, missing - known))
     if (refusal !== undefined) throw new ServerError('AXONIQ-9100', refusal)
     const segments = await staging.segments.begin(manifest.segments, own, stubs)
     const ranges = await staging.state.begin()
     this.#assertOpen()
     this.#manifest = manifest
-    return encodeHave({ segments, ranges })
+    return encodeInventory({ segments, ranges })
   }
 
   async #write(bytes: Buffer): Promise<void> {
     this.#assertOpen()
     assert(this.#manifest !== undefined, 'a transfer must start with its manifest')
-    const piece = decodePiece(bytes)
-    if (piece.kind === 'segment') await this.options.staging.segments.write(piece)
-    else await this.options.staging.state.write(piece)
+    const chunk = decodeChunk(bytes)
+    if (chunk.kind === 'segment') await this.options.staging.segments.write(chunk)
+    else await this.options.staging.state.write(chunk)
   }
 
   async #commit(position: GroupPosition): Promise<void> {
@@ -143,25 +143,27 @@ export class ContextSink implements StateSink {
  * replaces one of this node's sealed files, even if that file differs or is corrupt, because it may be the last copy. The same applies to a
  * peer's segment that ends within this node's active segment, since the two nodes may have different segment boundaries.
  */
-function stubsOf(
-  manifest: Manifest,
+function chooseStubs(
+  manifest: TransferManifest,
   own: readonly SegmentSummary[],
-  isDropped: (segment: number) => boolean
+  isOffloaded: (segment: number) => boolean
 ): Set<number> {
   const { segment: active = 0, nextToken: end = 0 } = own.at(-1) ?? {}
-  const ownStubs = new Map(own.filter(({ segment }) => isDropped(segment)).map(stub => [stub.segment, stub]))
-  const full = own.slice(0, -1).filter(({ segment }) => !isDropped(segment))
+  const ownStubs = new Map(
+    own.filter(({ segment }) => isOffloaded(segment)).map(stub => [stub.segment, stub])
+  )
+  const full = own.slice(0, -1).filter(({ segment }) => !isOffloaded(segment))
   const theirs = new Set(manifest.dropped)
-  const replacesNoEvents = (wanted: SegmentSummary) => {
-    const stub = ownStubs.get(wanted.segment)
+  const replacesNoEvents = (offered: SegmentSummary) => {
+    const stub = ownStubs.get(offered.segment)
     // Leave an identical stub alone, because this node may be fetching its segment right now.
-    if (stub !== undefined && isSameSegment(stub, wanted)) return false
-    if (wanted.nextToken > active && wanted.nextToken <= end) return false
-    return !full.some(({ segment, nextToken }) => segment < wanted.nextToken && nextToken > wanted.segment)
+    if (stub !== undefined && isSameSegment(stub, offered)) return false
+    if (offered.nextToken > active && offered.nextToken <= end) return false
+    return !full.some(({ segment, nextToken }) => segment < offered.nextToken && nextToken > offered.segment)
   }
   return new Set(
     manifest.segments
-      .filter(wanted => theirs.has(wanted.segment) && replacesNoEvents(wanted))
+      .filter(offered => theirs.has(offered.segment) && replacesNoEvents(offered))
       .map(({ segment }) => segment)
   )
 }

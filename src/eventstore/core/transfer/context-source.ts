@@ -5,17 +5,17 @@ import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } fr
 import { ServerError } from '../../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
 import type { SegmentPlace } from '../state-schema.js'
-import { decodeHave, encodeManifest, type Manifest } from './manifest.js'
-import { encodePiece } from './pieces.js'
-import type { StateWalk } from './state-walk.js'
+import { encodeChunk } from './chunks.js'
+import type { KeySpaceScan } from './key-space-scan.js'
+import { decodeInventory, encodeManifest, type TransferManifest } from './manifest.js'
 
 export interface ContextSourceOptions extends SegmentPlace {
   readonly position: GroupPosition
-  readonly manifest: Manifest
+  readonly manifest: TransferManifest
   /** The pinned segments, in manifest order. */
   readonly pinned: readonly PinnedSegment[]
   /** Reads the keys of the state as of `position`. */
-  readonly walk: StateWalk
+  readonly scan: KeySpaceScan
   readonly slots: ReadCache['limiter']
   readonly clock: Clock
   readonly onRelease: () => void
@@ -41,18 +41,18 @@ export class ContextSource implements StateSource {
 
   async *chunks(have: Buffer): AsyncGenerator<Buffer> {
     const { segments } = this.options.manifest
-    const answer = decodeHave(have)
-    if (answer.segments.length !== segments.length)
+    const inventory = decodeInventory(have)
+    if (inventory.segments.length !== segments.length)
       throw new ServerError(
         'AXONIQ-2200',
-        `A peer reported on ${answer.segments.length} event segments, but the offered state has ${segments.length}`
+        `A peer reported on ${inventory.segments.length} event segments, but the offered state has ${segments.length}`
       )
-    for (const [place, segment] of segments.entries())
-      yield* this.#chunks(place, segment, answer.segments[place]!)
+    for (const [manifestIndex, segment] of segments.entries())
+      yield* this.#chunks(manifestIndex, segment, inventory.segments[manifestIndex]!)
     this.#assertPinned()
-    for await (const piece of this.options.walk.pieces(answer.ranges)) {
+    for await (const chunk of this.options.scan.chunks(inventory.ranges)) {
       this.#assertPinned()
-      yield encodePiece(piece)
+      yield encodeChunk(chunk)
     }
   }
 
@@ -60,23 +60,23 @@ export class ContextSource implements StateSource {
     if (this.#released) return
     this.#released = true
     // Closing fails only if the iterators or the store are already closed, in which case there is nothing to release.
-    this.options.walk.close().catch(() => {})
+    this.options.scan.close().catch(() => {})
     this.options.onRelease()
   }
 
-  async *#chunks(place: number, segment: SegmentSummary, from: number): AsyncGenerator<Buffer> {
+  async *#chunks(manifestIndex: number, segment: SegmentSummary, from: number): AsyncGenerator<Buffer> {
     if (from >= segment.fileLength) return
-    const { fetch } = this.options.pinned[place]!
-    if (fetch !== undefined) return yield* this.#relay(place, from, fetch(from))
-    await this.#awaitIntact(this.options.pinned[place]!)
+    const { fetch } = this.options.pinned[manifestIndex]!
+    if (fetch !== undefined) return yield* this.#relay(manifestIndex, from, fetch(from))
+    await this.#awaitIntact(this.options.pinned[manifestIndex]!)
     const file = await this.#open(segment)
     try {
       for (let offset = from; offset < segment.fileLength; ) {
         this.#assertPinned()
         const bytes = Buffer.allocUnsafe(Math.min(CHUNK_BYTES, segment.fileLength - offset))
         const count = await this.options.slots.run(() => file.read(bytes, offset))
-        if (count < bytes.length) throw this.#gone(segment)
-        yield encodePiece({ kind: 'segment', place, offset, bytes })
+        if (count < bytes.length) throw this.#deletedError(segment)
+        yield encodeChunk({ kind: 'segment', manifestIndex, offset, bytes })
         offset += count
       }
     } finally {
@@ -97,22 +97,22 @@ export class ContextSource implements StateSource {
     )
   }
 
-  async *#relay(place: number, from: number, pieces: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  async *#relay(manifestIndex: number, from: number, chunks: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
     let offset = from
-    for await (const bytes of pieces) {
+    for await (const bytes of chunks) {
       this.#assertPinned()
-      yield encodePiece({ kind: 'segment', place, offset, bytes })
+      yield encodeChunk({ kind: 'segment', manifestIndex, offset, bytes })
       offset += bytes.length
     }
   }
 
   async #open(segment: SegmentSummary) {
     const file = await openIfExists(this.options.fs, this.#path(segment))
-    if (file === undefined) throw this.#gone(segment)
+    if (file === undefined) throw this.#deletedError(segment)
     return file
   }
 
-  #gone(segment: SegmentSummary): ServerError {
+  #deletedError(segment: SegmentSummary): ServerError {
     return new ServerError(
       'AXONIQ-9000',
       `Event segment ${this.#path(segment)} was deleted while it was being sent to a peer; the transfer will restart with the remaining segments`

@@ -12,11 +12,11 @@ import type { ContextCheckpoint, StateSchema } from '../state-schema.js'
 import { ContextSink, type Staging } from './context-sink.js'
 import { ContextSource } from './context-source.js'
 import { requireContinuation } from './continuation.js'
-import { decodeManifest, PLAIN_FORMAT } from './manifest.js'
-import { incomingName, nextIncoming, removeIncoming } from './segment-install.js'
+import { KeySpaceScan } from './key-space-scan.js'
+import { decodeManifest, MANIFEST_FORMAT_DEFAULT } from './manifest.js'
+import { nextStagingNumber, removeStagingDirectories, stagingDirectoryName } from './segment-install.js'
 import { SegmentStaging } from './segment-staging.js'
 import { StateStaging } from './state-staging.js'
-import { StateWalk } from './state-walk.js'
 
 /** The running context whose state is sent or replaced. */
 export interface TransferableContext {
@@ -50,7 +50,7 @@ const SOURCES_MAX = 4
 /** A state with at most this many bytes of events counts as small, and does not queue behind large transfers. */
 const SMALL_BYTES_MAX = 4 * 1024 * 1024
 /** How long the staged data of an interrupted transfer is kept for the next attempt. */
-const STAGING_KEPT_MS = 10 * 60_000
+const STAGING_RETENTION_MS = 10 * 60_000
 
 /** Sends a context's state to peers, and receives it from a peer. */
 export class ContextTransfer implements StateTransfer {
@@ -72,7 +72,7 @@ export class ContextTransfer implements StateTransfer {
   ) {}
 
   /** Enables transfers. Call it once the context is included in checkpoints, which transfers depend on. */
-  begin(): void {
+  enable(): void {
     this.#isReady = true
   }
 
@@ -97,8 +97,8 @@ export class ContextTransfer implements StateTransfer {
       )
     this.stats.openSources++
     try {
-      await checkpointer.reach(this.context.group, atLeast)
-      return await checkpointer.between(() => this.#source(this.pin(atLeast)))
+      await checkpointer.advanceTo(this.context.group, atLeast)
+      return await checkpointer.runExclusive(() => this.#source(this.pin(atLeast)))
     } catch (error) {
       this.stats.openSources--
       throw error
@@ -124,7 +124,7 @@ export class ContextTransfer implements StateTransfer {
       installed: _,
       ...checkpoint
     } = newest.payload as ContextCheckpoint
-    const { retention: old, integrity } = state.segments
+    const { retention, integrity } = state.segments
     const segments = this.#segmentsAt(checkpoint.segments, this.options.schema.firstToken(checkpoint)).map(
       summary => ({
         path: join(directory, segmentFileName(summary.segment, suffix)),
@@ -135,10 +135,12 @@ export class ContextTransfer implements StateTransfer {
           if (!integrity.isCorrupt(summary.segment)) return 'intact' as const
           return (await integrity.awaitRepair(summary.segment)) ? ('repaired' as const) : ('corrupt' as const)
         },
-        ...(old.isOffloaded(summary.segment) && { fetch: (from: number) => old.chunks(summary, from) })
+        ...(retention.isOffloaded(summary.segment) && {
+          fetch: (from: number) => retention.chunks(summary, from)
+        })
       })
     )
-    return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => old.hold() }
+    return { group, position: newest.position, checkpoint, keySpace, segments, hold: () => retention.hold() }
   }
 
   isSmall(manifest?: Buffer): boolean {
@@ -158,11 +160,11 @@ export class ContextTransfer implements StateTransfer {
       store: this.options.store,
       schema: this.options.schema,
       ownSegments: async () => returned?.segments ?? this.#ownSegments(),
-      isDropped: segment =>
-        returned?.dropped.has(segment) ?? this.context.state.segments.retention.isOffloaded(segment),
+      isOffloaded: segment =>
+        returned?.offloaded.has(segment) ?? this.context.state.segments.retention.isOffloaded(segment),
       isCorrupt: segment =>
         returned === undefined && this.context.state.segments.integrity.isCorrupt(segment),
-      refuse: bytes => this.#refuse(bytes),
+      checkDiskSpace: bytes => this.#checkDiskSpace(bytes),
       requireContinuation: received => this.#requireContinuation(received, staging),
       install: (position, checkpoint) => this.#install(position, checkpoint),
       onEnd: installed => this.#ended(installed)
@@ -200,20 +202,20 @@ export class ContextTransfer implements StateTransfer {
   #source({ position, checkpoint, keySpace, segments, hold }: PinnedContext): StateSource {
     const { state } = this.context
     const { contextId, store, schema } = state.options
-    const walk = new StateWalk(store, schema.keyKinds, keySpace)
+    const scan = new KeySpaceScan(store, schema.keyKinds, keySpace)
     const release = hold()
     return new ContextSource({
       ...state.options,
       pinned: segments,
       position,
       manifest: {
-        format: Math.max(PLAIN_FORMAT, schema.manifestFormat(checkpoint)),
+        format: Math.max(MANIFEST_FORMAT_DEFAULT, schema.manifestFormat(checkpoint)),
         contextId,
         segments: segments.map(({ summary }) => summary),
         dropped: segments.filter(({ fetch }) => fetch !== undefined).map(({ summary }) => summary.segment),
         ...schema.savedFeatures(checkpoint)
       },
-      walk,
+      scan,
       slots: state.options.cache.limiter,
       onRelease: () => {
         release()
@@ -247,8 +249,8 @@ export class ContextTransfer implements StateTransfer {
 
   async #requireContinuation(received: readonly SegmentSummary[], staging: Staging): Promise<void> {
     const { options, segments } = this.context.state
-    const isDropped = (segment: number) => segments.retention.isOffloaded(segment)
-    const own = { place: options, segments: await this.#ownSegments(), isDropped }
+    const isOffloaded = (segment: number) => segments.retention.isOffloaded(segment)
+    const own = { location: options, segments: await this.#ownSegments(), isOffloaded }
     await requireContinuation(own, received, staging.segments)
   }
 
@@ -259,7 +261,7 @@ export class ContextTransfer implements StateTransfer {
     if (this.#staging !== undefined) return this.#staging
     const { state, group } = this.context
     const newest = this.options.checkpointer.newest(group)?.payload as ContextCheckpoint | undefined
-    const incoming = incomingName(nextIncoming(newest?.installed))
+    const incoming = stagingDirectoryName(nextStagingNumber(newest?.installed))
     this.#staging = {
       segments: new SegmentStaging({ ...state.options, incoming, ownDirectory }),
       state: new StateStaging(
@@ -272,7 +274,7 @@ export class ContextTransfer implements StateTransfer {
     return this.#staging
   }
 
-  async #refuse(bytes: number): Promise<string | undefined> {
+  async #checkDiskSpace(bytes: number): Promise<string | undefined> {
     const { fs, directory } = this.context.state.options
     const free = await fs.freeBytes(join(directory, '..'))
     if (free - bytes >= this.options.freeBytesMin) return undefined
@@ -301,7 +303,7 @@ export class ContextTransfer implements StateTransfer {
     }
     this.stats.aborts++
     if (!this.#closed)
-      this.#discardTimer = this.options.clock.after(STAGING_KEPT_MS, () => {
+      this.#discardTimer = this.options.clock.after(STAGING_RETENTION_MS, () => {
         this.#discards
           .run(() => this.#discard())
           .catch(error =>
@@ -317,7 +319,7 @@ export class ContextTransfer implements StateTransfer {
     const staging = this.#staging
     if (staging === undefined || this.#sink !== undefined) return
     this.#staging = undefined
-    await removeIncoming(this.context.state.options)
+    await removeStagingDirectories(this.context.state.options)
     await this.options.purge(staging.state.keySpace)
   }
 }

@@ -11,11 +11,11 @@ import type { SegmentPlace } from '../state-schema.js'
 import type { SegmentStaging } from './segment-staging.js'
 
 /** The receiving replica's own event files. */
-export interface OwnEvents {
-  readonly place: SegmentPlace
+export interface LocalEvents {
+  readonly location: SegmentPlace
   /** The local segments, which must be fully flushed. */
   readonly segments: readonly SegmentSummary[]
-  readonly isDropped: (segment: number) => boolean
+  readonly isOffloaded: (segment: number) => boolean
 }
 
 /**
@@ -26,7 +26,7 @@ export interface OwnEvents {
  * The check passes if there is nothing to compare: retention has removed the transaction on either side, or this replica's file is corrupt.
  */
 export async function requireContinuation(
-  own: OwnEvents,
+  own: LocalEvents,
   received: readonly SegmentSummary[],
   staging: Pick<SegmentStaging, 'continues' | 'stampAt'>
 ): Promise<void> {
@@ -38,16 +38,19 @@ export async function requireContinuation(
     throw new ForkedStateError(
       `This node has ${token + 1} events, but the leader's state has only ${nextToken}`
     )
-  if (own.isDropped(last.segment) || staging.continues(last)) return
+  if (own.isOffloaded(last.segment) || staging.continues(last)) return
   const theirs = await staging.stampAt(token)
-  const mine = theirs && (await lastStampOf(own.place, last))
+  const mine = theirs && (await readLastStamp(own.location, last))
   if (mine !== undefined && !isDeepStrictEqual(mine, theirs))
     throw new ForkedStateError(`The leader's state and this node have different events at token ${token}`)
 }
 
-async function lastStampOf(place: SegmentPlace, last: SegmentSummary): Promise<TransactionStamp | undefined> {
+async function readLastStamp(
+  location: SegmentPlace,
+  last: SegmentSummary
+): Promise<TransactionStamp | undefined> {
   try {
-    return await findStamp(last.nextToken - 1, visit => new OfflineSegments(place).scan(last, visit))
+    return await findStamp(last.nextToken - 1, visit => new OfflineSegments(location).scan(last, visit))
   } catch (error) {
     if (error instanceof StorageCorruptionError) return undefined
     throw error

@@ -3,7 +3,7 @@ import { ServerError } from '../../../wire/index.js'
 import type { SavedFeatures } from '../state-schema.js'
 
 /** Describes a context's checkpoint, without its keys. The sender offers it to the receiver as JSON. */
-export interface Manifest extends SavedFeatures {
+export interface TransferManifest extends SavedFeatures {
   readonly format: number
   readonly contextId: number
   /** The sealed segments in token order, followed by the active segment. */
@@ -13,44 +13,44 @@ export interface Manifest extends SavedFeatures {
 }
 
 /** The digest of the keys and values in the range `(start, end]`. The bounds are relative keys, without the key space. */
-export interface StateRange {
+export interface KeyRangeDigest {
   readonly start: Buffer
   readonly end: Buffer
   readonly digest: string
 }
 
 /** The receiver's response to a manifest, which lists the data that it already has. */
-export interface Have {
+export interface ReceiverInventory {
   /** Number of bytes present for each segment in the manifest. */
   readonly segments: readonly number[]
   /** The key ranges present, sorted and non-overlapping. */
-  readonly ranges: readonly StateRange[]
+  readonly ranges: readonly KeyRangeDigest[]
 }
 
 /** The format that is sent by default. Since format 2, the keys may hold extent indexes. Older formats are still accepted. */
-export const PLAIN_FORMAT = 2
+export const MANIFEST_FORMAT_DEFAULT = 2
 /** The highest format that this build accepts. It is sent only if a feature requires it (`Feature.manifestFormat`). */
-export const MANIFEST_FORMAT = 3
+export const MANIFEST_FORMAT_MAX = 3
 
 /** Maximum number of ranges in an inventory. The keys beyond them are sent again. */
 const RANGES_MAX = 8192
 const RANGE_KEY_BYTES_MAX = 2 * 1024 * 1024
 
-export function encodeManifest(manifest: Manifest): Buffer {
+export function encodeManifest(manifest: TransferManifest): Buffer {
   return Buffer.from(JSON.stringify(manifest), 'utf8')
 }
 
 /** Parses a manifest. Throws AXONIQ-2200 if its format is newer than this build supports. */
-export function decodeManifest(bytes: Buffer): Manifest {
-  const manifest = JSON.parse(bytes.toString('utf8')) as Manifest
-  if (manifest.format <= MANIFEST_FORMAT) return manifest
+export function decodeManifest(bytes: Buffer): TransferManifest {
+  const manifest = JSON.parse(bytes.toString('utf8')) as TransferManifest
+  if (manifest.format <= MANIFEST_FORMAT_MAX) return manifest
   throw new ServerError(
     'AXONIQ-2200',
-    `A peer offered a state in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT}. Upgrade both nodes to the same version`
+    `A peer offered a state in format ${manifest.format}, but this version supports only up to format ${MANIFEST_FORMAT_MAX}. Upgrade both nodes to the same version`
   )
 }
 
-export function encodeHave({ segments, ranges }: Have): Buffer {
+export function encodeInventory({ segments, ranges }: ReceiverInventory): Buffer {
   const named: string[][] = []
   let bytes = 0
   for (const { start, end, digest } of ranges) {
@@ -61,7 +61,7 @@ export function encodeHave({ segments, ranges }: Have): Buffer {
   return Buffer.from(JSON.stringify({ segments, ranges: named }), 'utf8')
 }
 
-export function decodeHave(bytes: Buffer): Have {
+export function decodeInventory(bytes: Buffer): ReceiverInventory {
   const { segments, ranges } = JSON.parse(bytes.toString('utf8')) as {
     segments: number[]
     ranges: [start: string, end: string, digest: string][]

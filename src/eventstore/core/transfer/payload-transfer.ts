@@ -17,7 +17,7 @@ interface PayloadManifest {
   readonly checksum: number
 }
 
-const PIECE_BYTES = 512 * 1024
+const CHUNK_BYTES = 512 * 1024
 const PAYLOAD_BYTES_MAX = 64 * 1024 * 1024
 const NOTHING = Buffer.alloc(0)
 
@@ -27,7 +27,7 @@ const NOTHING = Buffer.alloc(0)
 export class PayloadTransfer implements StateTransfer {
   /** Entry digests are kept for fork detection, because a payload reveals nothing about the entries that produced it. */
   readonly recentDigestsMax = 256
-  #isTaking = false
+  #isReceiving = false
 
   constructor(private readonly options: PayloadTransferOptions) {}
 
@@ -37,7 +37,7 @@ export class PayloadTransfer implements StateTransfer {
 
   async openSource(atLeast = 1): Promise<StateSource> {
     const { checkpointer, group } = this.options
-    await checkpointer.reach(group, atLeast)
+    await checkpointer.advanceTo(group, atLeast)
     const newest = checkpointer.newest(group)
     if (newest === undefined || newest.position.index < Math.max(atLeast, 1))
       throw new ServerError(
@@ -50,26 +50,26 @@ export class PayloadTransfer implements StateTransfer {
       position: newest.position,
       manifest: Buffer.from(JSON.stringify(manifest), 'utf8'),
       async *chunks() {
-        for (let at = 0; at < bytes.length; at += PIECE_BYTES) yield bytes.subarray(at, at + PIECE_BYTES)
+        for (let at = 0; at < bytes.length; at += CHUNK_BYTES) yield bytes.subarray(at, at + CHUNK_BYTES)
       },
       release: () => {}
     }
   }
 
   async openSink(): Promise<StateSink> {
-    const refusal = this.#isTaking ? 'it is already receiving one' : this.options.refuse()
+    const refusal = this.#isReceiving ? 'it is already receiving one' : this.options.refuse()
     if (refusal !== undefined)
       throw new ServerError('AXONIQ-1900', `group ${this.options.group} cannot receive a state: ${refusal}`)
-    this.#isTaking = true
+    this.#isReceiving = true
     return new PayloadSink(this.options, () => {
-      this.#isTaking = false
+      this.#isReceiving = false
     })
   }
 }
 
 class PayloadSink implements StateSink {
   #manifest: PayloadManifest | undefined
-  #parts: Buffer[] = []
+  #chunks: Buffer[] = []
   #bytes = 0
 
   constructor(
@@ -79,7 +79,7 @@ class PayloadSink implements StateSink {
 
   async begin(bytes: Buffer): Promise<Buffer> {
     this.#manifest = JSON.parse(bytes.toString('utf8')) as PayloadManifest
-    this.#parts = []
+    this.#chunks = []
     this.#bytes = 0
     if (this.#manifest.bytes > PAYLOAD_BYTES_MAX)
       throw new ServerError(
@@ -89,15 +89,16 @@ class PayloadSink implements StateSink {
     return NOTHING
   }
 
-  async write(piece: Buffer): Promise<void> {
-    this.#bytes += piece.length
-    if (this.#bytes > (this.#manifest?.bytes ?? 0)) throw notWhole()
-    this.#parts.push(Buffer.from(piece))
+  async write(chunk: Buffer): Promise<void> {
+    this.#bytes += chunk.length
+    if (this.#bytes > (this.#manifest?.bytes ?? 0)) throw incompleteStateError()
+    this.#chunks.push(Buffer.from(chunk))
   }
 
   async commit(position: GroupPosition): Promise<void> {
-    const bytes = Buffer.concat(this.#parts)
-    if (bytes.length !== this.#manifest?.bytes || crc32(bytes) !== this.#manifest.checksum) throw notWhole()
+    const bytes = Buffer.concat(this.#chunks)
+    if (bytes.length !== this.#manifest?.bytes || crc32(bytes) !== this.#manifest.checksum)
+      throw incompleteStateError()
     const payload: unknown = JSON.parse(bytes.toString('utf8'))
     const { checkpointer, group } = this.options
     await checkpointer.replace(group, { position, payload })
@@ -106,11 +107,11 @@ class PayloadSink implements StateSink {
   }
 
   async abort(): Promise<void> {
-    this.#parts = []
+    this.#chunks = []
     this.onEnd()
   }
 }
 
-function notWhole(): ServerError {
+function incompleteStateError(): ServerError {
   return new ServerError('AXONIQ-2200', 'The state received from a peer is incomplete or corrupt')
 }

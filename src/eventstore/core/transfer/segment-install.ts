@@ -14,16 +14,16 @@ import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js
 import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
 
 /** Subdirectory of a context that holds the files that a rejoining member has brought back from a preserved store. */
-export const RETURNED = 'returned'
+export const RETURNED_DIRECTORY = 'returned'
 
 const INCOMING = 'incoming-'
 
-export function incomingName(number: number): string {
+export function stagingDirectoryName(number: number): string {
   return INCOMING + number
 }
 
 /** Returns the number of the next staging directory, which differs from the one that the checkpoint refers to. */
-export function nextIncoming(installed: InstalledSegments | undefined): number {
+export function nextStagingNumber(installed: InstalledSegments | undefined): number {
   return installed === undefined ? 1 : Number(installed.directory.slice(INCOMING.length)) + 1
 }
 
@@ -33,26 +33,27 @@ export function nextIncoming(installed: InstalledSegments | undefined): number {
  * this is idempotent and safe to retry after a crash.
  */
 export async function finishInstall(
-  place: ReplicaDirectory,
+  location: ReplicaDirectory,
   { installed, segments }: { readonly installed?: InstalledSegments; readonly segments: SegmentCheckpoint }
 ): Promise<void> {
   if (installed === undefined) return
-  const { fs, directory, suffix } = place
-  const pathOf = (segment: number, folder = '') => join(directory, folder, segmentFileName(segment, suffix))
-  const tokensIn = async (folder: string) =>
-    (await fs.list(join(directory, folder))).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
+  const { fs, directory, suffix } = location
+  const pathOf = (segment: number, subdirectory = '') =>
+    join(directory, subdirectory, segmentFileName(segment, suffix))
+  const tokensIn = async (subdirectory: string) =>
+    (await fs.list(join(directory, subdirectory))).flatMap(name => parseSegmentFileName(name, suffix) ?? [])
   const arriving = new Map<number, string>()
   for (const segment of await tokensIn(installed.directory))
     arriving.set(segment, pathOf(segment, installed.directory))
-  for (const segment of installed.returned === undefined ? [] : await tokensIn(RETURNED))
-    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, RETURNED))
+  for (const segment of installed.returned === undefined ? [] : await tokensIn(RETURNED_DIRECTORY))
+    if (installed.returned!.includes(segment)) arriving.set(segment, pathOf(segment, RETURNED_DIRECTORY))
 
   const own = await tokensIn('')
-  const kept = new Set(installed.segments.filter(segment => !arriving.has(segment)))
+  const retained = new Set(installed.segments.filter(segment => !arriving.has(segment)))
   // Earlier segments are left to retention. Later ones were created after the install, and the log may have lost their events.
   const isOutgoing = (segment: number) =>
     arriving.has(segment) ||
-    (!kept.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)
+    (!retained.has(segment) && segment >= installed.segments[0]! && segment < segments.nextToken)
   const hasStubBetween = async (from: number, to: number) => {
     for (const [i, segment] of installed.segments.slice(0, -1).entries()) {
       const overlaps = segment < to && installed.segments[i + 1]! > from
@@ -65,14 +66,14 @@ export async function finishInstall(
     if (!isOutgoing(segment) || (await isStubFile(fs, pathOf(segment)))) continue
     if (await hasStubBetween(segment, own[i + 1] ?? segments.nextToken)) irreplaceable.push(pathOf(segment))
   }
-  await quarantineFiles(place, 'replaced', irreplaceable)
+  await quarantineFiles(location, 'replaced', irreplaceable)
 
   for (const segment of own.filter(segment => isOutgoing(segment) && !arriving.has(segment)))
     await unlinkEventFile(fs, pathOf(segment), { kind: 'successor' })
   for (const [segment, from] of arriving)
     await replaceEventFile(fs, { from, path: pathOf(segment) }, { kind: 'successor' })
   await fs.syncDirectory(directory)
-  await removeIncoming(place)
+  await removeStagingDirectories(location)
 }
 
 async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
@@ -80,14 +81,14 @@ async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
 }
 
 /** Removes the staging directories of finished and interrupted transfers. */
-export async function removeIncoming({ fs, directory, suffix }: SegmentPlace): Promise<void> {
+export async function removeStagingDirectories({ fs, directory, suffix }: SegmentPlace): Promise<void> {
   for (const name of await fs.list(directory)) {
-    if (isIncoming(name))
+    if (isStagingDirectory(name))
       await removeSegments({ fs, directory: join(directory, name), suffix }, { kind: 'staging' })
   }
 }
 
 /** Returns whether a file name is that of a staging directory. */
-export function isIncoming(name: string): boolean {
+export function isStagingDirectory(name: string): boolean {
   return STAGING_DIRECTORY.test(name)
 }

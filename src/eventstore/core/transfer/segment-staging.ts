@@ -17,7 +17,7 @@ import {
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
-import type { SegmentPiece } from './pieces.js'
+import type { SegmentChunk } from './chunks.js'
 
 export interface SegmentStagingOptions extends SegmentPlace {
   /** Name of the staging directory within the context's directory. Events are never served from it. */
@@ -29,7 +29,7 @@ export interface SegmentStagingOptions extends SegmentPlace {
 }
 
 /** A file in the staging directory. */
-interface Staged {
+interface StagedFile {
   length: number
   /** Set once the whole file has been verified against this summary. */
   verified: SegmentSummary | undefined
@@ -41,10 +41,10 @@ const COPY_BYTES = 1024 * 1024
 
 /** Stages the segments of an incoming state. Sealed segments that this node already has are left in place. */
 export class SegmentStaging {
-  readonly #staged = new Map<number, Staged>()
+  readonly #staged = new Map<number, StagedFile>()
   /** Local segments whose content turned out to differ from the peer's. They are not copied again. */
   readonly #distrusted = new Set<number>()
-  #wanted: readonly SegmentSummary[] = []
+  #offered: readonly SegmentSummary[] = []
   /** Manifest indexes of the segments that need no data, because this node has an identical sealed file or has written a stub. */
   #own = new Set<number>()
   /** First tokens of the stubs in the staging directory. */
@@ -55,33 +55,33 @@ export class SegmentStaging {
 
   /** Starts a transfer, and returns how many bytes of each offered segment are already here. The `own` segments must be fully flushed. */
   async begin(
-    wanted: readonly SegmentSummary[],
+    offered: readonly SegmentSummary[],
     own: readonly SegmentSummary[],
     stubs: ReadonlySet<number>
   ): Promise<number[]> {
     await this.options.fs.createDirectory(this.#directory)
-    await this.#removeUnwanted(wanted)
+    await this.#removeObsolete(offered)
     for (const segment of this.#stubs.splice(0)) await this.#remove(segment)
-    this.#wanted = wanted
+    this.#offered = offered
     this.#own = new Set()
     const have: number[] = []
-    for (const [place, segment] of wanted.entries()) {
+    for (const [manifestIndex, segment] of offered.entries()) {
       const mine = own.find(each => each.segment === segment.segment)
-      const bytes = await this.#prepare(place, segment, mine)
+      const bytes = await this.#prepare(manifestIndex, segment, mine)
       const isStub = bytes < segment.fileLength && stubs.has(segment.segment)
-      if (isStub) await this.#stub(place, segment)
+      if (isStub) await this.#stub(manifestIndex, segment)
       have.push(isStub ? segment.fileLength : bytes)
     }
     return have
   }
 
-  async write({ place, offset, bytes }: SegmentPiece): Promise<void> {
-    const segment = this.#wanted[place]
+  async write({ manifestIndex, offset, bytes }: SegmentChunk): Promise<void> {
+    const segment = this.#offered[manifestIndex]
     assert(
-      segment !== undefined && !this.#own.has(place),
+      segment !== undefined && !this.#own.has(manifestIndex),
       'a chunk must belong to a segment that is still missing'
     )
-    const staged = this.#stagedOf(segment.segment)
+    const staged = this.#stagedFile(segment.segment)
     const known = staged.length - offset
     if (known < 0 || offset + bytes.length > segment.fileLength)
       throw new ServerError(
@@ -89,29 +89,29 @@ export class SegmentStaging {
         `A chunk of event segment ${segment.segment} does not follow the previous chunk`
       )
     if (known >= bytes.length) return
-    const file = await this.#fileOf(segment.segment)
+    const file = await this.#openFile(segment.segment)
     await file.write([bytes.subarray(known)], staged.length)
     staged.length = offset + bytes.length
     if (staged.length === segment.fileLength) await this.#finish(segment, staged)
   }
 
   get complete(): boolean {
-    return this.#wanted.every((segment, place) => this.#isHere(segment, place))
+    return this.#offered.every((segment, manifestIndex) => this.#isPresent(segment, manifestIndex))
   }
 
   /** Returns whether the fully received state is known to contain every byte of a local segment, because it was built on top of it. */
   continues(mine: SegmentSummary): boolean {
-    if (this.#wanted.some(wanted => isSameSegment(wanted, mine))) return true
+    if (this.#offered.some(offered => isSameSegment(offered, mine))) return true
     const staged = this.#staged.get(mine.segment)
     return staged !== undefined && staged.copied >= mine.dataLength
   }
 
   /** Returns the received transaction that holds `token`, or undefined if its segment was not received or is only a stub. */
   async stampAt(token: number): Promise<TransactionStamp | undefined> {
-    const wanted = this.#wanted.findLast(({ segment }) => segment <= token)
-    if (wanted === undefined || !this.#staged.has(wanted.segment)) return undefined
+    const offered = this.#offered.findLast(({ segment }) => segment <= token)
+    if (offered === undefined || !this.#staged.has(offered.segment)) return undefined
     const files = new OfflineSegments({ ...this.options, directory: this.#directory })
-    return findStamp(token, visit => files.scan(wanted, visit))
+    return findStamp(token, visit => files.scan(offered, visit))
   }
 
   /** Fsyncs the directory entries of the received files. After this, they only need to be moved to the context's directory. */
@@ -120,9 +120,11 @@ export class SegmentStaging {
     await this.options.fs.syncDirectory(this.#directory)
     await this.options.fs.syncDirectory(this.options.directory)
     const { incoming, ownDirectory } = this.options
-    const segments = this.#wanted.map(({ segment }) => segment)
+    const segments = this.#offered.map(({ segment }) => segment)
     const returned = ownDirectory && {
-      returned: segments.filter((segment, place) => this.#own.has(place) && !this.#stubs.includes(segment))
+      returned: segments.filter(
+        (segment, manifestIndex) => this.#own.has(manifestIndex) && !this.#stubs.includes(segment)
+      )
     }
     return { directory: incoming, segments, ...returned }
   }
@@ -137,40 +139,44 @@ export class SegmentStaging {
     return join(this.options.directory, this.options.incoming)
   }
 
-  async #stub(place: number, wanted: SegmentSummary): Promise<void> {
-    await this.#remove(wanted.segment)
-    this.#stubs.push(wanted.segment)
-    await writeStub(this.options.fs, this.#path(wanted.segment), wanted)
-    this.#own.add(place)
+  async #stub(manifestIndex: number, offered: SegmentSummary): Promise<void> {
+    await this.#remove(offered.segment)
+    this.#stubs.push(offered.segment)
+    await writeStub(this.options.fs, this.#path(offered.segment), offered)
+    this.#own.add(manifestIndex)
   }
 
-  async #prepare(place: number, wanted: SegmentSummary, mine: SegmentSummary | undefined): Promise<number> {
+  async #prepare(
+    manifestIndex: number,
+    offered: SegmentSummary,
+    mine: SegmentSummary | undefined
+  ): Promise<number> {
     const isMineWhole = mine !== undefined && mine.fileLength > mine.dataLength
-    if (isMineWhole && isSameSegment(mine, wanted) && !this.#staged.has(wanted.segment)) {
-      this.#own.add(place)
-      return wanted.fileLength
+    if (isMineWhole && isSameSegment(mine, offered) && !this.#staged.has(offered.segment)) {
+      this.#own.add(manifestIndex)
+      return offered.fileLength
     }
-    if (!this.#staged.has(wanted.segment) && mine !== undefined && !this.#distrusted.has(wanted.segment))
-      await this.#copyOwn(wanted, mine)
-    const staged = this.#staged.get(wanted.segment)
+    if (!this.#staged.has(offered.segment) && mine !== undefined && !this.#distrusted.has(offered.segment))
+      await this.#copyOwn(offered, mine)
+    const staged = this.#staged.get(offered.segment)
     if (staged === undefined) return 0
-    if (staged.verified !== undefined && isSameSegment(staged.verified, wanted)) return wanted.fileLength
-    await this.#cutTo(wanted, staged)
-    if (staged.length === wanted.fileLength) await this.#finish(wanted, staged).catch(unlessDamaged)
-    return this.#staged.get(wanted.segment)?.length ?? 0
+    if (staged.verified !== undefined && isSameSegment(staged.verified, offered)) return offered.fileLength
+    await this.#truncateTo(offered, staged)
+    if (staged.length === offered.fileLength) await this.#finish(offered, staged).catch(ignoreCorruption)
+    return this.#staged.get(offered.segment)?.length ?? 0
   }
 
   /**
    * Seeds the staged file from the local segment, which normally has the same records as the peer's. If it does not, verifying the complete
    * file detects the mismatch.
    */
-  async #copyOwn(wanted: SegmentSummary, mine: SegmentSummary): Promise<void> {
-    const length = Math.min(mine.dataLength, wanted.dataLength)
-    if (length === 0 || mine.version !== wanted.version) return
-    const source = await this.options.fs.open(this.#ownPath(wanted.segment), 'read')
+  async #copyOwn(offered: SegmentSummary, mine: SegmentSummary): Promise<void> {
+    const length = Math.min(mine.dataLength, offered.dataLength)
+    if (length === 0 || mine.version !== offered.version) return
+    const source = await this.options.fs.open(this.#ownPath(offered.segment), 'read')
     try {
-      const file = await this.#fileOf(wanted.segment)
-      const staged = this.#stagedOf(wanted.segment)
+      const file = await this.#openFile(offered.segment)
+      const staged = this.#stagedFile(offered.segment)
       while (staged.length < length) {
         const bytes = Buffer.allocUnsafe(Math.min(COPY_BYTES, length - staged.length))
         const count = await source.read(bytes, staged.length)
@@ -188,17 +194,17 @@ export class SegmentStaging {
    * Truncates a staged file to the records of the offered segment. The segment may have had a different length in an earlier attempt, but
    * the shorter version is always a prefix of the longer one.
    */
-  async #cutTo(wanted: SegmentSummary, staged: Staged): Promise<void> {
+  async #truncateTo(offered: SegmentSummary, staged: StagedFile): Promise<void> {
     staged.verified = undefined
-    if (staged.length <= wanted.dataLength) return
-    if (staged.length <= wanted.fileLength && wanted.fileLength > wanted.dataLength) return
-    const file = await this.#fileOf(wanted.segment)
-    await truncateEventFile(file, wanted.dataLength, { kind: 'staging' })
-    staged.length = wanted.dataLength
+    if (staged.length <= offered.dataLength) return
+    if (staged.length <= offered.fileLength && offered.fileLength > offered.dataLength) return
+    const file = await this.#openFile(offered.segment)
+    await truncateEventFile(file, offered.dataLength, { kind: 'staging' })
+    staged.length = offered.dataLength
     staged.copied = Math.min(staged.copied, staged.length)
   }
 
-  async #finish(segment: SegmentSummary, staged: Staged): Promise<void> {
+  async #finish(segment: SegmentSummary, staged: StagedFile): Promise<void> {
     await this.#sync(segment.segment)
     try {
       await verifySegment(this.options.fs, this.#path(segment.segment), segment)
@@ -216,7 +222,7 @@ export class SegmentStaging {
 
   /** After a failed fsync, the file's content is unknown. The context stops, and discards the staged data when it is reopened. */
   async #sync(segment: number): Promise<void> {
-    const file = await this.#fileOf(segment)
+    const file = await this.#openFile(segment)
     try {
       await file.sync()
     } catch (error) {
@@ -226,13 +232,13 @@ export class SegmentStaging {
     await this.close()
   }
 
-  #isHere(segment: SegmentSummary, place: number): boolean {
-    if (this.#own.has(place) || segment.fileLength === 0) return true
+  #isPresent(segment: SegmentSummary, manifestIndex: number): boolean {
+    if (this.#own.has(manifestIndex) || segment.fileLength === 0) return true
     const verified = this.#staged.get(segment.segment)?.verified
     return verified !== undefined && isSameSegment(verified, segment)
   }
 
-  #stagedOf(segment: number): Staged {
+  #stagedFile(segment: number): StagedFile {
     let staged = this.#staged.get(segment)
     if (staged === undefined) {
       staged = { length: 0, verified: undefined, copied: 0 }
@@ -241,7 +247,7 @@ export class SegmentStaging {
     return staged
   }
 
-  async #fileOf(segment: number): Promise<OpenFile> {
+  async #openFile(segment: number): Promise<OpenFile> {
     if (this.#open?.segment === segment) return this.#open.file
     await this.close()
     const path = this.#path(segment)
@@ -251,9 +257,9 @@ export class SegmentStaging {
     return file
   }
 
-  async #removeUnwanted(wanted: readonly SegmentSummary[]): Promise<void> {
-    const versions = new Map(wanted.map(({ segment, version = 0 }) => [segment, version]))
-    for (const { segment, version = 0 } of this.#wanted)
+  async #removeObsolete(offered: readonly SegmentSummary[]): Promise<void> {
+    const versions = new Map(offered.map(({ segment, version = 0 }) => [segment, version]))
+    for (const { segment, version = 0 } of this.#offered)
       if (this.#staged.has(segment) && versions.get(segment) !== version) await this.#remove(segment)
   }
 
@@ -273,6 +279,6 @@ export class SegmentStaging {
   }
 }
 
-function unlessDamaged(error: unknown): void {
+function ignoreCorruption(error: unknown): void {
   if (!(error instanceof StorageCorruptionError)) throw error
 }

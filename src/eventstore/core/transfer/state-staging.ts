@@ -2,9 +2,9 @@ import assert from 'node:assert'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { contextBucket, prefixEnd } from '../state/keys.js'
 import { purgeKeySpaces, purgeRange } from '../state/purge.js'
-import type { StateRange } from './manifest.js'
-import { decodeItems, type RangePiece } from './pieces.js'
-import { absoluteKey, isLast, rangeDigest } from './state-walk.js'
+import { decodeItems, type RangeChunk } from './chunks.js'
+import { absoluteKey, isLastRange, rangeDigest } from './key-space-scan.js'
+import type { KeyRangeDigest } from './manifest.js'
 
 const START = Buffer.alloc(0)
 const ZERO = Buffer.alloc(1)
@@ -12,12 +12,12 @@ const ZERO = Buffer.alloc(1)
 /** Stages the keys of an incoming state in a key space that is not being read. */
 export class StateStaging {
   /** The ranges that this transfer has received or reused, in key order. */
-  #done: StateRange[] = []
+  #done: KeyRangeDigest[] = []
   /** The ranges that earlier attempts received, in key order. */
-  #earlier: StateRange[] = []
+  #earlier: KeyRangeDigest[] = []
   #nextEarlier = 0
   #at: Buffer = START
-  #parts: Buffer[] = []
+  #fragments: Buffer[] = []
   #complete = false
 
   constructor(
@@ -33,32 +33,32 @@ export class StateStaging {
   }
 
   /** Starts a transfer, and returns the ranges from earlier attempts whose keys are still staged. */
-  async begin(): Promise<readonly StateRange[]> {
+  async begin(): Promise<readonly KeyRangeDigest[]> {
     this.#earlier = [...this.#done, ...this.#earlier.slice(this.#nextEarlier)]
     this.#nextEarlier = 0
     this.#done = []
     this.#at = START
-    this.#parts = []
+    this.#fragments = []
     this.#complete = false
     if (this.#earlier.length === 0) await this.purge(this.keySpace)
     return this.#earlier
   }
 
-  async write(piece: RangePiece): Promise<void> {
+  async write(chunk: RangeChunk): Promise<void> {
     assert(!this.#complete, 'no chunk may follow the last range')
-    if (piece.kept) this.#keep(piece.end)
+    if (chunk.isUnchanged) this.#reuse(chunk.end)
     else {
-      this.#parts.push(Buffer.from(piece.items))
-      if (piece.more) return
-      const items = Buffer.concat(this.#parts)
-      this.#parts = []
-      await this.#replace(piece.end, items)
+      this.#fragments.push(Buffer.from(chunk.items))
+      if (chunk.hasMore) return
+      const items = Buffer.concat(this.#fragments)
+      this.#fragments = []
+      await this.#replace(chunk.end, items)
     }
-    this.#at = piece.end
-    this.#complete = isLast(piece.end)
+    this.#at = chunk.end
+    this.#complete = isLastRange(chunk.end)
   }
 
-  #keep(end: Buffer): void {
+  #reuse(end: Buffer): void {
     const range = this.#earlier[this.#nextEarlier++]
     assert(range, 'a range can be reused only if it was received earlier')
     assert(range.start.equals(this.#at) && range.end.equals(end), 'ranges must be reused in order')
@@ -84,7 +84,7 @@ export class StateStaging {
     for (const kind of this.keyKinds) {
       const bucket = contextBucket(kind, this.keySpace)
       const startsAbove = start.length > 0 && start[0]! > kind
-      const endsBelow = !isLast(end) && end[0]! < kind
+      const endsBelow = !isLastRange(end) && end[0]! < kind
       if (startsAbove || endsBelow) continue
       const gte = start[0] === kind ? this.#after(start) : bucket
       await purgeRange(this.store, gte, end[0] === kind ? this.#after(end) : prefixEnd(bucket))
@@ -96,6 +96,6 @@ export class StateStaging {
   }
 }
 
-function isAbove(range: StateRange, end: Buffer): boolean {
-  return !isLast(end) && range.start.compare(end) >= 0
+function isAbove(range: KeyRangeDigest, end: Buffer): boolean {
+  return !isLastRange(end) && range.start.compare(end) >= 0
 }

@@ -1,8 +1,8 @@
 import { checkEvents, markSnapshot } from '../../../wire/index.js'
-import { checkAggregates, checkSize, mayExist } from '../../core/append/append-limits.js'
+import { checkAggregates, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import { defineFeature, type StoreCore } from '../../core/feature.js'
-import type { Caller } from '../../core/read/pace.js'
+import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import {
@@ -21,7 +21,7 @@ import { type ConditionalAppender, PositionedAppend } from './positioned-append.
 import { invalidSequenceError, SequenceCheck, type TransactionReservations } from './sequence-check.js'
 import { type AggregateEvent, TaggedAggregate } from './tagged-aggregate.js'
 
-const NEVER_CANCELLED: Caller = { cancelled: false }
+const NEVER_CANCELLED: Cancellable = { cancelled: false }
 
 /** What the aggregate API uses from the snapshot and DCB features. */
 export interface AggregateNeeds {
@@ -41,7 +41,7 @@ export class AggregateApi {
   constructor(
     private readonly store: Pick<
       StoreCore,
-      'limits' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'pace'
+      'limits' | 'header' | 'propose' | 'caughtUp' | 'lastToken' | 'createTimeSlicer'
     >,
     private readonly state: LiveState<AggregateState>,
     private readonly needs: AggregateNeeds
@@ -61,7 +61,7 @@ export class AggregateApi {
     const { store, state } = this
     const { dcb } = this.needs
     const bytes = events.reduce((sum, event) => sum + event.length, 0)
-    throwIfRefused(checkSize(events.length, bytes, store.limits))
+    throwIfRefused(checkTransactionSize(events.length, bytes, store.limits))
     checkEvents(events)
     const entry = encodeAppendEntry(store.header(AggregateEntry.append), events)
     const scan = state.current.scan(entry)
@@ -71,7 +71,7 @@ export class AggregateApi {
     return new PositionedAppend(
       { store, state, appends: dcb.appends },
       { events, scan },
-      this.store.pace(caller)
+      this.store.createTimeSlicer(caller)
     ).run()
   }
 
@@ -80,7 +80,7 @@ export class AggregateApi {
    * snapshot comes first and replaces the events that it covers.
    */
   async *events(request: AggregateEventsRequest, caller = NEVER_CANCELLED): AsyncGenerator<Buffer[]> {
-    if (!mayExist(request.aggregateId)) return
+    if (!isValidAggregateId(request.aggregateId)) return
     const { store } = this
     await store.caughtUp()
     const { aggregateId, maxSequence } = request
@@ -98,7 +98,7 @@ export class AggregateApi {
     const { classicEnd } = this.state.current
     const end = Math.min(to, store.lastToken()) + 1
     if (classicEnd === undefined || from < classicEnd) {
-      for await (const events of this.state.readPieces(state =>
+      for await (const events of this.state.readChunks(state =>
         readAggregateEvents(state.context, { aggregateId, from, to })
       )) {
         from += events.length
@@ -106,8 +106,8 @@ export class AggregateApi {
       }
     }
     if (classicEnd === undefined) return
-    for await (const found of this.state.readPieces(state =>
-      new TaggedAggregate(state, aggregateId, this.store.pace(caller)).events(from, end)
+    for await (const found of this.state.readChunks(state =>
+      new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(caller)).events(from, end)
     )) {
       if (found.length > 0) from = found.at(-1)!.token + 1
       yield found.map(({ event }) => event)
@@ -121,8 +121,8 @@ export class AggregateApi {
   async *eventsWithTokens(aggregateId: string, fromToken: number): AsyncGenerator<AggregateEvent[]> {
     await this.store.caughtUp()
     let next = fromToken
-    for await (const found of this.state.readPieces(state =>
-      new TaggedAggregate(state, aggregateId, this.store.pace(NEVER_CANCELLED)).withTokens(next)
+    for await (const found of this.state.readChunks(state =>
+      new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(NEVER_CANCELLED)).withTokens(next)
     )) {
       if (found.length === 0) continue
       next = found.at(-1)!.token + 1
@@ -134,7 +134,7 @@ export class AggregateApi {
    * Returns the first sequence number that retention has not deleted from an aggregate in a classic context, or 0 if nothing was deleted.
    */
   async firstRemainingSequence(aggregateId: string): Promise<number> {
-    return mayExist(aggregateId)
+    return isValidAggregateId(aggregateId)
       ? this.state.read(state => firstRemainingSequence(state.context, aggregateId))
       : 0
   }
@@ -156,7 +156,9 @@ export class AggregateApi {
     read: (aggregate: TaggedAggregate) => Promise<T>,
     caller = NEVER_CANCELLED
   ): Promise<T> {
-    return this.state.read(state => read(new TaggedAggregate(state, aggregateId, this.store.pace(caller))))
+    return this.state.read(state =>
+      read(new TaggedAggregate(state, aggregateId, this.store.createTimeSlicer(caller)))
+    )
   }
 
   /** Appends a classic transaction. Returns false, without storing anything, if the context was converted to DCB in the meantime. */

@@ -1,6 +1,6 @@
 import { ServerError } from '../../../wire/index.js'
 import type { StateCore } from '../../core/feature.js'
-import type { AggregateRun, RunRead } from '../../core/index/segment-index.js'
+import type { AggregateRun, RunRead } from '../../core/index/extent-index.js'
 
 /** The request of EventStore.ListAggregateEvents. */
 export interface AggregateEventsRequest {
@@ -46,7 +46,7 @@ export async function* readAggregateEvents(
     const end = Math.min(last - run.firstSequence + 1, run.positions.length)
     let i = Math.max(0, from - run.firstSequence)
     if (i >= end) continue
-    if (run.part < state.segments.firstToken) {
+    if (run.extent < state.segments.firstToken) {
       const remaining = await firstRemainingSequence(state, aggregateId)
       if (run.firstSequence + i < remaining) throw eventsDeletedError(aggregateId, remaining)
     }
@@ -55,12 +55,12 @@ export async function* readAggregateEvents(
     while (i < end) {
       const next = Math.min(i + count, end)
       const found = repeatsLastRead(run, read)
-        ? state.segments.rereadEventsAt(run.part, run.positions.slice(i, next), BYTES_PER_READ)
-        : state.segments.eventsAt(run.part, run.positions, i, next, BYTES_PER_READ)
+        ? state.segments.rereadEventsAt(run.extent, run.positions.slice(i, next), BYTES_PER_READ)
+        : state.segments.eventsAt(run.extent, run.positions, i, next, BYTES_PER_READ)
       let events = found instanceof Promise ? await found : found
       if (events.length === 0) {
         yield events
-        events = await state.segments.eventsAt(run.part, run.positions, i, i + 1)
+        events = await state.segments.eventsAt(run.extent, run.positions, i, i + 1)
       }
       // Adapt the batch size: when events are large, most of a long position list would go unused.
       if (i + events.length < end) count = Math.min(events.length * 2, EVENTS_PER_READ)
@@ -84,11 +84,11 @@ export async function firstRemainingSequence(
   // The deleted range can end in the middle of a segment, either between two deletion steps or because the leader uses a different segment
   // size.
   const found: number[] = []
-  if (runs.some(({ part }) => segment <= part && part < firstToken))
+  if (runs.some(({ extent: part }) => segment <= part && part < firstToken))
     await segments.cursor(firstToken).next(1, 0, found)
   const [firstPosition = Number.POSITIVE_INFINITY] = found
   let remaining = 0
-  for (const { part, firstSequence, positions } of runs) {
+  for (const { extent: part, firstSequence, positions } of runs) {
     if (part >= firstToken) break
     const deleted = part < segment ? positions : positions.filter(position => position < firstPosition)
     if (deleted.length > 0) remaining = firstSequence + deleted.length

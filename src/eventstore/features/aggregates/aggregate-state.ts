@@ -1,11 +1,11 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import type { TransactionRecord } from '../../../storage/index.js'
 import type { ServerError } from '../../../wire/index.js'
-import { areClassic, scanFrames, type TransactionScan } from '../../core/append/transaction-scan.js'
+import { hasClassicEvents, scanFrames, type TransactionScan } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
-import type { Pace } from '../../core/read/pace.js'
-import type { Checked, Criteria, DeletedEvents, FoundEvent } from '../../core/tags/criteria.js'
+import type { TimeSlicer } from '../../core/read/time-slicer.js'
+import type { CheckProgress, Criteria, DeletedEvents, MatchedEvent } from '../../core/tags/criteria.js'
 import type { AggregateSource } from './aggregate-reader.js'
 import { readEventCount, readEventFrames } from './append-entry.js'
 import { checkSequences } from './sequence-check.js'
@@ -13,9 +13,9 @@ import { checkSequences } from './sequence-check.js'
 /** What the aggregate state uses from other features in a DCB context, where aggregate events are looked up by tag. */
 export interface AggregateStateNeeds {
   readonly dcb: {
-    readonly now: Checked
-    search(criteria: Criteria, pace: Pace): EventSearch
-    keysWithValue(value: Buffer, range: { from: number; to: number; pace: Pace }): Promise<Buffer[]>
+    readonly now: CheckProgress
+    search(criteria: Criteria, pace: TimeSlicer): EventSearch
+    keysWithValue(value: Buffer, range: { from: number; to: number; pace: TimeSlicer }): Promise<Buffer[]>
   }
   readonly retention: { readonly tombstones: DeletedAggregates }
 }
@@ -25,7 +25,7 @@ export interface EventSearch {
   first(from: number, to: number): Promise<number | undefined>
   last(from: number, to: number): Promise<number | undefined>
   firstEvent(from: number, to: number): Promise<Buffer | undefined>
-  events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<FoundEvent[]>
+  events(from: number, to: number, onDeleted?: (from: number) => Promise<void>): AsyncIterable<MatchedEvent[]>
 }
 
 /** Looks up what the tombstones record about deleted aggregate events. */
@@ -108,5 +108,5 @@ export class AggregateState implements FeatureState<number | undefined> {
 
 /** Returns the transaction's first token if its events are stored in DCB form, or undefined if they are classic. */
 export function classicEndAt({ events, firstToken }: TransactionRecord): number | undefined {
-  return areClassic(events) ? undefined : firstToken
+  return hasClassicEvents(events) ? undefined : firstToken
 }

@@ -1,12 +1,12 @@
 import { readAggregateKey, ServerError } from '../../../wire/index.js'
-import { checkSize } from '../../core/append/append-limits.js'
-import { storePositioned } from '../../core/append/stored-event.js'
+import { checkTransactionSize } from '../../core/append/append-limits.js'
+import { encodePositioned } from '../../core/append/stored-event.js'
 import type { TransactionScan } from '../../core/append/transaction-scan.js'
 import type { AppendResult, StoreCore } from '../../core/feature.js'
-import type { Pace } from '../../core/read/pace.js'
+import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { type Checked, type Condition, encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
+import { type CheckProgress, type Condition, encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
 import { invalidSequenceError } from './sequence-check.js'
@@ -17,8 +17,8 @@ export interface ConditionalAppender {
   /** Stores the events, or returns the token of an event that violates the condition. The caller has already checked up to `since`. */
   append(
     request: { condition: Condition | undefined; events: Buffer[] },
-    pace: Pace,
-    since: Checked
+    pace: TimeSlicer,
+    since: CheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
   readonly conflicts: { record(token: number, marker: number): void }
 }
@@ -30,7 +30,7 @@ interface PositionedAppendNeeds {
 }
 
 interface CheckPassed {
-  readonly checked: Checked
+  readonly checked: CheckProgress
   readonly condition: Condition | undefined
 }
 
@@ -51,7 +51,7 @@ export class PositionedAppend {
   constructor(
     private readonly needs: PositionedAppendNeeds,
     private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
-    private readonly pace: Pace
+    private readonly pace: TimeSlicer
   ) {
     const { events, scan } = transaction
     for (const id of scan.ranges.keys()) this.#types.set(id, [])
@@ -66,8 +66,8 @@ export class PositionedAppend {
     const { events } = this.transaction
     const { checked, condition } = await this.#check()
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
-    throwIfRefused(checkSize(events.length, bytes, store.limits))
-    const request = { condition, events: events.map(storePositioned) }
+    throwIfRefused(checkTransactionSize(events.length, bytes, store.limits))
+    const request = { condition, events: events.map(encodePositioned) }
     const outcome = await appends.append(request, this.pace, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now, so checking again throws an error that names its aggregate.

@@ -1,9 +1,9 @@
 import { isAggregateType, readAggregateKey } from '../../../wire/index.js'
-import { asEventOf } from '../../core/append/event-views.js'
-import { withoutMark } from '../../core/append/stored-event.js'
-import type { Pace } from '../../core/read/pace.js'
+import { asAggregateEvent } from '../../core/append/event-views.js'
+import { withoutMarker } from '../../core/append/stored-event.js'
+import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { Criteria } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY, termOf } from '../../core/tags/terms.js'
+import { AGGREGATE_KEY, encodeTerm } from '../../core/tags/terms.js'
 import { firstRemainingSequence, readAggregateEvents } from './aggregate-reader.js'
 import type { AggregateState, DeletedAggregates, EventSearch } from './aggregate-state.js'
 
@@ -29,7 +29,7 @@ export class TaggedAggregate {
   constructor(
     private readonly state: AggregateState,
     private readonly aggregateId: string,
-    private readonly pace: Pace
+    private readonly pace: TimeSlicer
   ) {
     this.id = Buffer.from(aggregateId)
     this.head = state.context.segments.nextToken
@@ -57,7 +57,11 @@ export class TaggedAggregate {
       Math.min(to, this.head),
       onDeleted
     ))
-      yield found.map(({ token, event }) => ({ token, stored: event, event: asEventOf(name, event, token) }))
+      yield found.map(({ token, event }) => ({
+        token,
+        stored: event,
+        event: asAggregateEvent(name, event, token)
+      }))
   }
 
   /** Yields the undeleted events from this token on. Classic events are looked up by tag too, because the aggregate index has no tokens. */
@@ -117,8 +121,8 @@ export class TaggedAggregate {
    */
   async declaredTypes(): Promise<Buffer[]> {
     const events = [await this.#search([]).firstEvent(this.start, this.head), await this.#lastClassic()]
-    const types = events.map(event => event && readAggregateKey(withoutMark(event))?.type)
-    if (this.#tombstones.areInForce) types.push(await this.#tombstones.aggregateType(this.id))
+    const types = events.map(event => event && readAggregateKey(withoutMarker(event))?.type)
+    if (this.#tombstones.areRelevant) types.push(await this.#tombstones.aggregateType(this.id))
     return distinctTypes(types.filter(type => type !== undefined))
   }
 
@@ -128,7 +132,7 @@ export class TaggedAggregate {
 
   /** Matches events appended through the aggregate API, and events tagged with the aggregate's id under one of these keys. */
   #criteria(types: readonly Buffer[]): Criteria {
-    return [AGGREGATE_KEY, ...types].map(key => ({ tags: [termOf(this.id, key)], names: [] }))
+    return [AGGREGATE_KEY, ...types].map(key => ({ tags: [encodeTerm(this.id, key)], names: [] }))
   }
 
   #search(types: readonly Buffer[]): EventSearch {

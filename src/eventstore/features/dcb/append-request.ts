@@ -1,6 +1,6 @@
 import { encodeInt64Fields, FieldReader, GrpcStatus, ServerError } from '../../../wire/index.js'
-import { type AppendLimits, checkSize } from '../../core/append/append-limits.js'
-import { storeTagged } from '../../core/append/stored-event.js'
+import { type AppendLimits, checkTransactionSize } from '../../core/append/append-limits.js'
+import { encodeTagged } from '../../core/append/stored-event.js'
 import { throwIfRefused } from '../../core/storage-error.js'
 import { type Condition, readSelection } from '../../core/tags/criteria.js'
 import { checkTaggedMessage, type DcbOptions } from './tag-limits.js'
@@ -44,9 +44,9 @@ export class AppendRequest {
         'AXONIQ-2001',
         `A transaction may have at most ${transactionTagsMax} tags (myelin.dcb.max-tags-per-transaction). Split it into smaller transactions`
       )
-    const stored = this.accept(storeTagged(event))
+    const stored = this.accept(encodeTagged(event))
     this.#bytes += stored.length
-    throwIfRefused(checkSize(this.events.length + 1, this.#bytes, this.limits))
+    throwIfRefused(checkTransactionSize(this.events.length + 1, this.#bytes, this.limits))
     this.events.push(stored)
   }
 
@@ -60,7 +60,7 @@ export class AppendRequest {
         }
       )
     this.#bytes += bytes.length
-    throwIfRefused(checkSize(this.events.length, this.#bytes, this.limits))
+    throwIfRefused(checkTransactionSize(this.events.length, this.#bytes, this.limits))
     const { from, criteria } = readSelection(bytes, this.options.criteriaTermsMax)
     this.condition = { from, criteria, bytes }
   }

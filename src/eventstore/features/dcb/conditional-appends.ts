@@ -1,9 +1,9 @@
 import { ServerError } from '../../../wire/index.js'
 import type { AppendResult, StoreCore } from '../../core/feature.js'
-import type { Caller, Pace } from '../../core/read/pace.js'
+import type { Cancellable, TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type Checked, type Condition, matchesTerms } from '../../core/tags/criteria.js'
-import { termsOf } from '../../core/tags/terms.js'
+import { type CheckProgress, type Condition, matchesTerms } from '../../core/tags/criteria.js'
+import { eventTerms } from '../../core/tags/terms.js'
 import { AppendRequest } from './append-request.js'
 import { ConflictMonitor } from './conflicts.js'
 import { DcbEntry, encodeAppendIf } from './dcb-entries.js'
@@ -30,7 +30,7 @@ export class ConditionalAppends {
   constructor(
     private readonly store: Pick<
       StoreCore,
-      'options' | 'limits' | 'header' | 'propose' | 'caughtUp' | 'currentLastToken' | 'pace'
+      'options' | 'limits' | 'header' | 'propose' | 'caughtUp' | 'currentLastToken' | 'createTimeSlicer'
     >,
     private readonly state: LiveState<DcbState>,
     private readonly options: DcbOptions
@@ -46,11 +46,11 @@ export class ConditionalAppends {
   }
 
   /** Appends the events atomically, and resolves once they are durable and visible. Use `isConflict` to recognize a failed condition. */
-  async commit(request: AppendRequest, caller: Caller): Promise<AppendResult> {
+  async commit(request: AppendRequest, caller: Cancellable): Promise<AppendResult> {
     if (request.events.length === 0)
       return { firstToken: (await this.store.currentLastToken()) + 1, count: 0 }
     const outcome = await (request.retriedFrom === undefined
-      ? this.append(request, this.store.pace(caller))
+      ? this.append(request, this.store.createTimeSlicer(caller))
       : this.#retry(request, caller))
     if ('conflict' in outcome) throw this.conflicts.reject(outcome.conflict, request.condition!.from)
     return outcome
@@ -59,8 +59,8 @@ export class ConditionalAppends {
   /** Appends events that are in stored form, or returns the conflict. If `since` is given, the caller has already checked up to there. */
   async append(
     request: Pick<AppendRequest, 'condition' | 'events'>,
-    pace: Pace,
-    since?: Checked
+    pace: TimeSlicer,
+    since?: CheckProgress
   ): Promise<AppendResult | Conflict> {
     for (let round = 1; ; round++) {
       const outcome = await this.#checkAndPropose(request, pace, since)
@@ -70,8 +70,8 @@ export class ConditionalAppends {
 
   async #checkAndPropose(
     { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
-    pace: Pace,
-    since?: Checked
+    pace: TimeSlicer,
+    since?: CheckProgress
   ): Promise<AppendResult | Conflict> {
     const { now } = this.#state
     const isMet =
@@ -99,7 +99,11 @@ export class ConditionalAppends {
     return this.state.current
   }
 
-  async #check(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
+  async #check(
+    condition: Condition,
+    pace: TimeSlicer,
+    since?: CheckProgress
+  ): Promise<CheckProgress | Conflict> {
     const { tagChanges } = this.#state.now
     const outcome = await this.#search(condition, pace, since)
     if (!('conflict' in outcome)) return outcome
@@ -108,7 +112,7 @@ export class ConditionalAppends {
     return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace, since)
   }
 
-  #search(condition: Condition, pace: Pace, since?: Checked): Promise<Checked | Conflict> {
+  #search(condition: Condition, pace: TimeSlicer, since?: CheckProgress): Promise<CheckProgress | Conflict> {
     return this.state.read(async dcb => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
@@ -129,7 +133,7 @@ export class ConditionalAppends {
    * Handles a retry. The first attempt may have been stored or lost, or may still be in flight. If it was stored, its result is returned.
    * Otherwise the append runs again, but only if its events violate its own condition, which guarantees that at most one attempt is stored.
    */
-  async #retry(request: AppendRequest, caller: Caller): Promise<AppendResult | Conflict> {
+  async #retry(request: AppendRequest, caller: Cancellable): Promise<AppendResult | Conflict> {
     const { condition, events, retriedFrom = 0 } = request
     this.retries++
     // Without identifiers, another client's events could be mistaken for these.
@@ -138,14 +142,16 @@ export class ConditionalAppends {
     const head = (await this.store.currentLastToken()) + 1
     if (condition.from > head) throw cannotRetryError()
     const find = (from: number) =>
-      this.state.read(state => findTransaction(state, events, { from, pace: this.store.pace(caller) }))
+      this.state.read(state =>
+        findTransaction(state, events, { from, pace: this.store.createTimeSlicer(caller) })
+      )
     const stored = await find(Math.max(condition.from, retriedFrom))
     if (stored !== undefined) return stored
-    if (!events.some(event => matchesTerms(condition.criteria, termsOf(event)))) throw cannotRetryError()
+    if (!events.some(event => matchesTerms(condition.criteria, eventTerms(event)))) throw cannotRetryError()
     // If the marker was beyond the head at the time, the first attempt was stored below the marker, where the condition cannot detect it.
     const below = retriedFrom < condition.from ? await find(retriedFrom) : undefined
     if (below !== undefined && below.firstToken < condition.from) throw cannotRetryError()
-    const outcome = await this.append(request, this.store.pace(caller))
+    const outcome = await this.append(request, this.store.createTimeSlicer(caller))
     return 'conflict' in outcome ? ((await find(head)) ?? outcome) : outcome
   }
 }

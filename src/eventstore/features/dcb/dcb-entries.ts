@@ -6,14 +6,14 @@ import {
   entryBody,
   writeEntryHeader
 } from '../../core/entry.js'
-import type { Checked } from '../../core/tags/criteria.js'
+import type { CheckProgress } from '../../core/tags/criteria.js'
 
 /** The log entry kinds of the DCB feature. */
 export const DcbEntry = { appendIf: 7, addTags: 8, removeTags: 9 } as const
 
 /** The condition of an `appendIf` entry, and how far the leader has checked it. */
 export interface CheckedCondition {
-  readonly checked: Checked
+  readonly checked: CheckProgress
   /** An encoded `ConsistencyCondition`, or undefined for an unconditional append. */
   readonly condition: Buffer | undefined
 }

@@ -1,9 +1,9 @@
 import { ServerError } from '../../../wire/index.js'
-import { scanStored } from '../../core/append/stored-event.js'
+import { scanStoredEvent } from '../../core/append/stored-event.js'
 import type { StoreCore } from '../../core/feature.js'
-import type { Caller } from '../../core/read/pace.js'
+import type { Cancellable } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
-import { type FoundEvent, readSelection, type Selection } from '../../core/tags/criteria.js'
+import { type MatchedEvent, readSelection, type Selection } from '../../core/tags/criteria.js'
 import type { DcbState } from './dcb-state.js'
 import { readEventAt } from './match-reader.js'
 import type { DcbOptions } from './tag-limits.js'
@@ -27,7 +27,7 @@ export class DcbReads {
       | 'firstToken'
       | 'lastToken'
       | 'currentLastToken'
-      | 'pace'
+      | 'createTimeSlicer'
       | 'addReader'
     >,
     private readonly state: LiveState<DcbState>,
@@ -69,7 +69,7 @@ export class DcbReads {
     return this.state.read(async state => {
       const token = await state.context.tokenAt(instantMs)
       if (token < 0 || token >= head) return head
-      const isExact = scanStored(await readEventAt(state.segments, token)).timestampMs === instantMs
+      const isExact = scanStoredEvent(await readEventAt(state.segments, token)).timestampMs === instantMs
       return isExact || token === state.segments.firstToken ? token : token - 1
     })
   }
@@ -78,7 +78,7 @@ export class DcbReads {
    * Yields the matching events below `head` in batches (Source). An empty batch signals that a large event follows. Throws AXONIQ-9000 if
    * retention has deleted a matching event.
    */
-  source(selection: Selection, head: number, caller: Caller): AsyncGenerator<FoundEvent[]> {
+  source(selection: Selection, head: number, caller: Cancellable): AsyncGenerator<MatchedEvent[]> {
     return this.#select(selection, head, caller, 'fail')
   }
 
@@ -91,7 +91,7 @@ export class DcbReads {
     { from, criteria }: Selection,
     controller: AbortController,
     reader = 'an application'
-  ): AsyncGenerator<FoundEvent[] | Idle> {
+  ): AsyncGenerator<MatchedEvent[] | Idle> {
     const { store } = this
     if (store.streamsEnded.aborted) throw this.#closedError()
     const caller = { cancelled: controller.signal.aborted }
@@ -129,12 +129,12 @@ export class DcbReads {
   async *#select(
     { from, criteria }: Selection,
     head: number,
-    caller: Caller,
+    caller: Cancellable,
     deleted: 'fail' | 'skip'
-  ): AsyncGenerator<FoundEvent[]> {
-    const pace = this.store.pace(caller)
+  ): AsyncGenerator<MatchedEvent[]> {
+    const pace = this.store.createTimeSlicer(caller)
     let next = from
-    for await (const events of this.state.readPieces(state =>
+    for await (const events of this.state.readChunks(state =>
       state.search(criteria, pace).events(next, head, async at => {
         const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, pace) : undefined
         if (token !== undefined)

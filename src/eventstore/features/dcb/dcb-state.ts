@@ -5,10 +5,10 @@ import { GrpcStatus, ServerError } from '../../../wire/index.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
 import type { EntryHeader } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore } from '../../core/feature.js'
-import { Cost, Pace } from '../../core/read/pace.js'
+import { TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import type { ContextCheckpoint } from '../../core/state-schema.js'
 import {
-  type Checked,
+  type CheckProgress,
   type Criteria,
   type DeletedEvents,
   matches,
@@ -96,24 +96,24 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
   }
 
-  search(criteria: Criteria, pace: Pace): TagSearch {
+  search(criteria: Criteria, pace: TimeSlicer): TagSearch {
     return new TagSearch(this, criteria, pace)
   }
 
   /** See `keysWithValue` in `tag-keys.ts`. */
-  keysWithValue(value: Buffer, range: { from: number; to: number; pace: Pace }): Promise<Buffer[]> {
+  keysWithValue(value: Buffer, range: { from: number; to: number; pace: TimeSlicer }): Promise<Buffer[]> {
     return keysWithValue(this, value, range)
   }
 
   /** The current head and tag change count: the position covered by a check that starts now. */
-  get now(): Checked {
+  get now(): CheckProgress {
     return { head: this.segments.nextToken, tagChanges: this.changes.count }
   }
 
   /**
    * Fast path: returns true if in-memory state proves that nothing after `checked` violates the condition. Otherwise, use `findConflict`.
    */
-  isDefinitelyMet(condition: Selection, checked: Checked): boolean {
+  isDefinitelyMet(condition: Selection, checked: CheckProgress): boolean {
     const { count, unchangedFrom } = this.changes
     if (checked.tagChanges < count && condition.from < unchangedFrom) return false
     const from = Math.max(condition.from, checked.head)
@@ -126,18 +126,18 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   /** Returns the token of an event that violates the condition, considering only the events stored or retagged since `checked`. */
   async findConflict(
     { from, criteria }: Selection,
-    checked: Checked,
-    pace: Pace
+    checked: CheckProgress,
+    pace: TimeSlicer
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
     // An event's changed tags outlive the event itself.
-    const oldest = this.tombstones.areInForce ? 0 : this.segments.firstToken
+    const oldest = this.tombstones.areRelevant ? 0 : this.segments.firstToken
     try {
       for (let change = checked.tagChanges; change < tagChanges; change++) {
         const token = await this.changes.tokenOf(change)
         const now = token >= Math.max(from, oldest) ? await this.changes.current(token) : undefined
         if (now !== undefined && this.#mayMatch(criteria, token, now)) return token
-        if (pace.spend(Cost.key)) await pace.pause()
+        if (pace.spend(WorkCost.key)) await pace.pause()
       }
     } finally {
       pace.release()
@@ -233,7 +233,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     return this.findConflict(
       condition,
       checked,
-      new Pace(this.#cancellation, this.context.options.clock)
+      new TimeSlicer(this.#cancellation, this.context.options.clock)
     ).then(conflict => {
       if (conflict === undefined) this.#prepared = {}
       else if (conflict < this.transformedBefore)

@@ -1,13 +1,13 @@
 import { encodePair, FieldReader, readAggregateKey, wrapMessage } from '../../../wire/index.js'
-import { isTagged, withoutMark } from '../../core/append/stored-event.js'
+import { isTagged, withoutMarker } from '../../core/append/stored-event.js'
 import {
   AGGREGATE_KEY,
-  keyOf,
+  decodeTagKey,
+  encodeTerm,
+  eventTerms,
   TaggedEventField,
   type Term,
-  tagTerm,
-  termOf,
-  termsOf
+  tagTerm
 } from '../../core/tags/terms.js'
 
 /** The name and tags of an event: everything that criteria can match. */
@@ -19,13 +19,13 @@ export interface EventTags {
 
 /** Returns the name and tags that an event was stored with. */
 export function storedTags(stored: Buffer): EventTags {
-  const message = withoutMark(stored)
-  return { name: termsOf(stored)[0]!, tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
+  const message = withoutMarker(stored)
+  return { name: eventTerms(stored)[0]!, tags: isTagged(stored) ? readTags(message) : aggregateTags(message) }
 }
 
 /** Returns the tags that clients can see, each as an encoded `Tag`. The internal aggregate tag is omitted. */
 export function visibleTags({ tags }: EventTags): Buffer[] {
-  return [...tags].filter(([term]) => !keyOf(term)?.equals(AGGREGATE_KEY)).map(([, tag]) => tag)
+  return [...tags].filter(([term]) => !decodeTagKey(term)?.equals(AGGREGATE_KEY)).map(([, tag]) => tag)
 }
 
 /** Reads the tags of an encoded `TaggedEvent`, `AddTagsRequest` or `RemoveTagsRequest`. */
@@ -54,5 +54,5 @@ function aggregateTags(event: Buffer): Map<Term, Buffer> {
   const aggregate = readAggregateKey(event)
   if (aggregate === undefined) return new Map()
   const { type, id } = aggregate
-  return new Map([type, AGGREGATE_KEY].map(key => [termOf(id, key), encodePair(key, id)]))
+  return new Map([type, AGGREGATE_KEY].map(key => [encodeTerm(id, key), encodePair(key, id)]))
 }

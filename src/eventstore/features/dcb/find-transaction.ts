@@ -1,9 +1,9 @@
 import type { EventSegments } from '../../../storage/index.js'
 import { FieldReader } from '../../../wire/index.js'
-import { isTagged, scanStored, withoutTags } from '../../core/append/stored-event.js'
+import { isTagged, scanStoredEvent, withoutTags } from '../../core/append/stored-event.js'
 import type { AppendResult } from '../../core/feature.js'
-import type { Pace } from '../../core/read/pace.js'
-import { termsOf } from '../../core/tags/terms.js'
+import type { TimeSlicer } from '../../core/read/time-slicer.js'
+import { eventTerms } from '../../core/tags/terms.js'
 import { BYTES_PER_READ } from './match-reader.js'
 import { type SearchScope, TagSearch } from './tag-search.js'
 
@@ -20,10 +20,10 @@ export function readEventIdentifier(stored: Buffer): string {
 export async function findTransaction(
   { segments, index }: SearchScope,
   events: readonly Buffer[],
-  { from, pace }: { readonly from: number; readonly pace: Pace }
+  { from, pace }: { readonly from: number; readonly pace: TimeSlicer }
 ): Promise<AppendResult | undefined> {
   const first = events[0]!
-  const terms = termsOf(first)
+  const terms = eventTerms(first)
   const search = new TagSearch(
     { segments, index },
     [{ names: terms.slice(0, 1), tags: terms.slice(1) }],
@@ -56,6 +56,6 @@ function isSameEvent(a: Buffer, b: Buffer): boolean {
   return (
     isTagged(a) &&
     readEventIdentifier(a) === readEventIdentifier(b) &&
-    scanStored(a).timestampMs === scanStored(b).timestampMs
+    scanStoredEvent(a).timestampMs === scanStoredEvent(b).timestampMs
   )
 }

@@ -1,5 +1,5 @@
 import { EventDeletedError, type EventSegments } from '../../../storage/index.js'
-import type { FoundEvent } from '../../core/tags/criteria.js'
+import type { MatchedEvent } from '../../core/tags/criteria.js'
 import { decodeFileOffset, decodeSizeBound, type Match } from './index/posting-list.js'
 
 /** Limits of one read. A stalled reader holds at most this much memory, or a single larger event. */
@@ -22,10 +22,10 @@ export async function readMatches(
   segments: EventSegments,
   matches: readonly Match[],
   start: number
-): Promise<FoundEvent[]> {
+): Promise<MatchedEvent[]> {
   const next = matches.slice(start, start + EVENTS_PER_READ)
   const first = next[0]!
-  if (next.every((match): match is FoundEvent => match.event !== undefined)) return next
+  if (next.every((match): match is MatchedEvent => match.event !== undefined)) return next
   if (first.location === undefined)
     return [{ token: first.token, event: first.event ?? (await readEventAt(segments, first.token)) }]
   const { nextToken } = segments.segmentOf(first.token)

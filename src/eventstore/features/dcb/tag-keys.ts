@@ -1,6 +1,6 @@
 import { ServerError } from '../../../wire/index.js'
-import { Cost, type Pace } from '../../core/read/pace.js'
-import { keyOf, type Term, termOf, termsOf } from '../../core/tags/terms.js'
+import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { decodeTagKey, encodeTerm, eventTerms, type Term } from '../../core/tags/terms.js'
 import { UnusableTableError } from './index/sstable.js'
 import { BYTES_PER_READ, EVENTS_PER_READ } from './match-reader.js'
 import type { SearchScope } from './tag-search.js'
@@ -15,9 +15,9 @@ const KEYS_MAX = 1000
 export async function keysWithValue(
   { segments, index }: SearchScope,
   value: Buffer,
-  { from, to, pace }: { readonly from: number; readonly to: number; readonly pace: Pace }
+  { from, to, pace }: { readonly from: number; readonly to: number; readonly pace: TimeSlicer }
 ): Promise<Buffer[]> {
-  const prefix = termOf(value)
+  const prefix = encodeTerm(value)
   const tags = new Set<Term>()
   const add = (term: Term) => {
     if (term.length > prefix.length && term.startsWith(prefix) && tags.add(term).size > KEYS_MAX)
@@ -31,14 +31,14 @@ export async function keysWithValue(
     try {
       if (source === undefined) {
         const { firstToken, events } = await segments.cursor(at).next(EVENTS_PER_READ, BYTES_PER_READ)
-        events.flatMap(termsOf).forEach(add)
+        events.flatMap(eventTerms).forEach(add)
         at = firstToken + events.length
       } else {
         const { nextToken } = source
         for await (const term of source.tagsWithValue(prefix)) add(term)
         at = nextToken
       }
-      if (pace.spend(source?.cost ?? EVENTS_PER_READ * Cost.event)) await pace.pause()
+      if (pace.spend(source?.cost ?? EVENTS_PER_READ * WorkCost.event)) await pace.pause()
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       index.discard(error)
@@ -46,5 +46,5 @@ export async function keysWithValue(
       pace.release()
     }
   }
-  return [...tags].flatMap(tag => keyOf(tag) ?? []).sort(Buffer.compare)
+  return [...tags].flatMap(tag => decodeTagKey(tag) ?? []).sort(Buffer.compare)
 }

@@ -1,7 +1,13 @@
 import type { EventSegments } from '../../../storage/index.js'
-import { Cost, type Pace } from '../../core/read/pace.js'
-import { type Criteria, type FoundEvent, matches, matchesTerms, termCount } from '../../core/tags/criteria.js'
-import { type Term, termsOf } from '../../core/tags/terms.js'
+import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import {
+  type Criteria,
+  type MatchedEvent,
+  matches,
+  matchesTerms,
+  termCount
+} from '../../core/tags/criteria.js'
+import { eventTerms, type Term } from '../../core/tags/terms.js'
 import {
   completeUpTo,
   encodeLocation,
@@ -41,7 +47,7 @@ export class TagSearch {
   constructor(
     private readonly scope: SearchScope,
     private readonly criteria: Criteria,
-    private readonly pace: Pace
+    private readonly pace: TimeSlicer
   ) {}
 
   /** Returns the token of the first match. */
@@ -74,7 +80,7 @@ export class TagSearch {
     from: number,
     to: number,
     onDeleted?: (from: number) => Promise<void>
-  ): AsyncGenerator<FoundEvent[]> {
+  ): AsyncGenerator<MatchedEvent[]> {
     const { segments } = this.scope
     let delivered = 0
     for (let at = from; at < to; ) {
@@ -90,7 +96,7 @@ export class TagSearch {
         // Readers with many matches only yield to the event loop. If they queued behind other searches, a large number of projections could
         // not keep up with appends.
         delivered = 0
-        await this.pace.rest()
+        await this.pace.yield()
       }
       at = next
     }
@@ -130,9 +136,9 @@ export class TagSearch {
     const found: Match[] = []
     for (let read = 0; read < candidates.length; ) {
       for (const { event } of await readMatches(scope.segments, candidates, read)) {
-        if (matchesTerms(criteria, termsOf(event))) found.push(candidates[read]!)
+        if (matchesTerms(criteria, eventTerms(event))) found.push(candidates[read]!)
         read++
-        if (pace.spend(Cost.event + termCount(criteria))) await pace.pause()
+        if (pace.spend(WorkCost.event + termCount(criteria))) await pace.pause()
       }
     }
     return { found, next }
@@ -142,7 +148,7 @@ export class TagSearch {
   async #currentName(match: Match): Promise<Term | undefined> {
     const { segments, transformedBefore = 0 } = this.scope
     if (match.token >= transformedBefore) return undefined
-    return termsOf((await readMatches(segments, [match], 0))[0]!.event)[0]
+    return eventTerms((await readMatches(segments, [match], 0))[0]!.event)[0]
   }
 
   /**
@@ -153,7 +159,7 @@ export class TagSearch {
     let source = this.criteria.length === 0 ? undefined : index.sourceOf(range.from)
     if (source === undefined) return this.#scan(range)
     const found: Match[] = []
-    const filterCost = Cost.term * termCount(this.criteria)
+    const filterCost = WorkCost.term * termCount(this.criteria)
     let next = range.from
     try {
       do {
@@ -169,7 +175,7 @@ export class TagSearch {
         found.push(...more)
         next = completeUpTo(more, within)
         source = index.sourceOf(next)
-      } while (source !== undefined && next < range.to && found.length < range.limit && !this.pace.hasPlace)
+      } while (source !== undefined && next < range.to && found.length < range.limit && !this.pace.hasPermit)
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       index.discard(error)
@@ -187,7 +193,7 @@ export class TagSearch {
     const found: Match[] = []
     let token = from
     for (const event of events) {
-      const terms = criteria.length === 0 ? undefined : termsOf(event)
+      const terms = criteria.length === 0 ? undefined : eventTerms(event)
       if (terms === undefined || matchesTerms(criteria, terms)) {
         // A large event is not retained here. It is read again once the reader has memory for it.
         found.push(
@@ -198,7 +204,7 @@ export class TagSearch {
       }
       token++
       if (found.length === limit) break
-      if (terms !== undefined && pace.spend(Cost.event + terms.length * Cost.term + criteriaCost))
+      if (terms !== undefined && pace.spend(WorkCost.event + terms.length * WorkCost.term + criteriaCost))
         await pace.pause()
     }
     return { found, next: token }
@@ -219,9 +225,9 @@ export class TagSearch {
         added.map(token => ({ token })),
         range.limit
       )
-      if (pace.spend(Cost.key)) await pace.pause()
+      if (pace.spend(WorkCost.key)) await pace.pause()
     }
-    const cost = Cost.key + termCount(criteria)
+    const cost = WorkCost.key + termCount(criteria)
     const found: Match[] = []
     for (const candidate of candidates) {
       const now = await changes.current(candidate.token)

@@ -1,5 +1,5 @@
 import { checkMessage, DCB_SNAPSHOT_SHAPE, FieldReader } from '../../../wire/index.js'
-import { checkSize } from '../../core/append/append-limits.js'
+import { checkTransactionSize } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type StateCore, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -26,7 +26,7 @@ export class KeyedSnapshotApi {
   /** Stores a snapshot, replacing one with the same key and sequence (Add). With `prune`, also deletes those with a lower sequence. */
   async add(key: Buffer, { sequence, snapshot }: KeyedSnapshot, prune: boolean): Promise<void> {
     checkMessage(new FieldReader(snapshot), DCB_SNAPSHOT_SHAPE)
-    throwIfRefused(checkSize(1, snapshot.length, this.store.limits))
+    throwIfRefused(checkTransactionSize(1, snapshot.length, this.store.limits))
     const kind = prune ? KeyedSnapshotEntry.addAndPrune : KeyedSnapshotEntry.add
     const isDone = await this.#propose(kind, hashSnapshotKey(key), encodeSequence(sequence), snapshot)
     if (!isDone) await this.delete(key, sequence)

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { isTagged } from '../../core/append/stored-event.js'
-import { Cost, type Pace } from '../../core/read/pace.js'
-import { type Term, termsOf } from '../../core/tags/terms.js'
+import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
+import { eventTerms, type Term } from '../../core/tags/terms.js'
 import type { DeletionStep } from './retention-entries.js'
 import type { RetentionState } from './retention-state.js'
 import { createTombstone, type Tombstone } from './tombstones.js'
@@ -19,7 +19,7 @@ const BYTES_PER_READ = 512 * 1024
 export async function prepareDeletion(
   state: RetentionState,
   before: number,
-  pace: Pace
+  pace: TimeSlicer
 ): Promise<DeletionStep> {
   const { segments } = state.context
   const { dcb, transformations } = state.needs
@@ -38,19 +38,19 @@ export async function prepareDeletion(
       const { events } = await cursor.next(Math.min(before - to, EVENTS_PER_READ), BYTES_PER_READ)
       for (const event of events) {
         if (!hasCapacity()) break
-        const stored = termsOf(event)
+        const stored = eventTerms(event)
         const [name, typeTag, aggregateTag] = stored
         const changed = to < dcb.changes.unchangedFrom ? await dcb.changes.current(to) : undefined
         for (const term of changed === undefined ? stored : [name!, ...changed.tags.keys()])
           last.set(term, [to, term === aggregateTag && !isTagged(event) ? typeTag : undefined])
         to++
         bytes += event.length
-        if (pace.spend(Cost.event + stored.length * Cost.term)) await pace.pause()
+        if (pace.spend(WorkCost.event + stored.length * WorkCost.term)) await pace.pause()
       }
     }
     for (const [term, found] of last) {
       tombstones.push(createTombstone(term, ...found))
-      if (pace.spend(Cost.block)) await pace.pause()
+      if (pace.spend(WorkCost.block)) await pace.pause()
     }
   } finally {
     pace.release()

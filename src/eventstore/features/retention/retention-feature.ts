@@ -39,7 +39,7 @@ export class RetentionApi {
   constructor(
     private readonly store: Pick<
       StoreCore,
-      'options' | 'featureVersion' | 'streamsEnded' | 'header' | 'pace'
+      'options' | 'featureVersion' | 'streamsEnded' | 'header' | 'createTimeSlicer'
     >,
     private readonly state: LiveState<RetentionState>
   ) {}
@@ -81,7 +81,7 @@ export class RetentionApi {
         return streamsEnded.aborted
       }
     }
-    return this.state.read(state => prepareDeletion(state, before, this.store.pace(caller)))
+    return this.state.read(state => prepareDeletion(state, before, this.store.createTimeSlicer(caller)))
   }
 
   /** Permanently deletes events on all replicas. Returns false, and deletes nothing, if they have changed since `prepareDeletion`. */

@@ -149,7 +149,7 @@ export class RetentionState implements FeatureState<SavedRetention | undefined> 
     return this.saved === UNUSED ? undefined : this.saved
   }
 
-  beginWork(services: MemberServices): void {
+  startWork(services: MemberServices): void {
     this.#services = services
   }
 

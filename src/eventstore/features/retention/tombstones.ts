@@ -1,10 +1,10 @@
 import { hash } from 'node:crypto'
 import { ServerError } from '../../../wire/index.js'
 import type { StateCore } from '../../core/feature.js'
-import { Cost, type Pace } from '../../core/read/pace.js'
+import { type TimeSlicer, WorkCost } from '../../core/read/time-slicer.js'
 import { contextBucket } from '../../core/state/keys.js'
 import type { Criteria, DeletedEvents } from '../../core/tags/criteria.js'
-import { AGGREGATE_KEY, decodeKeyPiece, keyPiece, type Term, termOf } from '../../core/tags/terms.js'
+import { AGGREGATE_KEY, decodeKeyField, encodeTerm, keyField, type Term } from '../../core/tags/terms.js'
 
 /**
  * The record that remains of the deleted events with a given tag or name.
@@ -30,7 +30,7 @@ export function createTombstone(term: Term, token: number, typeTag?: Term): Tomb
   value.writeUIntBE(token, 0, TOKEN_BYTES)
   return {
     key: keyOf(term),
-    value: typeTag === undefined ? value : Buffer.concat([value, Buffer.from(keyPiece(typeTag), 'latin1')])
+    value: typeTag === undefined ? value : Buffer.concat([value, Buffer.from(keyField(typeTag), 'latin1')])
   }
 }
 
@@ -48,7 +48,7 @@ export class Tombstones implements DeletedEvents {
     }
   ) {}
 
-  get areInForce(): boolean {
+  get areRelevant(): boolean {
     const { tombstonesWritten, ignoresDeleted } = this.retention
     return tombstonesWritten > 0 && !ignoresDeleted
   }
@@ -63,13 +63,13 @@ export class Tombstones implements DeletedEvents {
    * exact if each criterion has a single term. Multiple terms count as a match even if they occurred on different events, and so does any
    * event whose tombstones were lost.
    */
-  async lastMatch(criteria: Criteria, from: number, pace: Pace): Promise<number | undefined> {
+  async lastMatch(criteria: Criteria, from: number, pace: TimeSlicer): Promise<number | undefined> {
     const { segments } = this.context
     if (from >= segments.firstToken || this.retention.ignoresDeleted) return undefined
     if (criteria.length === 0) return segments.firstToken - 1
     let last = this.retention.tombstonesLostBefore - 1
     try {
-      for (const { tags, names } of this.areInForce ? criteria : []) {
+      for (const { tags, names } of this.areRelevant ? criteria : []) {
         let token = names.length === 0 ? Number.POSITIVE_INFINITY : -1
         for (const name of names) token = Math.max(token, await this.#lastToken(name, pace))
         for (const tag of tags) if (token >= from) token = Math.min(token, await this.#lastToken(tag, pace))
@@ -90,23 +90,23 @@ export class Tombstones implements DeletedEvents {
 
   /** Returns the type declared by this aggregate's last deleted event, among those appended through the aggregate API. */
   async aggregateType(id: Buffer): Promise<Buffer | undefined> {
-    const value = this.areInForce ? await this.#get(termOf(id, AGGREGATE_KEY)) : undefined
-    return value && decodeKeyPiece(value.toString('latin1', TOKEN_BYTES))
+    const value = this.areRelevant ? await this.#get(encodeTerm(id, AGGREGATE_KEY)) : undefined
+    return value && decodeKeyField(value.toString('latin1', TOKEN_BYTES))
   }
 
   /** Returns the keys of the tags with this value on deleted events at or after `from`. Keys stored only as a hash are omitted. */
   async keysWithValue(value: Buffer, from: number): Promise<Buffer[]> {
-    if (!this.areInForce) return []
-    const [bucket, prefix] = this.#locate(keyOf(termOf(value)))
+    if (!this.areRelevant) return []
+    const [bucket, prefix] = this.#locate(keyOf(encodeTerm(value)))
     // The range excludes an event name with the same text, which has no key, and hashed keys, which start with 0xff instead of a length.
     const range = { gte: Buffer.of(...prefix, 0), lt: Buffer.of(...prefix, 0xff), limit: KEYS_MAX }
     return (await this.context.overlay.range(bucket, range))
       .filter(item => item.value.readUIntBE(0, TOKEN_BYTES) >= from)
-      .flatMap(({ suffix }) => decodeKeyPiece(suffix.toString('latin1', prefix.length)) ?? [])
+      .flatMap(({ suffix }) => decodeKeyField(suffix.toString('latin1', prefix.length)) ?? [])
   }
 
-  async #lastToken(term: Term, pace: Pace): Promise<number> {
-    if (pace.spend(Cost.key)) await pace.pause()
+  async #lastToken(term: Term, pace: TimeSlicer): Promise<number> {
+    if (pace.spend(WorkCost.key)) await pace.pause()
     return (await this.#get(term))?.readUIntBE(0, TOKEN_BYTES) ?? -1
   }
 
@@ -123,7 +123,7 @@ export class Tombstones implements DeletedEvents {
 
 function keyOf(term: Term): Buffer {
   const bytes = Buffer.from(term, 'latin1')
-  const keyAt = term.length - keyPiece(term).length
+  const keyAt = term.length - keyField(term).length
   const digest = hash('sha256', bytes.subarray(0, keyAt), 'buffer')
   return Buffer.concat([digest.subarray(0, HASH_BYTES), bytes.subarray(keyAt)])
 }

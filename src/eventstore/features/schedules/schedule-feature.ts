@@ -6,8 +6,8 @@ import {
   ServerError,
   scanEvent
 } from '../../../wire/index.js'
-import { checkAggregate, checkSize } from '../../core/append/append-limits.js'
-import { storePositioned, storeWithoutTags } from '../../core/append/stored-event.js'
+import { checkAggregate, checkTransactionSize } from '../../core/append/append-limits.js'
+import { encodePositioned, encodeUntagged } from '../../core/append/stored-event.js'
 import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -47,9 +47,9 @@ export class ScheduleApi {
   async schedule(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     const { isDomainEvent, aggregateIdentifier, sequenceNumber } = scanEvent(event)
     checkEvents([event])
-    throwIfRefused(checkSize(1, event.length, this.store.limits))
+    throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
     if (isDomainEvent) throwIfRefused(checkAggregate(aggregateIdentifier, sequenceNumber))
-    const stored = this.needs.dcb.isActive ? storePositioned(event) : event
+    const stored = this.needs.dcb.isActive ? encodePositioned(event) : event
     return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: stored })
   }
 
@@ -57,8 +57,8 @@ export class ScheduleApi {
   async scheduleDcbEvent(dueMs: number, event: Buffer, replaces = ''): Promise<string> {
     this.needs.dcb.requireActive()
     checkMessage(new FieldReader(event), DCB_EVENT_SHAPE)
-    throwIfRefused(checkSize(1, event.length, this.store.limits))
-    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: storeWithoutTags(event) })
+    throwIfRefused(checkTransactionSize(1, event.length, this.store.limits))
+    return this.#put(ScheduleEntry.schedule, { replaces, dueMs, event: encodeUntagged(event) })
   }
 
   /**

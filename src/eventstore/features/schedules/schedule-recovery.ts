@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 import { iterateEvents } from '../../../storage/index.js'
-import { publishedAt, withoutMark } from '../../core/append/stored-event.js'
+import { withoutMarker, withPublishTime } from '../../core/append/stored-event.js'
 import { decodeEntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureRecovery, LostEntries } from '../../core/feature.js'
 import { decodeScheduleBody, decodeTokenBody, encodeTokenBody, ScheduleEntry } from './schedule-entries.js'
@@ -76,6 +76,6 @@ async function remove(schedules: ScheduleStore, token: string): Promise<void> {
 /** Hashes an event without its timestamp and format marker, because those may be added only at publication. */
 function fingerprint(event: Buffer): string {
   return createHash('sha256')
-    .update(withoutMark(publishedAt(event, 0)))
+    .update(withoutMarker(withPublishTime(event, 0)))
     .digest('base64')
 }

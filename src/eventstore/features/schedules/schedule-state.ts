@@ -1,7 +1,12 @@
 import type { CommittedEntry } from '../../../consensus/index.js'
 import { encodeEventFrames } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import { isClassic, publishedAt, scanStored, storePositioned } from '../../core/append/stored-event.js'
+import {
+  encodePositioned,
+  isClassic,
+  scanStoredEvent,
+  withPublishTime
+} from '../../core/append/stored-event.js'
 import { scanFrames } from '../../core/append/transaction-scan.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { AppendResult, FeatureState, StateCore, Transaction } from '../../core/feature.js'
@@ -60,7 +65,7 @@ export class ScheduleState implements FeatureState<number> {
     await this.stored.prepare(token)
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return
-    const head = scanStored(scheduled.event)
+    const head = scanStoredEvent(scheduled.event)
     if (head.isDomainEvent) await this.context.index.prepare([head.aggregateIdentifier])
   }
 
@@ -68,9 +73,9 @@ export class ScheduleState implements FeatureState<number> {
   #fire(entry: CommittedEntry, storedAtMs: number, token: string): ServerError | undefined {
     const scheduled = this.stored.find(token)
     if (scheduled === undefined) return undefined
-    const event = publishedAt(scheduled.event, storedAtMs)
+    const event = withPublishTime(scheduled.event, storedAtMs)
     const isConverted = isClassic(event) && this.needs.aggregates.classicEnd !== undefined
-    const frames = encodeEventFrames([isConverted ? storePositioned(event) : event])
+    const frames = encodeEventFrames([isConverted ? encodePositioned(event) : event])
     const result = this.needs.aggregates.append(entry, {
       storedAtMs,
       frames,

@@ -1,5 +1,5 @@
 import { checkEvents, type EventHead, markSnapshot, scanEvent } from '../../../wire/index.js'
-import { checkAggregate, checkSize, mayExist } from '../../core/append/append-limits.js'
+import { checkAggregate, checkTransactionSize, isValidAggregateId } from '../../core/append/append-limits.js'
 import { encodeEntry } from '../../core/entry.js'
 import { defineFeature, type StoreCore } from '../../core/feature.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
@@ -47,7 +47,7 @@ export class SnapshotApi {
     const { store } = this
     const head = scanEvent(event)
     checkEvents([event])
-    throwIfRefused(checkSize(1, event.length, store.limits))
+    throwIfRefused(checkTransactionSize(1, event.length, store.limits))
     throwIfRefused(checkAggregate(head.aggregateIdentifier, head.sequenceNumber))
     const { options } = this.needs
     const isDcb = this.needs.dcb.isActive
@@ -63,7 +63,7 @@ export class SnapshotApi {
    * no limit.
    */
   async list(aggregateId: string, from: number, to: number, limit: number): Promise<Buffer[]> {
-    if (!mayExist(aggregateId)) return []
+    if (!isValidAggregateId(aggregateId)) return []
     await this.store.caughtUp()
     const range = { from: Math.max(0, from), to, limit: limit > 0 ? limit : Number.MAX_SAFE_INTEGER }
     const snapshots = await this.range(aggregateId, range)

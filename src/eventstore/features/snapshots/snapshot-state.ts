@@ -3,7 +3,7 @@ import type { CommittedEntry } from '../../../consensus/index.js'
 import { type EventHead, ServerError, scanEvent } from '../../../wire/index.js'
 import { type EntryHeader, entryBody } from '../../core/entry.js'
 import type { FeatureState, StateCore } from '../../core/feature.js'
-import { KNOWN_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
+import { CACHED_AGGREGATES_MAX } from '../../core/index/indexed-segments.js'
 import { SnapshotStore } from './snapshot-store.js'
 
 /** The log entry kinds for aggregate snapshots. The body of both is the snapshot as an encoded `Event`. */
@@ -46,9 +46,9 @@ export class SnapshotState implements FeatureState<number> {
     private readonly needs: SnapshotStateNeeds
   ) {
     const { keySpace, overlay } = context
-    const budget = context.options.indexMemory.known
+    const budget = context.options.indexMemory.aggregateCacheBudget
     this.stored = new SnapshotStore(
-      { keySpace, state: overlay, knownMax: KNOWN_AGGREGATES_MAX, budget },
+      { keySpace, state: overlay, knownMax: CACHED_AGGREGATES_MAX, budget },
       count
     )
   }

@@ -1,5 +1,5 @@
 import { ReturnedSegments } from '../../core/preserved/returned-segments.js'
-import { quarantineBeside } from '../../core/removal/quarantine.js'
+import { quarantineForReplica } from '../../core/removal/quarantine.js'
 import { contextBucket, otherKeySpace, prefixEnd } from '../../core/state/keys.js'
 import type { WorkerEnvironment } from './segment-rewrite.js'
 
@@ -34,7 +34,7 @@ export async function eraseOldContent({
   await new ReturnedSegments(options).release()
   await waits.until(
     'this node\'s quarantine holds older content of the context; see "myelin quarantine list"',
-    async () => (await quarantineBeside(options).entriesOf(options)).length === 0
+    async () => (await quarantineForReplica(options).listForContext(options)).length === 0
   )
   // The state store retains deleted and overwritten values until it compacts their keys.
   for (const kind of options.schema.eventKeyKinds) {

@@ -111,7 +111,7 @@ function replaceWhenUnused(
   replace: () => Promise<void>
 ): Promise<void> {
   return waits.until("a backup or state transfer is copying this node's files", () =>
-    checkpointer.between(async () => !isCopying() && replace().then(() => true))
+    checkpointer.runExclusive(async () => !isCopying() && replace().then(() => true))
   )
 }
 

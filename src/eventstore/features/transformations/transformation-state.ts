@@ -150,7 +150,7 @@ export class TransformationState implements FeatureState<SavedTransformations | 
     return this.saved === UNUSED ? undefined : this.saved
   }
 
-  beginWork(services: MemberServices): void {
+  startWork(services: MemberServices): void {
     this.#services = services
     this.wake()
   }

@@ -136,7 +136,7 @@ export class TransformationWorker {
     const { sequencer, group } = store.options
     const { index } = sequencer.applied(group)
     return waits.until('a checkpoint cannot be written, probably because the disk is full', async () => {
-      await checkpointer.reach(group, index)
+      await checkpointer.advanceTo(group, index)
       return (checkpointer.newest(group)?.position.index ?? 0) >= index
     })
   }

@@ -21,7 +21,7 @@ export const INTEGRITY_MUTANTS: readonly ClusterMutant[] = [
     description: 'a repair does not query the other members',
     patches: [
       {
-        file: 'src/eventstore/core/integrity/integrity',
+        file: 'src/eventstore/core/integrity/integrity-manager',
         find: ', ...spare, ...peers.records]',
         replace: ']'
       }

@@ -96,7 +96,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
       { file: 'src/cluster/components', find: 'retention.guard.needed(context, actual)', replace: '[]' },
       {
         file: 'src/eventstore/core/removal/spare-segments',
-        find: 'await this.directoriesOf(context)',
+        find: 'await this.listDirectories(context)',
         replace: '[]'
       }
     ],
@@ -131,7 +131,7 @@ export const CLUSTER_MUTANTS: readonly ClusterMutant[] = [
     patches: [
       {
         file: 'src/eventstore/core/removal/spare-segments',
-        find: 'await this.directoriesOf(context)',
+        find: 'await this.listDirectories(context)',
         replace: '[]'
       }
     ],

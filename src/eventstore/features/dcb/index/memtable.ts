@@ -1,5 +1,5 @@
-import { Cost, type Pace } from '../../../core/read/pace.js'
-import { keyPiece, type Term, termsOf } from '../../../core/tags/terms.js'
+import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
+import { eventTerms, keyField, type Term } from '../../../core/tags/terms.js'
 import { encodeLocation, type PostingList, type PostingSource } from './posting-list.js'
 
 /** Estimated memory overhead of a term beyond its characters, and of one number in a growing array. */
@@ -10,7 +10,7 @@ const SORT_BATCH_TERMS = 2048
 
 /** The in-memory level of the tag index. It holds the posting lists for a range of recent events. */
 export class Memtable implements PostingSource {
-  readonly cost = Cost.term
+  readonly cost = WorkCost.term
   memoryBytes = 0
   /** Total size of the indexed events, which a restart must read to rebuild this memtable. */
   eventBytes = 0
@@ -31,7 +31,7 @@ export class Memtable implements PostingSource {
   /** Indexes the next event. `position` is the byte offset of its frame in the segment file. */
   add(stored: Buffer, position: number): void {
     const event = this.#locations.push(encodeLocation(position, stored.length)) - 1
-    const terms = termsOf(stored)
+    const terms = eventTerms(stored)
     for (const term of terms) {
       const events = this.#events.get(term)
       if (events === undefined) {
@@ -67,19 +67,19 @@ export class Memtable implements PostingSource {
     // A Map iterator that is not yet exhausted also visits entries added after it was created.
     this.#unkeyed ??= this.#events.keys()
     for (; this.#keyedTerms < this.#events.size; this.#keyedTerms++)
-      this.#keys.add(keyPiece(this.#unkeyed.next().value))
+      this.#keys.add(keyField(this.#unkeyed.next().value))
     return [...this.#keys].map(key => value + key).filter(tag => tag !== value && this.#events.has(tag))
   }
 
-  sortedTerms(pace: Pace): Promise<Term[]> {
+  sortedTerms(pace: TimeSlicer): Promise<Term[]> {
     return sortInSlices([...this.#events.keys()], pace)
   }
 }
 
 /** A merge sort that yields to the event loop, because a single `sort` of 100,000 terms would block all calls for 50 ms. */
-async function sortInSlices(terms: Term[], pace: Pace): Promise<Term[]> {
+async function sortInSlices(terms: Term[], pace: TimeSlicer): Promise<Term[]> {
   if (terms.length <= SORT_BATCH_TERMS) {
-    if (pace.spend(terms.length * Cost.term)) await pace.pause()
+    if (pace.spend(terms.length * WorkCost.term)) await pace.pause()
     return terms.sort()
   }
   const left = await sortInSlices(terms.slice(0, terms.length >>> 1), pace)
@@ -87,7 +87,7 @@ async function sortInSlices(terms: Term[], pace: Pace): Promise<Term[]> {
   for (let at = 0, i = 0, j = 0; at < terms.length; at++) {
     const isLeft = j === right.length || (i < left.length && left[i]! < right[j]!)
     terms[at] = isLeft ? left[i++]! : right[j++]!
-    if (pace.spend(Cost.posting)) await pace.pause()
+    if (pace.spend(WorkCost.posting)) await pace.pause()
   }
   return terms
 }

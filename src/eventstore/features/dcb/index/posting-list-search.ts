@@ -1,4 +1,4 @@
-import { Cost, type Pace } from '../../../core/read/pace.js'
+import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, type Criterion, matches } from '../../../core/tags/criteria.js'
 import type { Term } from '../../../core/tags/terms.js'
 import {
@@ -21,7 +21,7 @@ export function pruneCriteria(source: PostingSource, criteria: Criteria): Criter
 export class PostingListSearch {
   constructor(
     private readonly source: PostingSource,
-    private readonly pace: Pace
+    private readonly pace: TimeSlicer
   ) {}
 
   /** Returns the matches in the range, in token order. `criteria` must not be empty. */
@@ -64,7 +64,7 @@ export class PostingListSearch {
         found.push({ token: candidate++, location: nearest.location })
         agreeing = 0
       }
-      if (pace.spend(Cost.posting * cursors.length)) await pace.pause()
+      if (pace.spend(WorkCost.posting * cursors.length)) await pace.pause()
     }
     return found
   }

@@ -3,7 +3,7 @@ import { crc32 } from 'node:zlib'
 import { reasonOf } from '../../../../kernel/index.js'
 import { type EventSegments, StorageCorruptionError } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import type { Pace } from '../../../core/read/pace.js'
+import type { TimeSlicer } from '../../../core/read/time-slicer.js'
 import type { SegmentPlace } from '../../../core/state-schema.js'
 import { readEventAt } from '../match-reader.js'
 import { SSTable, type SSTableRange, UnusableTableError } from './sstable.js'
@@ -62,7 +62,7 @@ export class SSTableFiles {
   /** Writes a table to a temporary file, then fsyncs, renames and opens it. */
   async write(
     range: SSTableRange,
-    pace: Pace,
+    pace: TimeSlicer,
     fill: (writer: SSTableWriter) => Promise<void>
   ): Promise<SSTable> {
     const { fs } = this.options

@@ -1,5 +1,5 @@
 import type { OpenFile } from '../../../../storage/index.js'
-import { Cost, type Pace } from '../../../core/read/pace.js'
+import { type TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { Memtable } from './memtable.js'
 import { encodePostings } from './posting-list.js'
@@ -19,7 +19,7 @@ export class SSTableWriter {
   constructor(
     private readonly file: OpenFile,
     private readonly seed: number,
-    private readonly pace: Pace
+    private readonly pace: TimeSlicer
   ) {}
 
   async addMemtable(memtable: Memtable): Promise<void> {
@@ -63,7 +63,7 @@ export class SSTableWriter {
   #addLeaf(term: Term, postings: Buffer): boolean {
     this.#filter.add(term)
     this.#add(0, term, postings)
-    return this.pace.spend(Cost.event + (Cost.block * postings.length) / BLOCK_BYTES)
+    return this.pace.spend(WorkCost.event + (WorkCost.block * postings.length) / BLOCK_BYTES)
   }
 
   #add(height: number, term: Term, postings: Buffer): void {

@@ -1,6 +1,6 @@
 import { InFlight, reasonOf } from '../../../../kernel/index.js'
 import { type BeforeRead, cacheKey, type OpenFile, type ReadCache } from '../../../../storage/index.js'
-import { Cost } from '../../../core/read/pace.js'
+import { WorkCost } from '../../../core/read/time-slicer.js'
 import type { Term } from '../../../core/tags/terms.js'
 import type { PostingList, PostingSource } from './posting-list.js'
 import { BLOCK_BYTES, SSTableBlock } from './sstable-block.js'
@@ -44,7 +44,7 @@ export class UnusableTableError extends Error {
 
 /** An immutable file that holds the posting lists for a range of events, sorted by term. Failed reads throw `UnusableTableError`. */
 export class SSTable implements PostingSource, SSTableRange {
-  readonly cost = Cost.block
+  readonly cost = WorkCost.block
   readonly firstToken: number
   readonly nextToken: number
   readonly level: number

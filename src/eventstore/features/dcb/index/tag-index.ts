@@ -10,7 +10,7 @@ import {
   type TransactionRecord
 } from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
-import { Cost, Pace } from '../../../core/read/pace.js'
+import { TimeSlicer, WorkCost } from '../../../core/read/time-slicer.js'
 import { type Criteria, matches } from '../../../core/tags/criteria.js'
 import { Memtable } from './memtable.js'
 import type { PostingSource } from './posting-list.js'
@@ -61,14 +61,14 @@ export class TagIndex {
   readonly #files: SSTableFiles
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
-  readonly #catchUpPace: Pace
+  readonly #catchUpPace: TimeSlicer
 
   constructor(
     private readonly options: ContextOptions,
     private readonly segments: EventSegments,
     private readonly indexVersion: IndexVersion
   ) {
-    this.#catchUpPace = new Pace(this.#cancellation, options.clock)
+    this.#catchUpPace = new TimeSlicer(this.#cancellation, options.clock)
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
@@ -218,7 +218,7 @@ export class TagIndex {
   /** Indexes one batch plus as many events as were appended during the last pause, so that the lag shrinks under any load. */
   async #catchUp(): Promise<void> {
     const goal = Math.max(0, this.#unindexed - EVENTS_PER_STEP)
-    if (this.#catchUpPace.spend((this.#unindexed - goal) * Cost.event)) await this.#catchUpPace.pause()
+    if (this.#catchUpPace.spend((this.#unindexed - goal) * WorkCost.event)) await this.#catchUpPace.pause()
     const cursor = this.segments.cursor(this.#active.nextToken)
     do {
       const positions: number[] = []
@@ -241,8 +241,10 @@ export class TagIndex {
 
   async #flush(memtable: Memtable): Promise<void> {
     const range = { firstToken: memtable.firstToken, nextToken: memtable.nextToken, level: 0 }
-    const table = await this.#files.write(range, new Pace(this.#cancellation, this.options.clock), writer =>
-      writer.addMemtable(memtable)
+    const table = await this.#files.write(
+      range,
+      new TimeSlicer(this.#cancellation, this.options.clock),
+      writer => writer.addMemtable(memtable)
     )
     if (this.#immutable[0] !== memtable) return this.#files.remove([table])
     this.#immutable.shift()
@@ -269,8 +271,10 @@ export class TagIndex {
     const first = tables[0]!
     const last = tables.at(-1)!
     const range = { firstToken: first.firstToken, nextToken: last.nextToken, level: first.level + 1 }
-    const merged = await this.#files.write(range, new Pace(this.#cancellation, this.options.clock), writer =>
-      writer.addMerged(tables)
+    const merged = await this.#files.write(
+      range,
+      new TimeSlicer(this.#cancellation, this.options.clock),
+      writer => writer.addMerged(tables)
     )
     if (!this.#tables.includes(first) || !this.#tables.includes(last)) return this.#files.remove([merged])
     await this.#files.remove(this.#tables.splice(this.#tables.indexOf(first), tables.length, merged))

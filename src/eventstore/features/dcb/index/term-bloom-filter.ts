@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib'
 import type { OpenFile } from '../../../../storage/index.js'
-import { hasAllBits, hashesOf, setBits } from '../../../core/index/bloom-filter.js'
+import { bloomHashes, hasAllBits, setBits } from '../../../core/index/bloom-filter.js'
 import type { Term } from '../../../core/tags/terms.js'
 
 const BYTES_PER_TERM = 2
@@ -51,11 +51,11 @@ export class TermBloomFilter {
     this.#lastTerm = term
     // With fewer than eight bits per term, the false positive rate is too high to justify the memory.
     if (++this.#terms > this.bits.length) this.bits = Buffer.alloc(0)
-    else setBits(this.bits, hashesOf(term))
+    else setBits(this.bits, bloomHashes(term))
   }
 
   mayContain(term: Term): boolean {
-    return this.bits.length === 0 || hasAllBits(this.bits, hashesOf(term))
+    return this.bits.length === 0 || hasAllBits(this.bits, bloomHashes(term))
   }
 
   encode(seed: number): Buffer[] {

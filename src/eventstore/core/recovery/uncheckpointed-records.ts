@@ -1,5 +1,5 @@
 import { RECORD_HEADER_BYTES, type TransactionRecord } from '../../../storage/index.js'
-import { areClassic } from '../append/transaction-scan.js'
+import { hasClassicEvents } from '../append/transaction-scan.js'
 
 /**
  * Maximum size of the lost transactions, which are held in memory. With default settings, less than this accumulates between checkpoints.
@@ -7,12 +7,12 @@ import { areClassic } from '../append/transaction-scan.js'
 const LOST_BYTES_MAX = 256 * 1024 * 1024
 
 /** Collects the transactions that the event files hold beyond the checkpoint, and classifies them relative to the end of the log. */
-export class LaterRecords {
+export class UncheckpointedRecords {
   firstIndex: number | undefined
   /** Whether any of the transactions was stored by a DCB context. */
   hasTags: boolean | undefined
   /** The newest transaction at or before the end of the log, which the log must therefore contain. */
-  newestKnown: TransactionRecord | undefined
+  newestInLog: TransactionRecord | undefined
   /** The transactions beyond the end of the log. Collected only if the log has entries after the checkpoint. */
   readonly lost: TransactionRecord[] = []
   lostEvents = 0
@@ -23,20 +23,20 @@ export class LaterRecords {
     private readonly lastIndex: number
   ) {}
 
-  get isTooMuch(): boolean {
+  get exceedsLimit(): boolean {
     return this.#lostBytes > LOST_BYTES_MAX
   }
 
   add(record: TransactionRecord): void {
     this.firstIndex ??= record.logIndex
-    this.hasTags ||= !areClassic(record.events)
-    if (record.logIndex <= this.lastIndex) this.newestKnown = record
+    this.hasTags ||= !hasClassicEvents(record.events)
+    if (record.logIndex <= this.lastIndex) this.newestInLog = record
     else if (this.lastIndex > this.checkpointIndex) this.#addLost(record)
   }
 
   #addLost(record: TransactionRecord): void {
     this.#lostBytes += RECORD_HEADER_BYTES + record.events.length
-    if (this.isTooMuch) return
+    if (this.exceedsLimit) return
     this.lost.push(record)
     this.lostEvents += record.count
   }

@@ -6,7 +6,7 @@ import { decodeOrdered, encodeOrdered } from '../state/keys.js'
  */
 export interface AggregateRun {
   /** First token of the extent. */
-  readonly part: number
+  readonly extent: number
   readonly firstSequence: number
   readonly positions: readonly number[]
   /** The most recent read of this run. Readers set it, and it lasts as long as the run is cached. */
@@ -34,7 +34,7 @@ export interface TimePoint {
 const EVENTS_PER_TIME_POINT = 4096
 
 /** The in-memory aggregate and time index of one extent (see `storage/segments/format/segment-extent.ts`). */
-export class SegmentIndex {
+export class ExtentIndex {
   readonly #runs = new Map<string, MutableRun>()
   readonly #timePoints: TimePoint[] = []
   #timestampMaxMs: number
@@ -42,12 +42,12 @@ export class SegmentIndex {
 
   constructor(
     /** First token of the extent. */
-    readonly part: number,
+    readonly extent: number,
     timestampMaxBeforeMs: number,
-    readonly segment = part
+    readonly segment = extent
   ) {
     this.#timestampMaxMs = timestampMaxBeforeMs
-    this.#nextToken = part
+    this.#nextToken = extent
   }
 
   /** The highest timestamp of all events up to the end of this extent. */
@@ -60,7 +60,7 @@ export class SegmentIndex {
   }
 
   add(aggregateId: string | undefined, sequenceNumber: number, timestampMs: number, position: number): void {
-    if ((this.#nextToken - this.part) % EVENTS_PER_TIME_POINT === 0) {
+    if ((this.#nextToken - this.extent) % EVENTS_PER_TIME_POINT === 0) {
       this.#timePoints.push({ token: this.#nextToken, timestampMaxMs: this.#timestampMaxMs })
     }
     if (timestampMs > this.#timestampMaxMs) this.#timestampMaxMs = Math.min(timestampMs, TIMESTAMP_MAX)
@@ -83,7 +83,7 @@ export class SegmentIndex {
 
   run(aggregateId: string): AggregateRun | undefined {
     const run = this.#runs.get(aggregateId)
-    return run === undefined ? undefined : { part: this.part, ...run }
+    return run === undefined ? undefined : { extent: this.extent, ...run }
   }
 
   runs(): IterableIterator<[aggregateId: string, run: MutableRun]> {
@@ -107,7 +107,7 @@ export function encodeRun(run: {
   return Buffer.from(bytes)
 }
 
-export function decodeRun(part: number, value: Buffer): AggregateRun {
+export function decodeRun(extent: number, value: Buffer): AggregateRun {
   const reader = new VarintReader(value)
   const firstSequence = reader.next()
   const count = reader.next()
@@ -117,17 +117,17 @@ export function decodeRun(part: number, value: Buffer): AggregateRun {
     position += reader.next()
     positions[i] = position
   }
-  return { part, firstSequence, positions }
+  return { extent, firstSequence, positions }
 }
 
 /** The time index of a completed extent. Its presence in the state store also shows that the extent's runs have been written. */
-export interface PartMarker {
-  readonly part: number
+export interface ExtentMarker {
+  readonly extent: number
   readonly timestampMaxMs: number
   readonly timePoints: readonly TimePoint[]
 }
 
-export function encodeMarker(index: SegmentIndex): Buffer {
+export function encodeMarker(index: ExtentIndex): Buffer {
   const numbers = [
     index.timestampMaxMs,
     ...index.timePoints.flatMap(point => [point.token, point.timestampMaxMs])
@@ -135,7 +135,7 @@ export function encodeMarker(index: SegmentIndex): Buffer {
   return Buffer.concat(numbers.map(value => encodeOrdered(toOrdered(value))))
 }
 
-export function decodeMarker(part: number, value: Buffer): PartMarker {
+export function decodeMarker(extent: number, value: Buffer): ExtentMarker {
   const timePoints: TimePoint[] = []
   for (let offset = 8; offset + 16 <= value.length; offset += 16) {
     timePoints.push({
@@ -143,7 +143,7 @@ export function decodeMarker(part: number, value: Buffer): PartMarker {
       timestampMaxMs: fromOrdered(decodeOrdered(value, offset + 8))
     })
   }
-  return { part, timestampMaxMs: fromOrdered(decodeOrdered(value)), timePoints }
+  return { extent, timestampMaxMs: fromOrdered(decodeOrdered(value)), timePoints }
 }
 
 /** Sentinel for "no timestamp yet". It is very low because clients set the timestamps, which may be negative. */

@@ -4,12 +4,12 @@ import type { CommittedEntry, GroupPosition } from '../../../consensus/index.js'
 import { type FileSystem, type OfflineSegment, StorageCorruptionError } from '../../../storage/index.js'
 import { decodeOrdered, encodeOrdered } from '../state/keys.js'
 import type { PortableCheckpoint } from '../state-schema.js'
-import { decodeItems, encodeItem } from '../transfer/pieces.js'
+import { decodeItems, encodeItem } from '../transfer/chunks.js'
 
 /** Name of the subdirectory that holds a context's preserved state. */
-export const PRESERVED = 'preserved'
+export const PRESERVED_DIRECTORY = 'preserved'
 /** The context id in the manifest of a store that was restored from a backup. */
-export const FROM_BACKUP = 0
+export const BACKUP_CONTEXT_ID = 0
 
 /** Describes an event store that does not belong to a running context. Stored as JSON. */
 export interface PreservedManifest {
@@ -48,11 +48,14 @@ const HASH_CHARACTERS = 64
  * The manifest, keys and log of a preserved store, in a subdirectory next to its event files. Reads throw a StorageCorruptionError if a
  * file is missing or has been modified.
  */
-export class PreservedFolder {
+export class PreservedState {
   readonly path: string
   readonly #fs: FileSystem
 
-  constructor({ fs, directory }: { readonly fs: FileSystem; readonly directory: string }, name = PRESERVED) {
+  constructor(
+    { fs, directory }: { readonly fs: FileSystem; readonly directory: string },
+    name = PRESERVED_DIRECTORY
+  ) {
     this.#fs = fs
     this.path = join(directory, name)
   }
@@ -92,7 +95,7 @@ export class PreservedFolder {
 
   async #writeManifest(manifest: StoredManifest): Promise<void> {
     const json = Buffer.from(`\n${JSON.stringify(manifest)}\n`)
-    await this.#writeFile('unfinished', Buffer.concat([Buffer.from(hashOf(json)), json]))
+    await this.#writeFile('unfinished', Buffer.concat([Buffer.from(sha256(json)), json]))
     await this.#fs.syncDirectory(this.path)
     await this.#fs.rename(join(this.path, 'unfinished'), join(this.path, MANIFEST))
     await this.#fs.syncDirectory(this.path)
@@ -101,7 +104,7 @@ export class PreservedFolder {
   async manifest(): Promise<StoredManifest> {
     const bytes = await this.#readFile(MANIFEST)
     const json = bytes.subarray(HASH_CHARACTERS)
-    if (hashOf(json) !== bytes.toString('latin1', 0, HASH_CHARACTERS))
+    if (sha256(json) !== bytes.toString('latin1', 0, HASH_CHARACTERS))
       throw this.#unusable(MANIFEST, 'is corrupt')
     const manifest = JSON.parse(json.toString('utf8')) as StoredManifest
     if (manifest.format > FORMAT) throw this.#unusable(MANIFEST, 'was written by a newer version')
@@ -112,7 +115,7 @@ export class PreservedFolder {
   async *read(kind: FileKind): AsyncGenerator<Buffer> {
     for (const [number, hash] of (await this.manifest()).files[kind].entries()) {
       const bytes = await this.#readFile(`${kind}-${number}`)
-      if (hashOf(bytes) !== hash) throw this.#unusable(`${kind}-${number}`, 'is corrupt')
+      if (sha256(bytes) !== hash) throw this.#unusable(`${kind}-${number}`, 'is corrupt')
       yield bytes
     }
   }
@@ -141,11 +144,11 @@ export class PreservedFolder {
     await this.#fs.removeIfEmpty(this.path)
   }
 
-  async #writeAll(kind: FileKind, pieces: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
+  async #writeAll(kind: FileKind, chunks: AsyncIterable<Buffer> | readonly Buffer[]): Promise<string[]> {
     const hashes: string[] = []
-    for await (const bytes of joined(pieces)) {
+    for await (const bytes of coalesce(chunks)) {
       await this.#writeFile(`${kind}-${hashes.length}`, bytes)
-      hashes.push(hashOf(bytes))
+      hashes.push(sha256(bytes))
     }
     return hashes
   }
@@ -182,12 +185,12 @@ async function* encodeEntries(entries: PreservedContent['entries']): AsyncGenera
     yield encodeItem(Buffer.concat([encodeOrdered(index), encodeOrdered(term)]), data)
 }
 
-async function* joined(pieces: AsyncIterable<Buffer> | readonly Buffer[]): AsyncGenerator<Buffer> {
+async function* coalesce(chunks: AsyncIterable<Buffer> | readonly Buffer[]): AsyncGenerator<Buffer> {
   const gathered: Buffer[] = []
   let bytes = 0
-  for await (const piece of pieces) {
-    gathered.push(piece)
-    bytes += piece.length
+  for await (const chunk of chunks) {
+    gathered.push(chunk)
+    bytes += chunk.length
     if (bytes < FILE_BYTES) continue
     yield Buffer.concat(gathered.splice(0))
     bytes = 0
@@ -195,6 +198,6 @@ async function* joined(pieces: AsyncIterable<Buffer> | readonly Buffer[]): Async
   if (bytes > 0) yield Buffer.concat(gathered)
 }
 
-function hashOf(bytes: Buffer): string {
+function sha256(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('hex')
 }

@@ -6,11 +6,11 @@ import type { ContextStore } from '../context-store.js'
 import type { ContextDefinition } from '../event-store-options.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
-import { placeholdersIn } from './placeholders.js'
-import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
+import { findPlaceholderTokens } from './placeholders.js'
+import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
 
 /** The event files of a running replica. */
-export class OpenFiles implements ReplicaFiles {
+export class OpenReplicaFiles implements RepairableFiles {
   readonly isClosed = false
 
   constructor(
@@ -42,30 +42,30 @@ export class OpenFiles implements ReplicaFiles {
     await manifest.update(segments)
   }
 
-  async giveUp(
+  async rebuildWithPlaceholders(
     segment: number,
-    { sources: others, scope, stubs = [] }: GiveUpOptions
+    { sources: others, scope, stubs = [] }: PlaceholderRebuildOptions
   ): Promise<TokenRange[]> {
     const { state } = this.store
     const { segments, manifest, options, keySpace } = state
     if (scope === 'deleted') await this.#requireSpace(segment)
     const deletedBefore = await this.#makeSealed(segment)
-    const wanted = this.expected(segment)
-    if (wanted === undefined)
+    const expected = this.expected(segment)
+    if (expected === undefined)
       throw new ServerError(
         'AXONIQ-9000',
         `The expected content of event segment ${segment} of ${options.name} is unknown, because its footer was already corrupt when this release first opened it. Repair the segment from a backup`
       )
     const path = join(options.directory, REPAIR_FILE)
     const sources = [...segments.integrity.ownSources(segment), ...others]
-    const rebuilding = { expected: wanted, path, sources, deletedBefore, stubs }
+    const rebuilding = { expected, path, sources, deletedBefore, stubs }
     try {
       const { lost, fill } = await planPlaceholders({ ...options, keySpace, scope }, rebuilding)
       const { summary, replace } = await segments.versions.rebuild({ ...rebuilding, fill })
       // This also catches placeholders from other members. Placeholders for deleted events do not justify reindexing the whole context.
       let hasLostTags = false
       await verifySegment(options.fs, path, summary, record => {
-        hasLostTags ||= placeholdersIn(record).some(token => token >= deletedBefore)
+        hasLostTags ||= findPlaceholderTokens(record).some(token => token >= deletedBefore)
       })
       if (hasLostTags) await state.eventsLost(segment)
       await segments.retention.runExclusive(() => manifest.exchange(segments, summary, replace))

@@ -13,24 +13,29 @@ import type { Checkpointer } from '../checkpoint/checkpointer.js'
 import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'
-import { ClosedFiles, type ClosedFilesOptions } from './closed-files.js'
-import { type NamedFolder, NamedFolders, type Supply } from './named-folders.js'
-import type { OpenFiles } from './open-files.js'
-import { adoptLoss } from './outdated-stubs.js'
+import { ClosedReplicaFiles, type ClosedReplicaFilesOptions } from './closed-replica-files.js'
+import type { OpenReplicaFiles } from './open-replica-files.js'
+import { updateOutdatedStub } from './outdated-stubs.js'
+import { type RecoverableEvents, RepairDirectories, type RepairDirectory } from './repair-directories.js'
+import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { Repairer } from './repairer.js'
-import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
 import { Scrubber } from './scrubber.js'
 import { formatRanges, joinRanges, subtractRanges } from './token-ranges.js'
-import { acceptLossIn, requireSupplies, restoreRemaining, suppliedBy } from './unproven-repair.js'
+import {
+  acceptSegmentLoss,
+  findRecoverableRanges,
+  rebuildRetainedEvents,
+  requireRepairDirectories
+} from './unverified-repair.js'
 
 type ContextName = Pick<ContextDefinition, 'name' | 'group'>
 
-export interface IntegrityOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
+export interface IntegrityManagerOptions extends Pick<CoreOptions, 'suffix' | 'scrub' | 'repairWaitMs'> {
   readonly ports: CorePorts
   readonly checkpointer: Checkpointer
   readonly spare: Pick<SpareSegments, 'sources'>
   /** Returns the files of all running replicas. */
-  readonly open: () => OpenFiles[]
+  readonly open: () => OpenReplicaFiles[]
 }
 
 /** A replica on this node that has corrupt files. */
@@ -39,12 +44,12 @@ export interface CorruptReplica extends ContextName {
   readonly segments: readonly (CorruptSegment & {
     /** The reason why the last attempt to repair the file failed. */
     readonly problem: string | undefined
-    readonly supply: Supply | undefined
+    readonly supply: RecoverableEvents | undefined
   })[]
 }
 
 /** Detects and repairs corruption in the replicas on one node (ADR 28). */
-export class Integrity {
+export class IntegrityManager {
   readonly scrubber: Scrubber
   readonly repairer: Repairer
   /** `checks` counts the files that `check` has verified outside a scrub. */
@@ -53,13 +58,13 @@ export class Integrity {
   peers: (context: ContextName) => RepairSources = () => NO_SOURCES
   /** Called when `corrupt` may have changed. */
   onChange: () => void = () => {}
-  readonly #folders: NamedFolders
+  readonly #repairDirectories: RepairDirectories
   /** Replicas that corruption keeps closed, by group. */
-  readonly #closed = new Map<number, ClosedFiles>()
+  readonly #closed = new Map<number, ClosedReplicaFiles>()
   /** Stub checks in progress, by group and segment. */
   readonly #stubChecks = new Map<string, Promise<void>>()
 
-  constructor(private readonly options: IntegrityOptions) {
+  constructor(private readonly options: IntegrityManagerOptions) {
     const { ports, scrub, repairWaitMs = defaultNumber('myelin.event.secondary-timeout') } = options
     this.scrubber = new Scrubber({
       ...ports,
@@ -67,20 +72,20 @@ export class Integrity {
       bytesPerSecondMax: scrub?.bytesPerSecondMax ?? defaultNumber('myelin.scrub.rate-max'),
       stores: () => options.open().map(({ store }) => store)
     })
-    this.#folders = new NamedFolders(ports.store)
+    this.#repairDirectories = new RepairDirectories(ports.store)
     this.repairer = new Repairer({
       ...ports,
       corruptReplicas: () => this.#corruptReplicas(),
-      sourcesOf: ({ definition }) => this.sourcesOf(definition),
+      findSources: ({ definition }) => this.repairSources(definition),
       waitMs: repairWaitMs,
-      onRepaired: (replica, segment) => this.#forgetFoldersOf(replica, segment),
-      onAttempt: () => this.#announce()
+      onRepaired: (replica, segment) => this.#forgetRepairedRange(replica, segment),
+      onAttempt: () => this.#publishChanges()
     })
   }
 
   /** Starts the scrubber. Call it once the replicas are open. */
   async start(): Promise<void> {
-    await this.#folders.load()
+    await this.#repairDirectories.load()
     this.onChange()
     await this.scrubber.start()
   }
@@ -92,19 +97,19 @@ export class Integrity {
       isClosed: replica.isClosed,
       segments: replica.corrupt.map(one => ({
         ...one,
-        problem: this.repairer.problemOf(replica, one.segment),
-        supply: this.#folders.supplyOf(replica.definition.contextId, one.ranges)
+        problem: this.repairer.lastFailure(replica, one.segment),
+        supply: this.#repairDirectories.findRecoverable(replica.definition.contextId, one.ranges)
       }))
     }))
   }
 
   /** Returns the local replica as a source of records, even if corruption keeps it closed. */
-  sourceOf(context: ContextName): RecordSource | undefined {
+  recordSource(context: ContextName): RecordSource | undefined {
     return this.#find(context)?.source
   }
 
   /** Returns all sources that a repair of the context can use, in order of preference: `directories`, spare files, then other members. */
-  async sourcesOf(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
+  async repairSources(context: ContextName, directories: readonly string[] = []): Promise<RepairSources> {
     const spare = await this.options.spare.sources(context.name).catch((error: unknown) => {
       this.options.ports.log.warn(
         { context: context.name, error },
@@ -122,7 +127,7 @@ export class Integrity {
   }
 
   /** Returns the hooks through which a running replica's segments report corruption and wait for repairs. */
-  repairsOf(replica: OpenFiles): RepairCoordinator {
+  repairCoordinator(replica: OpenReplicaFiles): RepairCoordinator {
     return {
       changed: () => this.changed(),
       wait: (segment, closing) => this.repairer.wait(replica, segment, closing)
@@ -130,9 +135,9 @@ export class Integrity {
   }
 
   /** Schedules the repair of a replica that failed to open, and reopens it afterwards. Returns false if the file is in fact intact. */
-  async keepClosed(
+  async repairClosedReplica(
     definition: ContextDefinition,
-    options: Pick<ClosedFilesOptions, 'expected' | 'reopen'> & { readonly place: ReplicaDirectory }
+    options: Pick<ClosedReplicaFilesOptions, 'expected' | 'reopen'> & { readonly location: ReplicaDirectory }
   ): Promise<boolean> {
     const { group } = definition
     const { ports, checkpointer } = this.options
@@ -141,9 +146,9 @@ export class Integrity {
       // Reopening may have found another corrupt file and replaced this entry.
       if (this.#closed.get(group) === closed) this.#closed.delete(group)
     }
-    const closed: ClosedFiles | undefined = await ClosedFiles.survey({
+    const closed: ClosedReplicaFiles | undefined = await ClosedReplicaFiles.inspect({
       ...ports,
-      ...options.place,
+      ...options.location,
       definition,
       checkpointer,
       expected: options.expected,
@@ -166,12 +171,12 @@ export class Integrity {
   /** Refreshes the repair queue and notifies listeners. Call it when a replica has found corruption or was opened with corrupt files. */
   changed(): void {
     this.repairer.refresh()
-    this.#announce()
+    this.#publishChanges()
   }
 
   /** Verifies the files of a running replica that overlap `ranges`, and records any corruption. Stubs are also passed to `checkStub`. */
   async check(context: ContextName, ranges: readonly TokenRange[]): Promise<void> {
-    const segments = this.#stateOf(context)?.segments
+    const segments = this.#findState(context)?.segments
     for (const { segment, nextToken } of segments?.summaries() ?? []) {
       if (!ranges.some(([from, to]) => from < nextToken && segment < to)) continue
       this.stats.checks++
@@ -181,21 +186,21 @@ export class Integrity {
   }
 
   /** Returns the locally offloaded segments that overlap a token range. */
-  stubsOf(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
-    const stubs = this.#stateOf(context)?.segments.retention.offloaded ?? []
+  findStubs(context: ContextName, [from, to]: TokenRange): SegmentSummary[] {
+    const stubs = this.#findState(context)?.segments.retention.offloaded ?? []
     return stubs.filter(({ segment, nextToken }) => from < nextToken && segment < to)
   }
 
   /** Updates a stub if the members that hold its file have accepted the loss of events in it. Never rejects. */
   checkStub(context: ContextName, segment: number): Promise<void> {
     const { log } = this.options.ports
-    const state = this.#stateOf(context)
+    const state = this.#findState(context)
     if (state === undefined) return Promise.resolve()
     const fields = { context: context.name, segment }
     const key = `${context.group}/${segment}`
     const checking =
       this.#stubChecks.get(key) ??
-      adoptLoss(state, segment, this.peers(context))
+      updateOutdatedStub(state, segment, this.peers(context))
         .then(isAdopted => {
           if (isAdopted)
             log.warn(
@@ -218,36 +223,36 @@ export class Integrity {
    * Immediately tries to repair a context's corrupt files, also using `directory` and any repair directories that were given earlier.
    * Returns the repaired token ranges.
    */
-  repairNow(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
+  repairNow(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     const corruptTokens = () => this.#find(context)?.corrupt.flatMap(({ ranges }) => ranges) ?? []
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
       if (replica === undefined) return []
       const before = corruptTokens()
-      const directories = await this.#directoriesOf(replica, folder)
+      const directories = await this.#listDirectories(replica, directory)
       for (const { segment } of replica.corrupt) {
         const error = await this.repairer.attempt(
           replica,
           segment,
-          await this.sourcesOf(context, directories)
+          await this.repairSources(context, directories)
         )
-        if (error !== undefined) await this.#remember(folder, { replica, segment, error })
+        if (error !== undefined) await this.#recordRepairDirectory(directory, { replica, segment, error })
       }
       return joinRanges(subtractRanges(before, corruptTokens()))
     })
   }
 
   /** Returns the events that are still corrupt here but were found intact in this node's repair directories, if any. */
-  async supplyOf(context: ContextName): Promise<Supply | undefined> {
-    await this.#folders.load()
+  async findRecoverable(context: ContextName): Promise<RecoverableEvents | undefined> {
+    await this.#repairDirectories.load()
     const replica = this.#find(context)
     const corrupt = replica?.corrupt.flatMap(({ ranges }) => ranges) ?? []
-    return replica && this.#folders.supplyOf(replica.definition.contextId, corrupt)
+    return replica && this.#repairDirectories.findRecoverable(replica.definition.contextId, corrupt)
   }
 
   /** Forgets a context's repair directories, so that accepting a loss neither uses nor requires them. */
-  forgetFolders(contextId: number): Promise<void> {
-    return this.repairer.runExclusive(() => this.#folders.forget(contextId))
+  forgetRepairDirectories(contextId: number): Promise<void> {
+    return this.repairer.runExclusive(() => this.#repairDirectories.forget(contextId))
   }
 
   /**
@@ -255,21 +260,22 @@ export class Integrity {
    * directory, and returns their token ranges. Rejects with AXONIQ-7000 while a member is unreachable, because it may have the events, or
    * if one of them was found earlier in a repair directory on any member.
    */
-  acceptLoss(context: ContextName, folder?: NamedFolder): Promise<TokenRange[]> {
+  acceptLoss(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
       const lost: TokenRange[] = []
       const replica = this.#find(context)
       if (replica === undefined) return lost
-      const directories = await this.#directoriesOf(replica, folder)
+      const directories = await this.#listDirectories(replica, directory)
       try {
-        await requireSupplies(replica, this.#withPeers(context, directories))
+        await requireRepairDirectories(replica, this.#withPeers(context, directories))
         for (const { segment } of replica.corrupt) {
-          lost.push(...(await acceptLossIn(replica, segment, this.#withPeers(context, directories))))
-          await this.#forgetFoldersOf(replica, segment)
+          lost.push(...(await acceptSegmentLoss(replica, segment, this.#withPeers(context, directories))))
+          await this.#forgetRepairedRange(replica, segment)
         }
       } catch (error) {
         if (!(error instanceof ForeignRecordsError))
-          for (const { segment } of replica.corrupt) await this.#remember(folder, { replica, segment, error })
+          for (const { segment } of replica.corrupt)
+            await this.#recordRepairDirectory(directory, { replica, segment, error })
         throw error
       }
       if (lost.length > 0)
@@ -285,7 +291,7 @@ export class Integrity {
   restoreStub(context: ContextName, segment: number): Promise<void> {
     return this.repairer.runExclusive(async () => {
       const replica = this.#find(context)
-      if (replica !== undefined) await restoreRemaining(replica, segment, this.#withPeers(context, []))
+      if (replica !== undefined) await rebuildRetainedEvents(replica, segment, this.#withPeers(context, []))
     })
   }
 
@@ -302,10 +308,10 @@ export class Integrity {
     spare: readonly RecordSource[] = []
   ): RepairSources {
     const peers = this.peers(context)
-    return { ...peers, records: [...this.#named(directories), ...spare, ...peers.records] }
+    return { ...peers, records: [...this.#directorySources(directories), ...spare, ...peers.records] }
   }
 
-  #named(directories: readonly string[]): RecordSource[] {
+  #directorySources(directories: readonly string[]): RecordSource[] {
     const { ports, suffix } = this.options
     return directories.map(directory =>
       Object.assign(LocalRecordSource.inDirectory(ports.fs, directory, [suffix, BACKUP_SUFFIX]), {
@@ -314,52 +320,59 @@ export class Integrity {
     )
   }
 
-  async #directoriesOf({ definition }: ReplicaFiles, folder: NamedFolder | undefined): Promise<string[]> {
-    await this.#folders.load()
-    const folders = [folder, ...this.#folders.of(definition.contextId)]
-    return [...new Set(folders.flatMap(one => one?.directories ?? []))]
+  async #listDirectories(
+    { definition }: RepairableFiles,
+    directory: RepairDirectory | undefined
+  ): Promise<string[]> {
+    await this.#repairDirectories.load()
+    const all = [directory, ...this.#repairDirectories.list(definition.contextId)]
+    return [...new Set(all.flatMap(one => one?.directories ?? []))]
   }
 
   /**
    * Records which events a repair directory had after a failed repair. A directory that has all the missing events, but fails the checksum,
    * belongs to a different history and is not recorded.
    */
-  async #remember(
-    folder: NamedFolder | undefined,
-    { replica, segment, error }: { replica: ReplicaFiles; segment: number; error: unknown }
+  async #recordRepairDirectory(
+    directory: RepairDirectory | undefined,
+    { replica, segment, error }: { replica: RepairableFiles; segment: number; error: unknown }
   ): Promise<void> {
-    if (folder === undefined) return
-    const supplied = await suppliedBy(this.#named(folder.directories), replica, segment)
+    if (directory === undefined) return
+    const supplied = await findRecoverableRanges(
+      this.#directorySources(directory.directories),
+      replica,
+      segment
+    )
     const { ranges = [] } = replica.corrupt.find(one => one.segment === segment) ?? {}
     if (error instanceof ForeignRecordsError && subtractRanges(ranges, supplied).length === 0) return
-    await this.#folders.add(replica.definition.contextId, folder, supplied)
+    await this.#repairDirectories.add(replica.definition.contextId, directory, supplied)
   }
 
   /** A failure is harmless: the directories would only matter again if the same events became corrupt a second time. */
-  async #forgetFoldersOf(replica: ReplicaFiles, segment: number): Promise<void> {
+  async #forgetRepairedRange(replica: RepairableFiles, segment: number): Promise<void> {
     const { nextToken = segment } = replica.expected(segment) ?? {}
-    await this.#folders
+    await this.#repairDirectories
       .forget(replica.definition.contextId, [segment, nextToken])
       .catch((error: unknown) =>
         this.options.ports.log.debug({ error }, 'failed to forget a repair directory')
       )
   }
 
-  #stateOf({ group }: ContextName) {
+  #findState({ group }: ContextName) {
     return this.options.open().find(({ definition }) => definition.group === group)?.store.state
   }
 
-  #corruptReplicas(): ReplicaFiles[] {
+  #corruptReplicas(): RepairableFiles[] {
     return [...this.#closed.values(), ...this.options.open().filter(({ corrupt }) => corrupt.length > 0)]
   }
 
-  #find({ name, group }: ContextName): ReplicaFiles | undefined {
-    const isIt = ({ definition }: ReplicaFiles) => definition.group === group && definition.name === name
+  #find({ name, group }: ContextName): RepairableFiles | undefined {
+    const isIt = ({ definition }: RepairableFiles) => definition.group === group && definition.name === name
     return [...this.#closed.values(), ...this.options.open()].find(isIt)
   }
 
-  #announce(): void {
-    this.scrubber.remember(
+  #publishChanges(): void {
+    this.scrubber.saveSuspects(
       this.#corruptReplicas().flatMap(({ definition, corrupt }) =>
         corrupt.map(({ segment }) => [definition.contextId, segment] as const)
       )

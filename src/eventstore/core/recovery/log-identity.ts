@@ -8,9 +8,9 @@ import { KeyKind } from '../state/keys.js'
 const KEY = Buffer.of(KeyKind.log)
 const NUMBER_BYTES = 4
 
-export interface LogPairingOptions {
+export interface LogIdentityOptions {
   readonly store: KeyValueStore
-  readonly found: RecoveredLog
+  readonly recoveredLog: RecoveredLog
   readonly otherDirectories: OtherDirectories
   readonly log: Logger
 }
@@ -20,14 +20,14 @@ export interface LogPairingOptions {
  * because its entries do not belong to this state. A new, empty log is accepted with a warning: the old one was lost, or was not on a
  * persistent volume.
  */
-export async function pairWithLog(options: LogPairingOptions): Promise<void> {
-  const { store, found, otherDirectories, log } = options
-  const { identity } = found
+export async function checkLogIdentity(options: LogIdentityOptions): Promise<void> {
+  const { store, recoveredLog, otherDirectories, log } = options
+  const { identity } = recoveredLog
   const known = (await store.get(KEY))?.readUInt32BE(0)
   if (identity === 0 || identity === known) return
   const { state = 'axoniq.axonserver.controldb-path', journal = 'myelin.journal.directory' } =
     otherDirectories
-  if (known !== undefined && !found.isNew)
+  if (known !== undefined && !recoveredLog.isNew)
     throw new ServerError(
       'AXONIQ-9000',
       `The journal in ${journal} does not belong to the state store in ${state}: one of them comes from a different node or a different point in time. Nothing was changed. Find out which one is wrong, and restore it from a backup. Alternatively, move ${journal} away: this node then continues with its state store and event files, but loses any changes that were only in its own journal`

@@ -22,13 +22,13 @@ import type { RecoveredLog, Sequencer } from '../ports.js'
 import { contextBucket, encodeOrdered, firstKeySpace, KeyKind, prefixEnd } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
 import type { ContextCheckpoint, SegmentPlace } from '../state-schema.js'
-import { LaterRecords } from './later-records.js'
-import { RecoveringFeatures } from './recovering-features.js'
+import { FeatureRecoveries } from './feature-recoveries.js'
+import { UncheckpointedRecords } from './uncheckpointed-records.js'
 
-export interface TakeOverOptions {
+export interface EventRecoveryOptions {
   readonly definition: ContextDefinition
   readonly features: FeatureSet
-  readonly place: SegmentPlace
+  readonly location: SegmentPlace
   readonly store: KeyValueStore
   readonly sequencer: Sequencer
   readonly checkpointer: Checkpointer
@@ -46,22 +46,22 @@ const START: GroupPosition = { index: 0, term: 0 }
  * to the log from the files, or the checkpoint is advanced to the end of the files. If the situation is ambiguous, this throws a
  * StorageCorruptionError and changes nothing (docs/recovery.md).
  */
-export async function takeOverEvents(
-  options: TakeOverOptions,
+export async function recoverUncheckpointedEvents(
+  options: EventRecoveryOptions,
   restored: GroupCheckpoint | undefined
 ): Promise<GroupCheckpoint | undefined> {
-  const { recoveredLog: found } = options.sequencer
-  return found === undefined ? restored : new TakeOver(options, found, restored).run()
+  const { recoveredLog } = options.sequencer
+  return recoveredLog === undefined ? restored : new EventRecovery(options, recoveredLog, restored).run()
 }
 
 /** Returns the error for a single node that finds events of an unknown context, which it may neither use nor ignore by itself. */
-export function unknownEvents(directory: string, context: string): StorageCorruptionError {
+export function unknownEventsError(directory: string, context: string): StorageCorruptionError {
   return new StorageCorruptionError(
     `${directory} holds events that are unknown to both the state store and the journal. Stop this node and restore axoniq.axonserver.controldb-path and myelin.journal.directory from a backup taken together with the events. Alternatively, start it with myelin.event.take-over-unknown=true, so that ${context} continues with these events but without their snapshots, or move the directory away to start without the events`
   )
 }
 
-class TakeOver {
+class EventRecovery {
   readonly #position: GroupPosition
   readonly #payload: ContextCheckpoint | undefined
   readonly #lastIndex: number
@@ -69,27 +69,27 @@ class TakeOver {
   #from: SegmentCheckpoint | undefined
 
   constructor(
-    private readonly options: TakeOverOptions,
-    private readonly found: RecoveredLog,
+    private readonly options: EventRecoveryOptions,
+    private readonly recoveredLog: RecoveredLog,
     private readonly restored: GroupCheckpoint | undefined
   ) {
     this.#position = restored?.position ?? START
     this.#payload = restored?.payload as ContextCheckpoint | undefined
-    this.#lastIndex = found.lastIndex(this.#group)
+    this.#lastIndex = recoveredLog.lastIndex(this.#group)
   }
 
   async run(): Promise<GroupCheckpoint | undefined> {
     this.#from = this.#isUnknown ? await this.#firstSegment() : this.#payload?.segments
-    const records = new LaterRecords(this.#position.index, this.#lastIndex)
+    const records = new UncheckpointedRecords(this.#position.index, this.#lastIndex)
     const later = await this.#find(record => records.add(record))
     if (later === undefined) return this.restored
     await this.#checkOrigin(records)
     if (later.newest.logIndex <= this.#lastIndex) {
       // Once the files are truncated, nothing else would show that these entries are committed.
-      await this.found.markCommitted(this.#group, later.newest.logIndex)
+      await this.recoveredLog.markCommitted(this.#group, later.newest.logIndex)
       return this.restored
     }
-    this.#checkCertain(later, records)
+    this.#checkRecoverable(later, records)
     if (this.#lastIndex === this.#position.index) return this.#moveCheckpoint(later)
     await this.#restoreLog(records.lost)
     this.#warn(records.lost.length, records.lostEvents)
@@ -110,12 +110,12 @@ class TakeOver {
   }
 
   #find(visit: (record: TransactionRecord) => void): Promise<UncheckpointedTransactions | undefined> {
-    return findUncheckpointedTransactions(this.options.place, this.#from, visit)
+    return findUncheckpointedTransactions(this.options.location, this.#from, visit)
   }
 
   /** Finds the first segment on disk. Retention may have deleted earlier ones, which only the lost state had a record of. */
   async #firstSegment(): Promise<SegmentCheckpoint> {
-    const { fs, directory, suffix } = this.options.place
+    const { fs, directory, suffix } = this.options.location
     const [segment = 0] = (await fs.list(directory))
       .flatMap(name => parseSegmentFileName(name, suffix) ?? [])
       .sort((a, b) => a - b)
@@ -123,24 +123,24 @@ class TakeOver {
   }
 
   /** Throws if the event files do not match the state or the log. */
-  async #checkOrigin({ firstIndex, newestKnown }: LaterRecords): Promise<void> {
+  async #checkOrigin({ firstIndex, newestInLog }: UncheckpointedRecords): Promise<void> {
     const isLater = firstIndex === undefined || firstIndex > this.#position.index
-    if (isLater && (newestKnown === undefined || (await this.#isInLog(newestKnown)))) return
+    if (isLater && (newestInLog === undefined || (await this.#isInLog(newestInLog)))) return
     throw this.#refusal(
       `its events do not match the journal in ${this.#journal}: one of them comes from a different node or a different point in time`
     )
   }
 
   async #isInLog({ logIndex, logTerm, storedAtMs }: TransactionRecord): Promise<boolean> {
-    for await (const { term, data } of this.found.entries(this.#group, logIndex, logIndex))
+    for await (const { term, data } of this.recoveredLog.entries(this.#group, logIndex, logIndex))
       return term === logTerm && decodeEntryHeader(data).storedAtMs === storedAtMs
     return false
   }
 
-  #checkCertain({ gap, end, newest }: UncheckpointedTransactions, records: LaterRecords): void {
+  #checkRecoverable({ gap, end, newest }: UncheckpointedTransactions, records: UncheckpointedRecords): void {
     if (this.#isUnknown) this.#checkUnknown(records)
     const lost = `the journal in ${this.#journal} ends at entry ${this.#lastIndex}, but the events end at entry ${newest.logIndex}: the journal was lost, or is an older copy`
-    if (!this.found.isSingleMember(this.#position))
+    if (!this.recoveredLog.isSingleMember(this.#position))
       throw this.#refusal(
         `${lost}. This node's votes and acknowledgements to other members may also have been lost`
       )
@@ -154,20 +154,20 @@ class TakeOver {
         `${lost}. In addition, ${gap.path} is corrupt at byte ${gap.position}, with valid events after the corruption; only the journal has the events in between`,
         `Stop this node, and restore either that file or the journal that belongs to these events from a backup. Alternatively, give up all events from token ${end.nextToken} onward: keep a copy of the directory, truncate that file to ${gap.position} bytes, and move the later event files away`
       )
-    if (records.isTooMuch)
+    if (records.exceedsLimit)
       throw this.#refusal(
         `${lost}. Too many events are missing from the journal to restore them from the event files`
       )
   }
 
-  #checkUnknown(records: LaterRecords): void {
-    const { definition, place, takeOverUnknown } = this.options
-    if (!this.found.isSingleMember(this.#position))
+  #checkUnknown(records: UncheckpointedRecords): void {
+    const { definition, location, takeOverUnknown } = this.options
+    if (!this.recoveredLog.isSingleMember(this.#position))
       throw this.#refusal(
         'it holds events that are unknown to both the state store and the journal, and a cluster member accepts events only from the leader',
         'Stop this node, move the directory away, and restart the node; the context then continues without these events. Keep the directory, because a single node can take the events over (docs/recovery.md)'
       )
-    if (!takeOverUnknown) throw unknownEvents(place.directory, definition.name)
+    if (!takeOverUnknown) throw unknownEventsError(location.directory, definition.name)
     this.#checkKind(records)
   }
 
@@ -175,24 +175,24 @@ class TakeOver {
    * Throws if the events are not of the context's kind, which was lost with the state. A classic context cannot index DCB events. A DCB
    * context could accept classic events, but that would be an irreversible conversion that the operator did not request.
    */
-  #checkKind({ hasTags }: LaterRecords): void {
-    const { definition, place } = this.options
+  #checkKind({ hasTags }: UncheckpointedRecords): void {
+    const { definition, location } = this.options
     if (hasTags === undefined || hasTags === (definition.dcb === true)) return
     throw new StorageCorruptionError(
-      `${place.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
+      `${location.directory} holds the events of a ${hasTags ? 'DCB' : 'classic'} context, but ${definition.name} was created as a ${hasTags ? 'classic' : 'DCB'} context. Nothing was changed. Stop this node, move the state store and the journal away again, and create the context ${hasTags ? 'with' : 'without'} --dcb or axoniq.axonserver.standalone-dcb${hasTags ? '' : '. You can then convert it to a DCB context with "myelin convert-context"'}`
     )
   }
 
   get #journalRemedy(): string {
-    return this.found.isSingleMember(this.#position)
+    return this.recoveredLog.isSingleMember(this.#position)
       ? `Restore the journal that belongs to these events from a backup. Alternatively, stop this node, move ${this.#journal} away, and restart it: the node continues with the events in its files, but loses any snapshots and scheduled events that were only in the journal`
       : `${REJOIN_ADVICE}. ${REPLACE_ADVICE}`
   }
 
   #refusal(what: string, remedy = this.#journalRemedy): StorageCorruptionError {
-    const { definition, place } = this.options
+    const { definition, location } = this.options
     return new StorageCorruptionError(
-      `Cannot open context ${definition.name} in ${place.directory}: ${what}. Nothing was changed. ${remedy}`
+      `Cannot open context ${definition.name} in ${location.directory}: ${what}. Nothing was changed. ${remedy}`
     )
   }
 
@@ -209,7 +209,7 @@ class TakeOver {
       const { kind, body } = features.restore(record)
       return { index, term, data: encodeEntry({ kind, contextId, storedAtMs }, body) }
     })
-    await this.found.restore(this.#group, entries)
+    await this.recoveredLog.restore(this.#group, entries)
   }
 
   /** Advances the checkpoint to the end of the event files. Used when the log has no entries after the checkpoint. */
@@ -221,7 +221,7 @@ class TakeOver {
     const firstToken = this.#isUnknown ? this.#from!.segment : 0
     const { saved, changes } = await features.finish(firstToken)
     const from = this.#payload?.segments.segment ?? 0
-    const forgotten = end.segment === from ? [] : await forgetPartsFrom(store, this.#keySpace, from)
+    const forgotten = end.segment === from ? [] : await deleteMarkersFrom(store, this.#keySpace, from)
     const payload: ContextCheckpoint = { segments: end, ...saved, keySpace: this.#keySpace }
     const { membership } = this.#position
     const position = {
@@ -241,10 +241,10 @@ class TakeOver {
     return { position, payload }
   }
 
-  #recoverFeatures(newestAtMs: number): Promise<RecoveringFeatures> {
+  #recoverFeatures(newestAtMs: number): Promise<FeatureRecoveries> {
     const overlay = new StateOverlay(this.options.store)
-    const remaining = () => this.found.entries(this.#group, this.#position.index + 1, this.#lastIndex)
-    return RecoveringFeatures.begin(
+    const remaining = () => this.recoveredLog.entries(this.#group, this.#position.index + 1, this.#lastIndex)
+    return FeatureRecoveries.begin(
       this.options.features,
       { keySpace: this.#keySpace, overlay, remaining, newestAtMs },
       this.#payload
@@ -253,7 +253,7 @@ class TakeOver {
 
   /** Fsyncs the files, which may have been written without an fsync before the crash. */
   async #sync({ segments }: UncheckpointedTransactions): Promise<void> {
-    const { fs, directory, suffix } = this.options.place
+    const { fs, directory, suffix } = this.options.location
     for (const segment of segments) {
       const file = await fs.open(join(directory, segmentFileName(segment, suffix)), 'write')
       try {
@@ -266,21 +266,27 @@ class TakeOver {
   }
 
   #warn(transactions: number, events: number): void {
-    const { definition, place, log } = this.options
+    const { definition, location, log } = this.options
     log.warn(
-      { context: definition.name, transactions, events, directory: place.directory, journal: this.#journal },
+      {
+        context: definition.name,
+        transactions,
+        events,
+        directory: location.directory,
+        journal: this.#journal
+      },
       'restored events from the event files that the journal had lost. Snapshots, scheduled events and other changes that were only in the journal are lost'
     )
   }
 }
 
 /** Returns the deletions of all index markers from `segment` onward. Opening the context then rebuilds those indexes from the files. */
-async function forgetPartsFrom(
+async function deleteMarkersFrom(
   store: KeyValueStore,
   keySpace: number,
   segment: number
 ): Promise<((batch: KeyValueBatch) => void)[]> {
-  const bucket = contextBucket(KeyKind.partMarker, keySpace)
+  const bucket = contextBucket(KeyKind.extentMarker, keySpace)
   const changes: ((batch: KeyValueBatch) => void)[] = []
   const range = { gte: Buffer.concat([bucket, encodeOrdered(segment)]), lt: prefixEnd(bucket) }
   for await (const [key] of store.iterate(range)) changes.push(batch => batch.delete(key))

@@ -20,9 +20,11 @@ import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js
 import { firstKeySpace } from '../state/keys.js'
 import type { ContextCheckpoint } from '../state-schema.js'
 import { planPlaceholders } from './lost-events.js'
-import type { GiveUpOptions, RepairSources, ReplicaFiles } from './replica-files.js'
+import type { PlaceholderRebuildOptions, RepairableFiles, RepairSources } from './repairable-files.js'
 
-export interface ClosedFilesOptions extends ReplicaDirectory, Pick<CorePorts, 'store' | 'log' | 'schema'> {
+export interface ClosedReplicaFilesOptions
+  extends ReplicaDirectory,
+    Pick<CorePorts, 'store' | 'log' | 'schema'> {
   readonly definition: ContextDefinition
   readonly checkpointer: Checkpointer
   /** The segment that must be read to open the replica: the active segment, or a sealed one whose index is missing. */
@@ -35,7 +37,7 @@ export interface ClosedFilesOptions extends ReplicaDirectory, Pick<CorePorts, 's
  * The event files of a replica that failed to open because a segment that must be read at startup is corrupt. The files still serve as a
  * repair source, so replicas that are each corrupt in different events can repair one another without a leader.
  */
-export class ClosedFiles implements ReplicaFiles {
+export class ClosedReplicaFiles implements RepairableFiles {
   readonly isClosed = true
   readonly definition: ContextDefinition
   readonly source: RecordSource
@@ -43,7 +45,7 @@ export class ClosedFiles implements ReplicaFiles {
   #work: Promise<unknown> = Promise.resolve()
 
   private constructor(
-    private readonly options: ClosedFilesOptions,
+    private readonly options: ClosedReplicaFilesOptions,
     private corruption: Corruption
   ) {
     const { fs, directory, suffix } = options
@@ -57,14 +59,14 @@ export class ClosedFiles implements ReplicaFiles {
   }
 
   /** Scans the expected segment for corruption. Returns undefined if the file is intact, in which case a repair would not help. */
-  static async survey(options: ClosedFilesOptions): Promise<ClosedFiles | undefined> {
-    const corruption = await findCorruption(options.fs, pathOf(options), options.expected)
-    return corruption && new ClosedFiles(options, corruption)
+  static async inspect(options: ClosedReplicaFilesOptions): Promise<ClosedReplicaFiles | undefined> {
+    const corruption = await findCorruption(options.fs, segmentPath(options), options.expected)
+    return corruption && new ClosedReplicaFiles(options, corruption)
   }
 
   get corrupt(): CorruptSegment[] {
     const { reason, ranges } = this.corruption
-    return [{ segment: this.options.expected.segment, path: pathOf(this.options), reason, ranges }]
+    return [{ segment: this.options.expected.segment, path: segmentPath(this.options), reason, ranges }]
   }
 
   get firstToken(): number {
@@ -79,7 +81,7 @@ export class ClosedFiles implements ReplicaFiles {
   repair(_segment: number, { records }: RepairSources): Promise<void> {
     return this.#restore(async path => {
       try {
-        await rebuildSegment(this.options.fs, this.#rebuilding(path, records))
+        await rebuildSegment(this.options.fs, this.#rebuildOptions(path, records))
       } catch (error) {
         if (error instanceof StorageCorruptionError) await this.#repairRecords(records)
         throw error
@@ -87,7 +89,10 @@ export class ClosedFiles implements ReplicaFiles {
     })
   }
 
-  giveUp(_segment: number, { sources, scope, stubs = [] }: GiveUpOptions): Promise<TokenRange[]> {
+  rebuildWithPlaceholders(
+    _segment: number,
+    { sources, scope, stubs = [] }: PlaceholderRebuildOptions
+  ): Promise<TokenRange[]> {
     const { definition, checkpointer, expected, fs } = this.options
     const { position, payload } = checkpointer.newest(definition.group)!
     const checkpoint = payload as ContextCheckpoint
@@ -97,7 +102,7 @@ export class ClosedFiles implements ReplicaFiles {
         `The index of event segment ${expected.segment} of ${definition.name} is also lost, so the loss cannot be accepted. Repair the segment from a backup`
       )
     return this.#restore(async path => {
-      const rebuilding = { ...this.#rebuilding(path, sources), deletedBefore: this.firstToken, stubs }
+      const rebuilding = { ...this.#rebuildOptions(path, sources), deletedBefore: this.firstToken, stubs }
       const { keySpace = firstKeySpace(definition.contextId) } = checkpoint
       const { lost, fill } = await planPlaceholders(
         { ...this.options, ...definition, keySpace, scope },
@@ -120,7 +125,7 @@ export class ClosedFiles implements ReplicaFiles {
 
   async #repairRecords(sources: readonly RecordSource[]): Promise<void> {
     const { fs, expected } = this.options
-    const path = pathOf(this.options)
+    const path = segmentPath(this.options)
     let isChanged = false
     const change = (write: () => Promise<void>) => {
       this.#throwIfReleased()
@@ -138,7 +143,7 @@ export class ClosedFiles implements ReplicaFiles {
       this.#throwIfReleased()
       const result = await repairOfflineFile(
         { fs, quarantineFile: path => quarantineFiles(this.options, 'unclaimed', [path]) },
-        { path: pathOf(this.options), expected },
+        { path: segmentPath(this.options), expected },
         rebuild
       )
       if (!this.#isReleased) await reopen()
@@ -149,7 +154,7 @@ export class ClosedFiles implements ReplicaFiles {
     return restoring
   }
 
-  #rebuilding(path: string, records: readonly RecordSource[]) {
+  #rebuildOptions(path: string, records: readonly RecordSource[]) {
     const { expected } = this.options
     return { expected, path, sources: [this.source, ...records], check: () => this.#throwIfReleased() }
   }
@@ -159,6 +164,6 @@ export class ClosedFiles implements ReplicaFiles {
   }
 }
 
-function pathOf({ directory, suffix, expected }: ClosedFilesOptions): string {
+function segmentPath({ directory, suffix, expected }: ClosedReplicaFilesOptions): string {
   return join(directory, segmentFileName(expected.segment, suffix))
 }

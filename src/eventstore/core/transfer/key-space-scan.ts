@@ -2,15 +2,15 @@ import assert from 'node:assert'
 import { createHash } from 'node:crypto'
 import type { KeyValueStore } from '../../../storage/index.js'
 import { BUCKET_BYTES, contextBucket, prefixEnd } from '../state/keys.js'
-import type { StateRange } from './manifest.js'
-import { encodeItem, PIECE_BYTES_MAX, type RangePiece } from './pieces.js'
+import { CHUNK_BYTES_MAX, encodeItem, type RangeChunk } from './chunks.js'
+import type { KeyRangeDigest } from './manifest.js'
 
 type Item = readonly [key: Buffer, value: Buffer]
 
 /** Target size of a range. A range ends with the item that reaches this size. */
 const RANGE_BYTES = 512 * 1024
 /** Maximum bytes of items in a chunk. The remainder leaves space for the longest key. */
-const PART_BYTES = PIECE_BYTES_MAX - 256 * 1024
+const CHUNK_ITEM_BYTES_MAX = CHUNK_BYTES_MAX - 256 * 1024
 /** A range that has grown beyond this size is sent without comparing its digest. */
 const COMPARED_BYTES_MAX = 4 * RANGE_BYTES
 const NOTHING = Buffer.alloc(0)
@@ -31,7 +31,7 @@ export function rangeDigest(items: Buffer): string {
 }
 
 /** A single-use scan over all keys of a key space, as they were when the scan was created. */
-export class StateWalk {
+export class KeySpaceScan {
   readonly #iterators: AsyncIterator<Item>[]
   /** The first read of each iterator, until it is consumed. */
   #firsts: (Promise<IteratorResult<Item>> | undefined)[] | undefined
@@ -59,38 +59,38 @@ export class StateWalk {
    * Yields all items, grouped into ranges. The items of a range that is identical on the receiver are omitted. No yielded range crosses a
    * boundary of the receiver's ranges.
    */
-  async *pieces(have: readonly StateRange[]): AsyncGenerator<RangePiece> {
+  async *chunks(have: readonly KeyRangeDigest[]): AsyncGenerator<RangeChunk> {
     let at: Buffer = NOTHING
     for (const range of have) {
       if (at.compare(range.start) < 0) yield* this.#changedUpTo(range.start)
       yield* this.#compared(range)
-      if (isLast(range.end)) return
+      if (isLastRange(range.end)) return
       at = range.end
     }
     yield* this.#changedUpTo(undefined)
   }
 
-  async *#changedUpTo(end: Buffer | undefined): AsyncGenerator<RangePiece> {
+  async *#changedUpTo(end: Buffer | undefined): AsyncGenerator<RangeChunk> {
     for (;;) {
       const { items, last } = await this.#take(end, RANGE_BYTES)
       const isWhole = !(await this.#hasItem(end))
-      yield* partsOf(isWhole ? (end ?? NOTHING) : last!, items)
+      yield* splitIntoChunks(isWhole ? (end ?? NOTHING) : last!, items)
       if (isWhole) return
     }
   }
 
-  async *#compared(range: StateRange): AsyncGenerator<RangePiece> {
-    const end = isLast(range.end) ? undefined : range.end
+  async *#compared(range: KeyRangeDigest): AsyncGenerator<RangeChunk> {
+    const end = isLastRange(range.end) ? undefined : range.end
     const { items, last } = await this.#take(end, COMPARED_BYTES_MAX)
     if (await this.#hasItem(end)) {
-      yield* partsOf(last!, items)
+      yield* splitIntoChunks(last!, items)
       yield* this.#changedUpTo(end)
       return
     }
     const bytes = Buffer.concat(items)
     if (rangeDigest(bytes) === range.digest)
-      yield { kind: 'range', end: range.end, kept: true, more: false, items: NOTHING }
-    else yield* partsOf(range.end, items)
+      yield { kind: 'range', end: range.end, isUnchanged: true, hasMore: false, items: NOTHING }
+    else yield* splitIntoChunks(range.end, items)
   }
 
   /** Consumes items up to `end` until they total `bytesMax` bytes. Returns at least one item if there is any. */
@@ -139,16 +139,16 @@ export class StateWalk {
 }
 
 /** Returns whether `end` marks the last range. An empty `end` means that the range extends to the end of the key space. */
-export function isLast(end: Buffer): boolean {
+export function isLastRange(end: Buffer): boolean {
   return end.length === 0
 }
 
-function* partsOf(end: Buffer, items: readonly Buffer[]): Iterable<RangePiece> {
+function* splitIntoChunks(end: Buffer, items: readonly Buffer[]): Iterable<RangeChunk> {
   const bytes = Buffer.concat(items)
   let offset = 0
   do {
-    const part = bytes.subarray(offset, offset + PART_BYTES)
-    offset += part.length
-    yield { kind: 'range', end, kept: false, more: offset < bytes.length, items: part }
+    const fragment = bytes.subarray(offset, offset + CHUNK_ITEM_BYTES_MAX)
+    offset += fragment.length
+    yield { kind: 'range', end, isUnchanged: false, hasMore: offset < bytes.length, items: fragment }
   } while (offset < bytes.length)
 }

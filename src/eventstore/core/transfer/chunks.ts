@@ -4,59 +4,59 @@ import { ServerError } from '../../../wire/index.js'
  * One chunk of a state transfer, at most 1 MiB. A segment chunk is `u8 1, u32 index in the manifest, u48 offset`, followed by file bytes. A
  * range chunk is `u8 2, u8 flags, u32 length, end key`, followed by the range's items, unless the receiver keeps its own.
  */
-export type Piece = SegmentPiece | RangePiece
+export type TransferChunk = SegmentChunk | RangeChunk
 
 /** A run of bytes of one segment file. */
-export interface SegmentPiece {
+export interface SegmentChunk {
   readonly kind: 'segment'
-  readonly place: number
+  readonly manifestIndex: number
   readonly offset: number
   readonly bytes: Buffer
 }
 
 /** The items of one key range, or a fragment of them. */
-export interface RangePiece {
+export interface RangeChunk {
   readonly kind: 'range'
   /** The inclusive end key of the range. Empty for the last range, which is unbounded. */
   readonly end: Buffer
   /** Whether the receiver already has this range's items, in which case none are sent. */
-  readonly kept: boolean
+  readonly isUnchanged: boolean
   /** Whether more chunks of this range follow. */
-  readonly more: boolean
+  readonly hasMore: boolean
   readonly items: Buffer
 }
 
-export const PIECE_BYTES_MAX = 1024 * 1024
+export const CHUNK_BYTES_MAX = 1024 * 1024
 
 const SEGMENT_KIND = 1
 const RANGE_KIND = 2
 const SEGMENT_HEADER_BYTES = 11
 const RANGE_HEADER_BYTES = 6
-const KEPT = 1
-const MORE = 2
+const UNCHANGED_FLAG = 1
+const MORE_FLAG = 2
 const ITEM_HEADER_BYTES = 8
 
-export function encodePiece(piece: Piece): Buffer {
-  if (piece.kind === 'segment') {
+export function encodeChunk(chunk: TransferChunk): Buffer {
+  if (chunk.kind === 'segment') {
     const header = Buffer.allocUnsafe(SEGMENT_HEADER_BYTES)
     header.writeUInt8(SEGMENT_KIND, 0)
-    header.writeUInt32BE(piece.place, 1)
-    header.writeUIntBE(piece.offset, 5, 6)
-    return Buffer.concat([header, piece.bytes])
+    header.writeUInt32BE(chunk.manifestIndex, 1)
+    header.writeUIntBE(chunk.offset, 5, 6)
+    return Buffer.concat([header, chunk.bytes])
   }
   const header = Buffer.allocUnsafe(RANGE_HEADER_BYTES)
   header.writeUInt8(RANGE_KIND, 0)
-  header.writeUInt8((piece.kept ? KEPT : 0) | (piece.more ? MORE : 0), 1)
-  header.writeUInt32BE(piece.end.length, 2)
-  return Buffer.concat([header, piece.end, piece.items])
+  header.writeUInt8((chunk.isUnchanged ? UNCHANGED_FLAG : 0) | (chunk.hasMore ? MORE_FLAG : 0), 1)
+  header.writeUInt32BE(chunk.end.length, 2)
+  return Buffer.concat([header, chunk.end, chunk.items])
 }
 
-export function decodePiece(bytes: Buffer): Piece {
+export function decodeChunk(bytes: Buffer): TransferChunk {
   const kind = bytes.readUInt8(0)
   if (kind === SEGMENT_KIND) {
     return {
       kind: 'segment',
-      place: bytes.readUInt32BE(1),
+      manifestIndex: bytes.readUInt32BE(1),
       offset: bytes.readUIntBE(5, 6),
       bytes: bytes.subarray(SEGMENT_HEADER_BYTES)
     }
@@ -67,8 +67,8 @@ export function decodePiece(bytes: Buffer): Piece {
   const endAt = RANGE_HEADER_BYTES + bytes.readUInt32BE(2)
   return {
     kind: 'range',
-    kept: (flags & KEPT) !== 0,
-    more: (flags & MORE) !== 0,
+    isUnchanged: (flags & UNCHANGED_FLAG) !== 0,
+    hasMore: (flags & MORE_FLAG) !== 0,
     end: bytes.subarray(RANGE_HEADER_BYTES, endAt),
     items: bytes.subarray(endAt)
   }

@@ -9,7 +9,7 @@ import {
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import { isPlaceholder } from './placeholders.js'
-import { NO_SOURCES, type RepairSources, type ReplicaFiles } from './replica-files.js'
+import { NO_SOURCES, type RepairableFiles, type RepairSources } from './repairable-files.js'
 import { formatRanges, intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
 // A file with placeholders cannot match the checksum in its manifest entry, so nothing verifies its other records. These repairs must
@@ -23,7 +23,7 @@ const ENDS_MAX = 16
 
 /** Repairs a segment. If the only unrecoverable events have already been deleted, it writes placeholders without operator approval. */
 export async function repairSegment(
-  replica: ReplicaFiles,
+  replica: RepairableFiles,
   segment: number,
   sources: RepairSources
 ): Promise<void> {
@@ -31,7 +31,7 @@ export async function repairSegment(
     await replica.repair(segment, sources)
   } catch (error) {
     if (!(error instanceof StorageCorruptionError) || segment >= replica.firstToken) throw error
-    await restoreRemaining(replica, segment, sources)
+    await rebuildRetainedEvents(replica, segment, sources)
   }
 }
 
@@ -39,8 +39,8 @@ export async function repairSegment(
  * Rebuilds the file of a partially deleted segment from its retained events. Members with different segment boundaries may no longer have
  * the deleted ones. Throws a StorageCorruptionError, and changes nothing, unless every retained event has an intact copy.
  */
-export async function restoreRemaining(
-  replica: ReplicaFiles,
+export async function rebuildRetainedEvents(
+  replica: RepairableFiles,
   segment: number,
   sources: RepairSources
 ): Promise<void> {
@@ -49,31 +49,34 @@ export async function restoreRemaining(
   // The events in a later version have different lengths, so they would not be at the positions that the indexes expect.
   for (const source of await chooseSources({ replica, segment }, sources))
     if (!(await hasVersion(source, { replica, segment }, version + 1))) usable.push(source)
-  await replica.giveUp(segment, { sources: usable, scope: 'deleted' })
+  await replica.rebuildWithPlaceholders(segment, { sources: usable, scope: 'deleted' })
 }
 
 /**
  * Replaces a segment's unrecoverable events with placeholders, and returns their token ranges. Rejects if a member is unreachable
  * (AXONIQ-7000) or a source contradicts the replica (AXONIQ-9000).
  */
-export async function acceptLossIn(
-  replica: ReplicaFiles,
+export async function acceptSegmentLoss(
+  replica: RepairableFiles,
   segment: number,
   sources: RepairSources
 ): Promise<TokenRange[]> {
-  const complete = { ...sources, records: sources.records.map(source => completeOnly(source, sources)) }
+  const complete = {
+    ...sources,
+    records: sources.records.map(source => failIfMemberUnavailable(source, sources))
+  }
   const stubs = await sources.stubs([segment, replica.expected(segment)?.nextToken ?? segment])
   const chosen = await chooseSources({ replica, segment }, complete)
-  return replica.giveUp(segment, { sources: chosen, scope: 'any', stubs })
+  return replica.rebuildWithPlaceholders(segment, { sources: chosen, scope: 'any', stubs })
 }
 
 /**
  * Returns the corrupt events of a segment that `acceptSegmentLoss` would recover from these local sources; none if they contradict the
  * replica.
  */
-export async function suppliedBy(
+export async function findRecoverableRanges(
   records: readonly RecordSource[],
-  replica: ReplicaFiles,
+  replica: RepairableFiles,
   segment: number
 ): Promise<TokenRange[]> {
   const corrupt = replica.corrupt.find(one => one.segment === segment)?.ranges ?? []
@@ -94,16 +97,19 @@ export async function suppliedBy(
 }
 
 /** Throws AXONIQ-7000 unless the available repair directories hold every corrupt event that was ever found in one, on any member. */
-export async function requireSupplies(replica: ReplicaFiles, sources: RepairSources): Promise<void> {
+export async function requireRepairDirectories(
+  replica: RepairableFiles,
+  sources: RepairSources
+): Promise<void> {
   if (replica.corrupt.length === 0) return
-  const supplies = await sources.supplies()
+  const recoverable = await sources.recoverableEvents()
   requireAllMembers(sources)
-  if (supplies.size === 0) return
+  if (recoverable.size === 0) return
   const named = sources.records.filter(({ origin }) => origin === 'named')
   const lacking: TokenRange[] = []
   for (const { segment, ranges } of replica.corrupt)
-    lacking.push(...subtractRanges(ranges, await suppliedBy(named, replica, segment)))
-  for (const [node, { folders, ranges }] of supplies) {
+    lacking.push(...subtractRanges(ranges, await findRecoverableRanges(named, replica, segment)))
+  for (const [node, { folders, ranges }] of recoverable) {
     const needless = intersectRanges(lacking, ranges)
     if (needless.length > 0)
       throw new ServerError(
@@ -113,8 +119,8 @@ export async function requireSupplies(replica: ReplicaFiles, sources: RepairSour
   }
 }
 
-interface Place {
-  readonly replica: ReplicaFiles
+interface RepairTarget {
+  readonly replica: RepairableFiles
   readonly segment: number
 }
 
@@ -122,20 +128,20 @@ interface Place {
  * Returns the trustworthy sources, and throws if one contradicts the replica. Spare directories may hold a different history, so they are
  * used only if an operator specifies them.
  */
-async function chooseSources(place: Place, sources: RepairSources): Promise<RecordSource[]> {
+async function chooseSources(target: RepairTarget, sources: RepairSources): Promise<RecordSource[]> {
   await sources.excludeForked()
-  const version = place.replica.expected(place.segment)?.version ?? 0
+  const version = target.replica.expected(target.segment)?.version ?? 0
   const chosen: RecordSource[] = []
   for (const source of sources.records.filter(({ origin }) => origin !== 'spare')) {
-    if (version > 0 && !(await hasVersion(source, place, version))) continue
-    const token = await findContradiction(source, place)
-    if (token !== undefined) throw contradicted(source, place, token)
+    if (version > 0 && !(await hasVersion(source, target, version))) continue
+    const token = await findContradiction(source, target)
+    if (token !== undefined) throw contradictionError(source, target, token)
     chosen.push(source)
   }
   return chosen
 }
 
-function contradicted({ origin }: RecordSource, { segment }: Place, token: number): ServerError {
+function contradictionError({ origin }: RecordSource, { segment }: RepairTarget, token: number): ServerError {
   const [who, remedy] =
     origin === 'named'
       ? ['the given directory', 'Specify a backup of this context, or omit --from']
@@ -149,7 +155,7 @@ function contradicted({ origin }: RecordSource, { segment }: Place, token: numbe
 /** Returns whether the source has the segment, or its retained events, in `version` or later. */
 async function hasVersion(
   source: RecordSource,
-  { replica, segment }: Place,
+  { replica, segment }: RepairTarget,
   version: number
 ): Promise<boolean> {
   const { nextToken = segment } = replica.expected(segment) ?? {}
@@ -165,7 +171,7 @@ async function hasVersion(
  */
 async function findContradiction(
   source: RecordSource,
-  { replica, segment }: Place
+  { replica, segment }: RepairTarget
 ): Promise<number | undefined> {
   const ends = replica.corrupt.find(one => one.segment === segment)?.ranges.map(([, to]) => to) ?? []
   const tokens = [
@@ -188,14 +194,14 @@ async function transactionAt(source: RecordSource, token: number): Promise<strin
 }
 
 /** Wraps a source so that its reads throw as soon as any member turns out to be unavailable. */
-function completeOnly(source: RecordSource, sources: RepairSources): RecordSource {
+function failIfMemberUnavailable(source: RecordSource, sources: RepairSources): RecordSource {
   const checked = (bytes: Buffer) => {
     requireAllMembers(sources)
     return bytes
   }
   return {
     origin: source.origin,
-    shifts: wanted => source.shifts(wanted).then(checked),
+    shifts: request => source.shifts(request).then(checked),
     records: (token, offset, length) => source.records(token, offset, length).then(checked)
   }
 }

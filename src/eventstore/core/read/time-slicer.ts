@@ -5,7 +5,7 @@ import { appendAwareThrottle, type ThrottledContext } from '../append/append-awa
 /**
  * The cost of each kind of search step, in units of about 50 ns. Work is counted rather than timed, so that simulations are deterministic.
  */
-export const Cost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
+export const WorkCost = { posting: 2, term: 4, event: 30, block: 100, key: 200 } as const
 
 const SLICE_COST = 10_000
 /** Long searches get shorter slices, because an append takes several event loop ticks and waits for one slice in each. */
@@ -14,66 +14,66 @@ const LONG_SLICE_COST = 2500
 const LONG_SEARCHES_MAX = 8
 
 /** The request on whose behalf a search runs. */
-export interface Caller {
+export interface Cancellable {
   /** Whether the result is no longer needed. */
   readonly cancelled: boolean
 }
 
 /** Splits one long task into time slices, so that other work can run in between. */
-export class Pace {
-  #left = SLICE_COST
-  #hasPlace = false
+export class TimeSlicer {
+  #budget = SLICE_COST
+  #hasPermit = false
 
   /**
    * With a `scheduler`, the task shares CPU time with other searches. Work that the log or the index depends on omits it, and never queues.
    */
   constructor(
-    private readonly caller: Caller,
+    private readonly caller: Cancellable,
     private readonly clock: Clock,
-    private readonly turns?: SearchTurns
+    private readonly scheduler?: SearchScheduler
   ) {}
 
   /** Whether the task holds a scheduler permit. Other searches may be waiting for it, so the task should call `release` soon. */
-  get hasPlace(): boolean {
-    return this.#hasPlace
+  get hasPermit(): boolean {
+    return this.#hasPermit
   }
 
   /** Charges `cost` to the current slice. Returns true if the slice is used up, in which case the task must await `pause`. */
   spend(cost: number): boolean {
-    this.#left -= cost
-    return this.#left <= 0
+    this.#budget -= cost
+    return this.#budget <= 0
   }
 
   /** Waits for the next slice, acquiring a permit first if necessary. Throws AXONIQ-0001 if the caller has cancelled. */
   async pause(): Promise<void> {
-    const { turns } = this
-    if (turns === undefined) return this.rest()
-    if (!this.#hasPlace) await turns.enter()
-    this.#hasPlace = true
-    await turns.next()
+    const { scheduler } = this
+    if (scheduler === undefined) return this.yield()
+    if (!this.#hasPermit) await scheduler.acquire()
+    this.#hasPermit = true
+    await scheduler.nextSlice()
     this.#beginSlice(LONG_SLICE_COST)
   }
 
   /** Like `pause`, but waits only for the next event loop tick, and not for other searches. */
-  async rest(): Promise<void> {
+  async yield(): Promise<void> {
     await yieldToEventLoop(this.clock)
     this.#beginSlice(SLICE_COST)
   }
 
   /** Releases the scheduler permit, if the task holds one. */
   release(): void {
-    if (this.#hasPlace) this.turns?.leave()
-    this.#hasPlace = false
+    if (this.#hasPermit) this.scheduler?.release()
+    this.#hasPermit = false
   }
 
   #beginSlice(cost: number): void {
     if (this.caller.cancelled) throw new ServerError('AXONIQ-0001', 'The search for events was cancelled')
-    this.#left = cost
+    this.#budget = cost
   }
 }
 
 /** Schedules the long searches of a context round-robin. Together they get at most one time slice per event loop tick. */
-export class SearchTurns {
+export class SearchScheduler {
   slices = 0
   /** Each waiting search belongs to an open call, so the limit on calls bounds this queue. */
   readonly #permits = new Semaphore(LONG_SEARCHES_MAX)
@@ -94,16 +94,16 @@ export class SearchTurns {
     return this.#permits.waiting
   }
 
-  enter(): Promise<void> {
+  acquire(): Promise<void> {
     return this.#permits.acquire()
   }
 
-  leave(): void {
+  release(): void {
     this.#endSlice()
     this.#permits.release()
   }
 
-  next(): Promise<void> {
+  nextSlice(): Promise<void> {
     this.#endSlice()
     if (this.#paused.length === 0) this.context.options.clock.defer(() => this.#resumeOne())
     return new Promise(resolve => this.#paused.push(resolve))

@@ -5,7 +5,7 @@ import type { FeatureSet } from '../feature-set.js'
 import type { SavedFeatures } from '../state-schema.js'
 
 /** Coordinates the features during recovery, so that each can claim the lost transactions that its entries stored. */
-export class RecoveringFeatures {
+export class FeatureRecoveries {
   readonly #recoveries = new Map<string, FeatureRecovery<unknown>>()
 
   private constructor(
@@ -18,8 +18,8 @@ export class RecoveringFeatures {
     features: FeatureSet,
     lost: LostEntries,
     checkpoint: SavedFeatures | undefined
-  ): Promise<RecoveringFeatures> {
-    const recovering = new RecoveringFeatures(features.all, lost, features.savedFeatures(checkpoint))
+  ): Promise<FeatureRecoveries> {
+    const recovering = new FeatureRecoveries(features.all, lost, features.savedFeatures(checkpoint))
     for (const { name, recover } of features.all) {
       const recovery = await recover?.(lost, recovering.saved[name])
       if (recovery !== undefined) recovering.#recoveries.set(name, recovery)

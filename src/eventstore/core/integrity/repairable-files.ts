@@ -1,9 +1,9 @@
 import type { CorruptSegment, RecordSource, SegmentSummary, TokenRange } from '../../../storage/index.js'
 import type { ContextDefinition } from '../event-store-options.js'
-import type { Supply } from './named-folders.js'
+import type { RecoverableEvents } from './repair-directories.js'
 
 /** The event files of one replica, which is either running or kept closed by corruption. */
-export interface ReplicaFiles {
+export interface RepairableFiles {
   readonly definition: ContextDefinition
   /** Whether the replica is closed. A closed replica does not participate in its replication group until it is repaired. */
   readonly isClosed: boolean
@@ -22,10 +22,10 @@ export interface ReplicaFiles {
    * Like `repair`, but writes placeholders for events that have no intact copy, and returns their token ranges, excluding deleted events.
    * No checksum can verify the result, so the caller must vet the sources (see `unverified-repair.ts`).
    */
-  giveUp(segment: number, options: GiveUpOptions): Promise<TokenRange[]>
+  rebuildWithPlaceholders(segment: number, options: PlaceholderRebuildOptions): Promise<TokenRange[]>
 }
 
-export interface GiveUpOptions {
+export interface PlaceholderRebuildOptions {
   readonly sources: readonly RecordSource[]
   readonly scope: LossScope
   /** The overlapping segments that other members have offloaded. */
@@ -45,7 +45,7 @@ export interface RepairSources {
   /** Asks the other members to verify these events. A member's replica counts as intact until it has detected its own corruption. */
   check(ranges: readonly TokenRange[]): Promise<void>
   /** Returns, for each node including this one, the corrupt events that were found intact in its repair directories. */
-  supplies(): Promise<ReadonlyMap<string, Supply>>
+  recoverableEvents(): Promise<ReadonlyMap<string, RecoverableEvents>>
   /** Returns the segments overlapping `range` that other members have offloaded. */
   stubs(range: TokenRange): Promise<readonly SegmentSummary[]>
   /**
@@ -62,7 +62,7 @@ export const NO_SOURCES: RepairSources = {
   unavailable: () => [],
   excludeForked: async () => {},
   check: async () => {},
-  supplies: async () => new Map(),
+  recoverableEvents: async () => new Map(),
   stubs: async () => [],
   summaries: async () => []
 }

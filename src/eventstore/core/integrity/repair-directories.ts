@@ -4,32 +4,32 @@ import { KeyKind } from '../state/keys.js'
 import { intersectRanges, joinRanges, subtractRanges } from './token-ranges.js'
 
 /** A directory, such as a backup, that an operator has given as a repair source. Stored as JSON. */
-export interface NamedFolder {
+export interface RepairDirectory {
   readonly path: string
   /** The directories at or below `path` that may hold the context's event files. */
   readonly directories: readonly string[]
 }
 
 /** Corrupt events that are intact in repair directories (`folders`), but that no repair could verify. Sent to peers as JSON. */
-export interface Supply {
+export interface RecoverableEvents {
   readonly folders: readonly string[]
   readonly ranges: readonly TokenRange[]
 }
 
-interface Entry extends NamedFolder {
+interface Entry extends RepairDirectory {
   readonly contextId: number
   readonly ranges: readonly TokenRange[]
 }
 
 const KEY = Buffer.of(KeyKind.scrub, 1)
 /** Maximum number of repair directories per context. */
-const FOLDERS_MAX = 8
+const DIRECTORIES_MAX = 8
 
 /**
  * Durably records the repair directories that hold events which a repair could not use, because only the checksum of the complete file
  * could have verified them. This stops a later `--accept-loss` from discarding those events (ADR 28). The caller must serialize changes.
  */
-export class NamedFolders {
+export class RepairDirectories {
   #entries: readonly Entry[] = []
   #loading: Promise<void> | undefined
 
@@ -43,14 +43,14 @@ export class NamedFolders {
   }
 
   /** Returns a context's repair directories. The list is empty until `load` has resolved. */
-  of(contextId: number): Entry[] {
+  list(contextId: number): Entry[] {
     return this.#entries.filter(entry => entry.contextId === contextId)
   }
 
   /** Returns the tokens in `requested` that the recorded directories had intact, or undefined if they had none. */
-  supplyOf(contextId: number, wanted: readonly TokenRange[]): Supply | undefined {
-    const entries = this.of(contextId)
-      .map(({ path, ranges }) => ({ path, ranges: intersectRanges(wanted, ranges) }))
+  findRecoverable(contextId: number, requested: readonly TokenRange[]): RecoverableEvents | undefined {
+    const entries = this.list(contextId)
+      .map(({ path, ranges }) => ({ path, ranges: intersectRanges(requested, ranges) }))
       .filter(({ ranges }) => ranges.length > 0)
     if (entries.length === 0) return undefined
     return {
@@ -59,23 +59,23 @@ export class NamedFolders {
     }
   }
 
-  async add(contextId: number, folder: NamedFolder, ranges: readonly TokenRange[]): Promise<void> {
+  async add(contextId: number, directory: RepairDirectory, ranges: readonly TokenRange[]): Promise<void> {
     if (ranges.length === 0) return
     await this.load()
-    const known = this.of(contextId).find(({ path }) => path === folder.path)
-    if (known === undefined && this.of(contextId).length >= FOLDERS_MAX)
+    const known = this.list(contextId).find(({ path }) => path === directory.path)
+    if (known === undefined && this.list(contextId).length >= DIRECTORIES_MAX)
       throw new ServerError(
         'AXONIQ-2100',
-        `This node already remembers ${FOLDERS_MAX} repair directories, so it cannot remember ${folder.path} for later repairs. Repeat the command with --forget-folders`
+        `This node already remembers ${DIRECTORIES_MAX} repair directories, so it cannot remember ${directory.path} for later repairs. Repeat the command with --forget-folders`
       )
-    const added = { ...folder, contextId, ranges: joinRanges([...(known?.ranges ?? []), ...ranges]) }
+    const added = { ...directory, contextId, ranges: joinRanges([...(known?.ranges ?? []), ...ranges]) }
     await this.#save([...this.#entries.filter(entry => entry !== known), added])
   }
 
   /** Removes a token range (by default, all tokens) from a context's records, and drops the directories that have no tokens left. */
   async forget(contextId: number, tokens: TokenRange = [0, Number.POSITIVE_INFINITY]): Promise<void> {
     await this.load()
-    if (this.supplyOf(contextId, [tokens]) === undefined) return
+    if (this.findRecoverable(contextId, [tokens]) === undefined) return
     const entries = this.#entries.map(entry =>
       entry.contextId === contextId ? { ...entry, ranges: subtractRanges(entry.ranges, [tokens]) } : entry
     )
