@@ -2,16 +2,16 @@ import { backupCommands } from '../plugins/backup/commands/index.js'
 import { certsCommand } from '../plugins/tls/certs-command.js'
 import {
   type CheckResult,
-  collectLessOften,
-  endOnUnexpectedErrors,
-  keepFilesPrivate,
+  exitOnUnexpectedErrors,
   listenForStop,
   PidFile,
-  printPieces,
+  printChunks,
+  restrictFilePermissions,
   runCommandLine,
   type StartRequest,
   type StopRequest,
-  warnOfReadableData,
+  tuneGarbageCollection,
+  warnIfDataIsWorldReadable,
   writeBanner
 } from './cli/index.js'
 import type { CommandFile } from './kernel/index.js'
@@ -28,7 +28,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exitCode = await runCommandLine(argv, {
     version,
     print,
-    printPieces: pieces => printPieces(pieces, process.stdout),
+    printChunks: chunks => printChunks(chunks, process.stdout),
     printError,
     startServer,
     checkServer,
@@ -44,7 +44,7 @@ async function checkServer(argv: readonly string[], file: string | undefined): P
 
 /** Prepares a kernel without console output, for commands that write to the data of a stopped node. */
 async function prepareQuietKernel(argv: readonly string[]): Promise<Kernel> {
-  keepFilesPrivate()
+  restrictFilePermissions()
   const { Kernel } = await import('./kernel/kernel.js')
   return Kernel.prepare({ argv, ...processInputs(), output: { write: () => true } })
 }
@@ -57,8 +57,8 @@ async function findCommands(): Promise<readonly CommandFile[]> {
 /** Runs the server until it receives a stop signal, then exits explicitly, because a plugin may have leaked a socket or timer. */
 async function startServer(request: StartRequest): Promise<never> {
   const stop = listenForStop()
-  collectLessOften()
-  keepFilesPrivate()
+  tuneGarbageCollection()
+  restrictFilePermissions()
   // Keeps the process alive while the plugins are waiting only on promises.
   setInterval(() => {}, 2 ** 30)
   try {
@@ -73,14 +73,14 @@ async function startServer(request: StartRequest): Promise<never> {
 async function run({ argv, explain }: StartRequest, stop: StopRequest): Promise<number> {
   const { Kernel } = await import('./kernel/kernel.js')
   const kernel = await Kernel.prepare({ argv, ...processInputs(), cancel: stop.signal })
-  endOnUnexpectedErrors(kernel)
+  exitOnUnexpectedErrors(kernel)
   const log = kernel.logging.logger.child({ logger: 'io.axoniq.axonserver.AxonServer' })
   writeBanner(kernel.info, kernel.settings, log, print)
   const pidFile = PidFile.write(kernel.settings.string('axoniq.axonserver.pid-file-location')!, log)
   try {
     await kernel.start()
     if (kernel.settings.boolean('axoniq.axonserver.accesscontrol.enabled'))
-      warnOfReadableData(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
+      warnIfDataIsWorldReadable(kernel.settings.string('axoniq.axonserver.controldb-path')!, log)
     if (explain) print(`${kernel.explain().join('\n')}\n`)
     log.info(
       `Started AxonServer in ${seconds(performance.now() - startMs)} seconds (process running for ${seconds(process.uptime() * 1000)})`

@@ -22,7 +22,7 @@ function document(commands, commonOptions) {
 
 const introduction = `# Command line
 
-<!-- Generated from src/cli/verbs/admin; edit the commands and run npm run fix. -->
+<!-- Generated from src/cli/commands/admin; edit the commands and run npm run fix. -->
 
 The \`myelin\` executable runs the server and administers it. These commands are described elsewhere, and by \`myelin help <command>\`:
 

@@ -1,5 +1,5 @@
-import type { AdminCall } from './verbs/admin/admin-call.js'
-import type { AdminOption, GivenOptions } from './verbs/admin/admin-command.js'
+import type { AdminClient } from './commands/admin/admin-client.js'
+import type { OptionDefinition, ParsedArguments } from './commands/admin/admin-command.js'
 
 /** A `myelin` subcommand. A plugin adds one by default-exporting it from a file listed under `myelin.commands` in its `package.json`. */
 export interface CliCommand {
@@ -7,7 +7,7 @@ export interface CliCommand {
   readonly summary: string
   /** Further details for the help text and the documentation. */
   readonly description?: string
-  readonly options?: readonly AdminOption[]
+  readonly options?: readonly OptionDefinition[]
   /** The positional arguments, such as `<name>` or `[files...]`. Their values are passed in `args.operands`. */
   readonly operands?: { readonly usage: string; readonly description: string }
   /** Whether the command runs without a server. If so, it does not get `-S`, `-t` and the other connection options. */
@@ -19,8 +19,8 @@ export interface CliCommand {
    * HTTP requests, and `warn` writes a line to standard error.
    */
   run(
-    given: GivenOptions,
-    server: AdminCall,
+    args: ParsedArguments,
+    server: AdminClient,
     warn: (text: string) => void
   ): Promise<string | AsyncIterable<string> | { readonly text: string; readonly exitCode: number }>
 }

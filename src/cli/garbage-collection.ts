@@ -7,15 +7,15 @@ const GROWTH_PERCENT_MIN = 100
 const GROWTH_BYTES = 120 * 1024 * 1024
 
 /** Retunes the growth rate after each full collection, which is detected when it frees a registered object. */
-const afterCollection = new FinalizationRegistry<undefined>(collectLessOften)
+const afterCollection = new FinalizationRegistry<undefined>(tuneGarbageCollection)
 
 /**
  * Makes full garbage collections less frequent. V8 counts event buffers towards the heap limit although they live off-heap. The heap itself
  * is small, so by default a few dozen megabytes of short-lived buffers trigger a full collection, several times per second under load.
  */
-export function collectLessOften(): void {
-  const wanted = Math.round((100 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)
-  const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, wanted))
+export function tuneGarbageCollection(): void {
+  const desired = Math.round((100 * GROWTH_BYTES) / getHeapStatistics().used_heap_size)
+  const percent = Math.min(GROWTH_PERCENT_MAX, Math.max(GROWTH_PERCENT_MIN, desired))
   setFlagsFromString(`--heap-growing-percent=${percent}`)
   afterCollection.register({}, undefined)
 }

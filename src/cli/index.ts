@@ -1,41 +1,45 @@
 import { Command, CommanderError } from 'commander'
-import { addOfferedCommands } from './offered-commands.js'
-import { type Surroundings, USAGE_EXIT_CODE, type Verb } from './verb.js'
-import { admin, adminArguments } from './verbs/admin/index.js'
-import { config } from './verbs/config.js'
-import { start } from './verbs/start.js'
+import { normalizeAdminArguments, registerAdminCommands } from './commands/admin/index.js'
+import { registerConfigCommand } from './commands/config.js'
+import { registerStartCommand } from './commands/start.js'
+import { type CliEnvironment, type CommandRegistrar, USAGE_EXIT_CODE } from './environment.js'
+import { addPluginCommands } from './plugin-commands.js'
 
 export { writeBanner } from './banner.js'
 export type { NamedCommand } from './cli-command.js'
-export { collectLessOften } from './garbage-collection.js'
-export { PidFile } from './pid-file.js'
-export { printPieces } from './print-pieces.js'
-export { keepFilesPrivate, warnOfReadableData } from './private-files.js'
-export { listenForStop, type StopRequest } from './stop-request.js'
-export { endOnUnexpectedErrors } from './unexpected-errors.js'
+export type { ParsedArguments } from './commands/admin/admin-command.js'
+/** @public Used by scripts/generators/command-line.mjs, which knip cannot detect. */
+export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
 export type {
   CheckResult,
-  StartRequest,
-  Surroundings
-} from './verb.js'
-export type { GivenOptions } from './verbs/admin/admin-command.js'
-/** @public Used by scripts/generators/command-line.mjs, which knip cannot detect. */
-export { ADMIN_COMMANDS, COMMON_OPTIONS } from './verbs/admin/commands.js'
+  CliEnvironment,
+  StartRequest
+} from './environment.js'
+export { restrictFilePermissions, warnIfDataIsWorldReadable } from './file-permissions.js'
+export { tuneGarbageCollection } from './garbage-collection.js'
+export { PidFile } from './pid-file.js'
+export { printChunks } from './print-chunks.js'
+export { listenForStop, type StopRequest } from './stop-request.js'
+export { exitOnUnexpectedErrors } from './unexpected-errors.js'
 
-const VERBS: readonly Verb[] = [start, config, admin]
+const REGISTRARS: readonly CommandRegistrar[] = [
+  registerStartCommand,
+  registerConfigCommand,
+  registerAdminCommands
+]
 
 /** Parses the arguments, runs the command, and returns the process exit code. */
-export async function runCommandLine(argv: readonly string[], surroundings: Surroundings): Promise<number> {
+export async function runCommandLine(argv: readonly string[], environment: CliEnvironment): Promise<number> {
   let exitCode = 0
-  const program = createProgram(surroundings)
+  const program = createProgram(environment)
   const finish = (code: number) => {
     exitCode = code
   }
-  for (const verb of VERBS) verb(program, surroundings, finish)
+  for (const register of REGISTRARS) register(program, environment, finish)
   try {
-    await addOfferedCommands(program, { argv, surroundings, finish })
+    await addPluginCommands(program, { argv, environment, finish })
   } catch (error) {
-    surroundings.printError(`${(error as Error).message}\n`)
+    environment.printError(`${(error as Error).message}\n`)
     return 1
   }
   try {
@@ -49,13 +53,13 @@ export async function runCommandLine(argv: readonly string[], surroundings: Surr
 
 /** Strips the options from an unknown command. Otherwise the parser would treat `-h` as a request for help and not report the command. */
 function argumentsFor(program: Command, argv: readonly string[]): readonly string[] {
-  const [verb = 'help'] = argv
+  const [name = 'help'] = argv
   const isKnown =
-    verb.startsWith('-') || verb === 'help' || program.commands.some(command => command.name() === verb)
-  return isKnown && argv.length > 0 ? adminArguments(argv) : [verb]
+    name.startsWith('-') || name === 'help' || program.commands.some(command => command.name() === name)
+  return isKnown && argv.length > 0 ? normalizeAdminArguments(argv) : [name]
 }
 
-function createProgram({ version, print, printError }: Surroundings): Command {
+function createProgram({ version, print, printError }: CliEnvironment): Command {
   return new Command('myelin')
     .description('An event store and message router that speaks the Axon Server protocol.')
     .version(version, '-V, --version', 'print the version')

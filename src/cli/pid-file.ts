@@ -8,7 +8,7 @@ const FILE_NAME = 'AxonIQ.pid'
 /** The server's PID file. It exists only for scripts, so the server keeps running if it cannot be written. */
 export class PidFile {
   /** The file's contents before this server overwrote it. */
-  #other: string | undefined
+  #previous: string | undefined
 
   private constructor(
     private readonly file: string,
@@ -26,7 +26,8 @@ export class PidFile {
   remove(): void {
     try {
       if (!existsSync(this.file) || readFileSync(this.file, 'utf8').trim() !== this.content) return
-      if (this.#other !== undefined && isRunning(this.#other)) writeFileSync(this.file, `${this.#other}\n`)
+      if (this.#previous !== undefined && isRunning(this.#previous))
+        writeFileSync(this.file, `${this.#previous}\n`)
       else rmSync(this.file)
     } catch (error) {
       this.log.warn({ file: this.file, error }, 'failed to remove PID file')
@@ -36,17 +37,17 @@ export class PidFile {
   #write(directory: string): void {
     try {
       mkdirSync(directory, { recursive: true })
-      if (existsSync(this.file)) this.#warnAboutOther()
+      if (existsSync(this.file)) this.#warnAboutExisting()
       writeFileSync(this.file, `${this.content}\n`)
     } catch (error) {
       this.log.warn({ file: this.file, error }, 'failed to write PID file; continuing without it')
     }
   }
 
-  #warnAboutOther(): void {
-    this.#other = readFileSync(this.file, 'utf8').trim()
+  #warnAboutExisting(): void {
+    this.#previous = readFileSync(this.file, 'utf8').trim()
     this.log.warn(
-      { file: this.file, content: this.#other },
+      { file: this.file, content: this.#previous },
       'replacing existing PID file; either the last shutdown was unclean or another server is running in this directory'
     )
   }

@@ -11,6 +11,6 @@ export function splitArguments(args: readonly string[]): SplitArguments {
 }
 
 /** Returns the error message for an argument that is not a property. */
-export function describeStray(verb: string, stray: string): string {
-  return `error: unexpected argument ${stray} for myelin ${verb}. Specify properties as --name=value.\n`
+export function unexpectedArgumentMessage(command: string, argument: string): string {
+  return `error: unexpected argument ${argument} for myelin ${command}. Specify properties as --name=value.\n`
 }

@@ -7,11 +7,11 @@ const UNEXPECTED_EXIT_CODE = 70
  * Exits the process on an uncaught exception or unhandled rejection, because its state is then unknown. This is equivalent to a crash,
  * which loses no acknowledged data.
  */
-export function endOnUnexpectedErrors(kernel: Kernel): void {
-  let isEnding = false
+export function exitOnUnexpectedErrors(kernel: Kernel): void {
+  let isExiting = false
   process.on('uncaughtException', (error, origin) => {
-    if (isEnding) return
-    isEnding = true
+    if (isExiting) return
+    isExiting = true
     process.stderr.write(`${origin}: ${error instanceof Error ? error.stack : String(error)}\n`)
     kernel.log.error({ error, origin }, 'exiting because of an unexpected error')
     void kernel.logging.close().finally(() => process.exit(UNEXPECTED_EXIT_CODE))

@@ -5,8 +5,8 @@ import t, { type Test } from 'tap'
 import { clusterRoutes } from '../../plugins/cluster/routes/cluster-routes.js'
 import { contextRoutes } from '../../plugins/cluster/routes/context-routes.js'
 import { groupRoutes } from '../../plugins/cluster/routes/group-routes.js'
-import { isThisMachine } from '../../src/cli/verbs/admin/access-token.js'
-import { AdminCall } from '../../src/cli/verbs/admin/admin-call.js'
+import { isThisMachine } from '../../src/cli/commands/admin/access-token.js'
+import { AdminClient } from '../../src/cli/commands/admin/admin-client.js'
 import { plainNodeRoutes, serve } from '../plugins/rest/fixtures.js'
 import { myelin } from '../support/command-line.js'
 import { MemoryAdministration } from '../support/memory-administration.js'
@@ -86,7 +86,7 @@ t.test('times out on a server that accepts the connection but never responds', a
     server.close()
   })
   const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const call = new AdminCall({
+  const call = new AdminClient({
     server: url,
     tls: { rejectUnauthorized: true },
     token: undefined,

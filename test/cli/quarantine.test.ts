@@ -41,7 +41,7 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
     'both replicas are in quarantine',
     async () => (await list()).filter(({ keptBecause }) => /too few/.test(keptBecause)).length === 2
   )
-  const [kept, purged] = (await list()).map(({ id }) => id)
+  const [retained, purged] = (await list()).map(({ id }) => id)
   t.match(
     await run('node-2', 'quarantine list'),
     /context default, tokens 0 to 2, .*\n {2}retained because too few members/
@@ -59,7 +59,7 @@ t.test('an operator can list, restore and purge the quarantine entries of an unr
   await until('node-2 can bootstrap a cluster', async () => (await nodes.contexts('node-2')).length === 0)
   await run('node-2', 'init-cluster')
   t.match(
-    await run('node-2', `quarantine restore ${kept} --as saved`),
+    await run('node-2', `quarantine restore ${retained} --as saved`),
     new RegExp(
       `Restored 3 events\\. .*\n {2}myelin register-context -c saved -S http://localhost:${(await nodes.ports('node-2')).http}\n`
     )

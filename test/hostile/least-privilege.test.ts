@@ -4,7 +4,7 @@ import { connect as connectTcp, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import t, { type Test } from 'tap'
-import { warnOfReadableData } from '../../src/cli/index.js'
+import { warnIfDataIsWorldReadable } from '../../src/cli/index.js'
 import { silentLogger } from '../../src/kernel/index.js'
 import { encodeLiteralFields } from '../../src/wire/http2/hpack/encoder-table.js'
 import { wrapMessage } from '../../src/wire/index.js'
@@ -219,9 +219,9 @@ t.test('other users on the machine cannot read any file that the node writes', a
   )
   let warnings = 0
   const log = { ...silentLogger, warn: () => void warnings++ }
-  warnOfReadableData(data, log)
+  warnIfDataIsWorldReadable(data, log)
   t.equal(warnings, 0)
   for (const path of [data, join(data, 'state')]) chmodSync(path, 0o755)
-  warnOfReadableData(data, log)
+  warnIfDataIsWorldReadable(data, log)
   t.equal(warnings, 1, 'world-readable data causes a warning')
 })

@@ -26,7 +26,7 @@ async function run(...argv: string[]): Promise<Outcome> {
     print: text => {
       outcome.printed += text
     },
-    printPieces: () => Promise.reject(new Error('no command in these tests streams its output')),
+    printChunks: () => Promise.reject(new Error('no command in these tests streams its output')),
     printError: text => {
       outcome.complaint += text
     },

@@ -1,6 +1,6 @@
 import { randomUUID } from 'node:crypto'
 import { hostname } from 'node:os'
-import type { GivenOptions } from '../../../src/cli/index.js'
+import type { ParsedArguments } from '../../../src/cli/index.js'
 import { DELETES_LAST_COPY, type NodeDescription, SavedCluster } from '../../../src/cluster/index.js'
 import { savedFirstToken } from '../../../src/eventstore/index.js'
 import {
@@ -27,7 +27,7 @@ const PREFIX = 'axoniq.axonserver'
 const PROPERTY = /^(--|-D)[^=]+\./
 
 /** Implements `myelin backup restore`, and returns the text to print. */
-export async function restoreCommand(parsed: GivenOptions, prepareKernel: PrepareKernel): Promise<string> {
+export async function restoreCommand(parsed: ParsedArguments, prepareKernel: PrepareKernel): Promise<string> {
   const [directory, stray] = parsed.operands.filter(operand => !PROPERTY.test(operand))
   if (directory === undefined || stray !== undefined)
     throw new Error(
@@ -98,7 +98,7 @@ function urlOf({ host, httpPort }: NodeDescription, settings: Settings): string 
 }
 
 /** Returns the contexts to restore, as a map from the name in the backup to the new name. */
-function chooseContexts(manifest: Manifest, parsed: GivenOptions): ReadonlyMap<string, string> {
+function chooseContexts(manifest: Manifest, parsed: ParsedArguments): ReadonlyMap<string, string> {
   const saved = manifest.contexts.map(({ name }) => name)
   const selected = parsed.list('context')
   const newName = parsed.text('as')

@@ -2,7 +2,7 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Entry } from '../../../bench/client.js'
-import { AdminCall } from '../../../src/cli/verbs/admin/admin-call.js'
+import { AdminClient } from '../../../src/cli/commands/admin/admin-client.js'
 import type { GroupStatus } from '../../../src/consensus/index.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { ProbeClient } from './probe-client.js'
@@ -78,10 +78,10 @@ export class RaftProcess {
   }
 
   /** Calls its HTTP port as the command line does. */
-  get admin(): AdminCall {
+  get admin(): AdminClient {
     const { security } = this.options
     const scheme = security === undefined ? 'http' : 'https'
-    return new AdminCall({
+    return new AdminClient({
       server: `${scheme}://${this.host}:${this.#port(/started on port\(s\): (\d+)/)}`,
       isJson: true,
       ...(security?.operator ?? { tls: { rejectUnauthorized: true }, token: undefined })

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { credentials } from '@grpc/grpc-js'
 import type { Entry } from '../../../bench/client.js'
-import type { AdminCallOptions } from '../../../src/cli/verbs/admin/admin-call.js'
+import type { AdminClientOptions } from '../../../src/cli/commands/admin/admin-client.js'
 import { TestAuthority } from '../../support/certificates.js'
 
 const ACCESS = 'axoniq.axonserver.accesscontrol'
@@ -18,7 +18,7 @@ export class Security {
   /** The same for all nodes, because they run on one host. */
   readonly properties: Readonly<Record<string, string>>
   readonly client: Entry
-  readonly operator: Pick<AdminCallOptions, 'tls' | 'token'>
+  readonly operator: Pick<AdminClientOptions, 'tls' | 'token'>
 
   constructor() {
     const { certificate, key } = this.#authority.write('node')

@@ -1,0 +1,222 @@
+import type { IncomingMessage } from 'node:http'
+import type { RequestOptions } from 'node:https'
+import { text as readText } from 'node:stream/consumers'
+import type { EventSourceMessage } from 'eventsource-parser'
+import { createParser } from 'eventsource-parser'
+import { lookupHost } from '../../../kernel/index.js'
+import { MISSING_NODE_HEADERS } from '../../../wire/index.js'
+import { type ClientTls, describeTlsError } from './tls-options.js'
+
+export interface AdminClientOptions {
+  /** The server's base URL, including its context path if it has one. */
+  readonly server: string
+  readonly tls: ClientTls
+  readonly token: string | undefined
+  /** Whether to print lists as the raw JSON from the server. */
+  readonly isJson: boolean
+  /** Timeout for list requests. The server waits at most 2 s for other nodes, so a server that takes longer is unresponsive. */
+  readonly listMsMax?: number
+  /** Called with a warning for each node whose data is missing from a response. */
+  readonly warn?: (text: string) => void
+}
+
+interface Content {
+  readonly headers?: Record<string, string>
+  readonly body?: Buffer
+  readonly timeoutMs?: number | undefined
+}
+
+const LIST_MS_MAX = 4000
+/** Timeout for changes. It is longer than the server's own timeout for waiting on other nodes. */
+const CHANGE_MS_MAX = 120_000
+/** Timeout for opening an event stream, which may have to wait for a leader election. */
+const STREAM_START_MS_MAX = 10_000
+const EVENT_STREAM = 'text/event-stream'
+/** Idle timeout for streams. The server sends a keep-alive comment every 15 s. */
+const SILENCE_MS_MAX = 60_000
+const NO_TOKEN = "Pass a token with -t, or run the command on the node's machine, in its working directory"
+const MISSING_NODE_WARNINGS = {
+  [MISSING_NODE_HEADERS.silent]: 'did not respond, so its data is missing',
+  [MISSING_NODE_HEADERS.older]: 'runs an older release, so its data may be incomplete'
+}
+
+/** An HTTP error response. Also used for local failures whose exit code must be an HTTP status. */
+export class HttpStatusError extends Error {
+  constructor(
+    message: string,
+    /** The HTTP status, which becomes the process exit code. Shells show only its low eight bits. */
+    readonly status: number,
+    readonly url: string
+  ) {
+    super(message)
+  }
+}
+
+/** The client through which a command calls the server's REST API. */
+export class AdminClient {
+  readonly #missingNodes = new Set<string>()
+
+  constructor(private readonly options: AdminClientOptions) {}
+
+  /** The server's base URL. */
+  get server(): string {
+    return this.options.server
+  }
+
+  /** Whether the user requested JSON output (`-o json`). */
+  get isJson(): boolean {
+    return this.options.isJson
+  }
+
+  /** Fetches a list. Returns the raw JSON with `-o json`, and otherwise the entries as formatted by `show`. */
+  async list<Entry>(path: string, show: (entries: readonly Entry[]) => string): Promise<string> {
+    const text = await this.#get(path)
+    return this.options.isJson ? `${text}\n` : show(JSON.parse(text) as Entry[])
+  }
+
+  /** Fetches and parses a JSON response, regardless of the output format. `timeoutMs` defaults to the timeout for lists. */
+  async get<T>(path: string, timeoutMs?: number): Promise<T> {
+    return JSON.parse(await this.#get(path, timeoutMs)) as T
+  }
+
+  /** Yields server-sent events until the server closes the stream. */
+  async *stream(path: string): AsyncGenerator<EventSourceMessage> {
+    const response = await this.#open('GET', path, {
+      headers: { Accept: `${EVENT_STREAM}, application/json` }
+    })
+    response.setTimeout(SILENCE_MS_MAX, () => response.destroy())
+    const events: EventSourceMessage[] = []
+    const parser = createParser({ onEvent: event => events.push(event) })
+    try {
+      for await (const chunk of response.setEncoding('utf8')) {
+        parser.feed(chunk)
+        yield* events.splice(0)
+      }
+    } catch (cause) {
+      throw new Error(
+        `the response from ${this.options.server} was interrupted; check the server's log, or try another node with -S`,
+        { cause }
+      )
+    }
+  }
+
+  /** Sends a request that changes something, and resolves with the message in the response. */
+  async change<Body>(
+    method: 'POST' | 'PUT' | 'PATCH' | 'DELETE',
+    path: string,
+    body?: Body
+  ): Promise<string> {
+    const headers = { 'Content-Type': 'application/json' }
+    const content = body === undefined ? {} : { headers, body: Buffer.from(JSON.stringify(body)) }
+    return messageOf(await this.#send(method, path, content))
+  }
+
+  /** Uploads a file as one part of a multipart/form-data request. */
+  async upload(
+    path: string,
+    content: Buffer,
+    { part, fileName }: { part: string; fileName: string }
+  ): Promise<void> {
+    const form = new FormData()
+    form.set(part, new Blob([content]), fileName)
+    const encoded = new Response(form)
+    const headers = { 'Content-Type': encoded.headers.get('Content-Type')! }
+    const body = Buffer.from(await encoded.arrayBuffer())
+    await this.#send('POST', path, { headers, body })
+  }
+
+  #warnOfMissingNodes({ headers }: IncomingMessage): void {
+    for (const [header, meaning] of Object.entries(MISSING_NODE_WARNINGS)) {
+      for (const node of (headers[header.toLowerCase()] as string | undefined)?.split(',') ?? []) {
+        if (!this.#missingNodes.has(node)) this.options.warn?.(`${decodeURIComponent(node)} ${meaning}`)
+        this.#missingNodes.add(node)
+      }
+    }
+  }
+
+  #get(path: string, timeoutMs?: number): Promise<string> {
+    return this.#send('GET', path, { headers: { Accept: 'application/json' }, timeoutMs })
+  }
+
+  async #send(method: string, path: string, content: Content): Promise<string> {
+    return readText(await this.#open(method, path, content))
+  }
+
+  async #open(
+    method: string,
+    path: string,
+    { headers = {}, body, timeoutMs }: Content
+  ): Promise<IncomingMessage> {
+    // Without a leading slash, the path could alter the host name and send the token elsewhere.
+    if (!path.startsWith('/')) throw new Error(`The path ${path} must start with a slash`)
+    const url = new URL(this.options.server.replace(/\/+$/, '') + path)
+    const { token, tls, listMsMax = LIST_MS_MAX } = this.options
+    const readMsMax = headers.Accept?.startsWith(EVENT_STREAM)
+      ? STREAM_START_MS_MAX
+      : (timeoutMs ?? listMsMax)
+    const response = await request(url, body, method === 'GET' ? readMsMax : CHANGE_MS_MAX, {
+      method,
+      lookup: lookupHost,
+      headers: {
+        ...headers,
+        ...(body !== undefined && { 'Content-Length': body.length }),
+        ...(token !== undefined && { 'AxonIQ-Access-Token': token })
+      },
+      ...(url.protocol === 'https:' && tls)
+    })
+    this.#warnOfMissingNodes(response)
+    const { statusCode: status = 0, statusMessage: reason } = response
+    if (status >= 200 && status < 300) return response
+    const text = await readText(response)
+    const advice = status === 401 && token === undefined ? `. ${NO_TOKEN}` : ''
+    throw new HttpStatusError(`HTTP/1.1 ${status} ${reason} - ${messageOf(text)}${advice}`, status, url.href)
+  }
+}
+
+async function request(
+  url: URL,
+  body: Buffer | undefined,
+  timeoutMs: number,
+  options: RequestOptions
+): Promise<IncomingMessage> {
+  const { request } = url.protocol === 'https:' ? await import('node:https') : await import('node:http')
+  return new Promise((resolve, reject) => {
+    const sent = request(url, options, resolve)
+    const timer = setTimeout(() => {
+      const advice =
+        options.method === 'GET'
+          ? 'The server may be hung, overloaded or unreachable; check its log, or try another node with -S'
+          : 'The change may still take effect; list the contexts or nodes to check'
+      sent.destroy(new Error(`${url.origin} did not respond within ${timeoutMs / 1000} s. ${advice}`))
+    }, timeoutMs)
+    sent.once(
+      'response',
+      ({ headers }) => headers['content-type']?.startsWith(EVENT_STREAM) && clearTimeout(timer)
+    )
+    sent.once('close', () => clearTimeout(timer))
+    sent.once('error', error => reject(new Error(describe(error, url))))
+    sent.end(body)
+  })
+}
+
+/** Extracts the message from a response body: the `message` field of a JSON object, or else the first line. */
+function messageOf(text: string): string {
+  try {
+    const { message } = JSON.parse(text) as { message?: unknown }
+    if (typeof message === 'string') return message
+  } catch {
+    // Not JSON: errors with a code are sent as plain text.
+  }
+  return text.split('\n')[0]!
+}
+
+/** Describes a connection error. For a host with several addresses, Node leaves `message` empty and lists the causes in `errors`. */
+function describe(error: NodeJS.ErrnoException & { errors?: readonly Error[] }, url: URL): string {
+  const reason = error.message || error.errors?.[0]?.message || error.code
+  if (error.code === 'ECONNREFUSED' || error.code === 'ENOTFOUND') {
+    return `cannot connect to ${url.origin} (${reason}); start the server, or specify another one with -S`
+  }
+  if (error.code === 'ECONNRESET' && url.protocol === 'http:')
+    return `${url.origin} closed the connection; if it uses TLS, try https://${url.host}`
+  return describeTlsError(error, url) ?? `${reason}`
+}

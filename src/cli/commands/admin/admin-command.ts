@@ -1,0 +1,73 @@
+import type { NamedCommand } from '../../cli-command.js'
+
+/** A command that calls a running server. Its name, options, output and exit codes match those of `axonserver-cli`. */
+export interface AdminCommand extends NamedCommand {
+  readonly group:
+    | 'Cluster'
+    | 'Context'
+    | 'Replication group'
+    | 'Events'
+    | 'Applications'
+    | 'Users'
+    | 'Metrics'
+  readonly options: readonly OptionDefinition[]
+  /** A working example, without the leading `myelin`. */
+  readonly example: string
+}
+
+/** The definition of a command-line option. */
+export interface OptionDefinition {
+  /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */
+  readonly flags: string
+  readonly description: string
+  /** The environment variable to use if the option is not given. */
+  readonly variable?: string
+  readonly isRequired?: boolean
+}
+
+/** The parsed arguments of one invocation. Options are identified by their long name, without the leading dashes. */
+export class ParsedArguments {
+  constructor(
+    private readonly values: Readonly<Record<string, unknown>>,
+    /** The positional arguments. */
+    readonly operands: readonly string[] = []
+  ) {}
+
+  /** Returns an option's value, or undefined if it is absent or empty. Scripts often pass an empty string for an unused option. */
+  text(name: string): string | undefined {
+    const value = this.values[name]
+    return typeof value === 'string' && value !== '' ? value : undefined
+  }
+
+  /** Returns an option's value. Throws if it is absent or empty. */
+  required(name: string): string {
+    const text = this.text(name)
+    if (text === undefined) throw new Error(`--${name} must not be empty`)
+    return text
+  }
+
+  /** Returns whether a boolean flag was given. */
+  has(name: string): boolean {
+    return this.values[name] === true
+  }
+
+  /** Returns the items of a list option, which may be written as `a,b` or as `a b`. */
+  list(name: string): string[] {
+    const values = (this.values[name] ?? []) as readonly string[]
+    return values.flatMap(value => value.split(',')).filter(value => value !== '')
+  }
+
+  /** Parses a list of `key=value` pairs. Throws if an item is malformed. */
+  map(name: string): Record<string, string> {
+    return Object.fromEntries(
+      this.list(name).map(entry => {
+        const end = entry.indexOf('=')
+        if (end < 1)
+          throw new Error(
+            `"${entry}" is not a valid property; use key=value, and separate multiple properties with commas`
+          )
+        return [entry.slice(0, end), entry.slice(end + 1)]
+      })
+    )
+  }
+}

@@ -1,0 +1,45 @@
+import type { NodeJson } from '../../../api/index.js'
+import type { HealthReport } from '../../../cluster/index.js'
+import { type AdminClient, HttpStatusError } from './admin-client.js'
+import type { AdminCommand } from './admin-command.js'
+import { byName, table } from './table.js'
+
+/** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */
+export const cluster: AdminCommand = {
+  name: 'cluster',
+  group: 'Cluster',
+  summary: 'list the nodes of the cluster, and report any problems',
+  options: [],
+  example: 'cluster',
+  failureCode: 1,
+  run: async (_args, client, warn) => {
+    const text = await client.list<NodeJson>('/v1/public', nodes =>
+      table(
+        [40, 40, -10, -10, 0],
+        [
+          ['Name', 'Hostname', 'gRPC Port', 'HTTP Port', 'Connected'],
+          ...[...nodes]
+            .sort(byName(({ name }) => name))
+            .map(node => [node.name, node.hostName, node.grpcPort, node.httpPort, node.connected ? '*' : ''])
+        ]
+      )
+    )
+    for (const finding of await findings(client)) warn(formatFinding(finding))
+    return text
+  }
+}
+
+/** Formats a health finding as one line. */
+export function formatFinding({ title, meaning, remedy, since }: HealthReport['findings'][number]): string {
+  return `${title} (since ${new Date(since).toISOString()}). ${meaning}. ${remedy}.`
+}
+
+async function findings(client: AdminClient): Promise<HealthReport['findings']> {
+  try {
+    return (await client.get<Partial<HealthReport>>('/v1/public/verdict')).findings ?? []
+  } catch (error) {
+    // Other servers that implement the protocol do not have this endpoint.
+    if (error instanceof HttpStatusError && error.status === 404) return []
+    throw error
+  }
+}

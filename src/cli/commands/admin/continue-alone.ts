@@ -1,0 +1,68 @@
+import type { RecoveryPreview, ReplicaSummary } from '../../../cluster/index.js'
+import type { AdminClient } from './admin-client.js'
+import type { AdminCommand, ParsedArguments } from './admin-command.js'
+import { promptForName } from './confirm-name.js'
+import { queryString } from './members.js'
+import { fittedTable } from './table.js'
+
+/** Timeout for the preview, for which the node queries all other nodes. */
+const PREVIEW_MS_MAX = 30_000
+
+export const continueAlone: AdminCommand = {
+  name: 'continue-alone',
+  group: 'Cluster',
+  summary: 'recover from permanent quorum loss, using the data of one surviving node',
+  description:
+    'Send this command to the surviving node. It shows which data the node has and what may be lost, and asks for confirmation before it changes anything. Read about quorum loss in docs/operations.md first.',
+  options: [
+    { flags: '-c, --context <name>', description: 'recover only this context (default: the whole cluster)' },
+    {
+      flags: '-g, --replication-group <name>',
+      description: 'recover only the contexts of this replication group'
+    },
+    { flags: '--dry-run', description: 'show what would happen without changing anything' },
+    { flags: '--yes', description: 'skip the confirmation prompt' }
+  ],
+  example: 'continue-alone --dry-run',
+  run: async (args, client) => recover(args, client)
+}
+
+async function* recover(args: ParsedArguments, client: AdminClient): AsyncGenerator<string> {
+  const scope = { context: args.text('context'), replicationGroup: args.text('replication-group') }
+  const target = scope.context ?? scope.replicationGroup
+  const preview = await client.get<RecoveryPreview>(
+    `/v1/recoveries/preview${queryString(scope)}`,
+    PREVIEW_MS_MAX
+  )
+  const { node, cluster, without, copies: replicas, warnings } = preview
+  yield client.isJson
+    ? `${JSON.stringify(preview)}\n`
+    : `${node} would continue ${target ?? 'the whole cluster'} without ${without.join(', ')}. Its replicas:\n${replicaTable(replicas)}${warnings.join('\n')}\n`
+  if (args.has('dry-run')) return
+  if (!args.has('yes'))
+    await promptForName(node, `This cannot be undone. Type ${node} to confirm, or use --yes: `)
+  const response = await client.change('POST', '/v1/recoveries', { ...scope, node, cluster })
+  yield client.isJson
+    ? `${response}\n`
+    : describeOutcome(node, JSON.parse(response) as ReplicaSummary[], target === undefined)
+}
+
+function replicaTable(replicas: readonly ReplicaSummary[]): string {
+  return fittedTable([
+    ['Context', 'Last token', 'Newest event', 'Undecided entries'],
+    ...replicas.map(({ context, lastToken, newestEventMs = Number.NaN, undecidedEntries }) => [
+      context,
+      lastToken,
+      new Date(newestEventMs).toJSON() ?? '-',
+      undecidedEntries
+    ])
+  ])
+}
+
+function describeOutcome(node: string, replicas: readonly ReplicaSummary[], isCluster: boolean): string {
+  const next = isCluster
+    ? 'Start the other nodes with empty data directories, and register them'
+    : 'Add members with add-node-to-context'
+  const contexts = replicas.length === 1 ? replicas[0]!.context : `${replicas.length} contexts`
+  return `${node} now has the only replica of ${contexts}. ${next}.\nReset every projection that has read beyond these tokens.\n`
+}

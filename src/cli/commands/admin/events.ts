@@ -1,0 +1,100 @@
+import { setTimeout as delay } from 'node:timers/promises'
+import type { AdminClient } from './admin-client.js'
+import type { AdminCommand, ParsedArguments } from './admin-command.js'
+import { bySortValues, parseRow, type SearchRow, SearchTable } from './search-table.js'
+
+/** The server's default row limit (`axoniq.axonserver.query.limit`). */
+const DEFAULT_LIMIT = 200
+/** Higher than the number of rows that the server buffers, so that the limit never evicts a row before it has been sent. */
+const FOLLOW_LIMIT = 20_000
+const REOPEN_DELAY_MS = 500
+const QUOTED = /"(\\"|[^"])*"|'(\\'|[^'])*'/g
+const AGGREGATING = /\b(groupby|count|min|max|avg|sum)\s*\(/i
+
+export const events: AdminCommand = {
+  name: 'events',
+  group: 'Events',
+  summary: 'show the newest events, the events of an aggregate, or the results of a query',
+  description:
+    'The optional argument is a query in the search language (see docs/search.md). With -o json, each line is one JSON object with all columns, and long values are not truncated.',
+  operands: { usage: '[query]', description: 'a query in the search language (see docs/search.md)' },
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context (default: default)' },
+    { flags: '-a, --aggregate <id>', description: 'show only the events of this aggregate' },
+    {
+      flags: '-n, --limit <count>',
+      description: `show at most this many of the newest rows (default: ${DEFAULT_LIMIT})`
+    },
+    { flags: '-f, --follow', description: 'keep printing new events until interrupted' }
+  ],
+  example: `events 'payloadType contains "Paid" | last hour' --follow`,
+  run: async (args, client, warn) => show(args, client, warn)
+}
+
+async function* show(
+  args: ParsedArguments,
+  client: AdminClient,
+  warn: (text: string) => void
+): AsyncGenerator<string> {
+  const { stages, limit } = buildQuery(args)
+  const context = args.text('context') ?? 'default'
+  const table = new SearchTable(client.isJson)
+  // An aggregating query cannot resume from a token, so a single search must cover both stored and live events.
+  const isGrouped = AGGREGATING.test(stages.join().replace(QUOTED, ''))
+  let lastToken = -1
+  for (let isFirst = true; isFirst || args.has('follow'); isFirst = false) {
+    const query =
+      isFirst || isGrouped
+        ? [...stages, ...limit]
+        : [`token > ${lastToken}`, ...stages, `limit(${FOLLOW_LIMIT})`]
+    const liveupdates = String(args.has('follow') && (isGrouped || !isFirst))
+    const changes = search(client, { context, query: query.join(' | '), liveupdates })
+    for await (const rows of printable(changes, isFirst || isGrouped)) {
+      for (const { idValues } of rows) lastToken = Math.max(lastToken, Number(String(idValues[0])))
+      yield table.format(rows)
+      if (rows.length === DEFAULT_LIMIT && limit.length === 0)
+        warn(`Showing the last ${DEFAULT_LIMIT} rows; use --limit to see more.`)
+      if (rows.length === 0 && !args.has('follow')) warn(`No events found in context ${context}.`)
+    }
+    // The server times out every search after a few minutes, so the loop reopens it.
+    if (liveupdates === 'true') await delay(REOPEN_DELAY_MS)
+  }
+}
+
+function buildQuery(args: ParsedArguments): Record<'stages' | 'limit', string[]> {
+  const stages = args.operands.filter(query => query.trim() !== '')
+  const aggregate = args.text('aggregate')
+  // The line break prevents a trailing backslash in the id from escaping the closing quote.
+  if (aggregate !== undefined) stages.unshift(`aggregateIdentifier = "${aggregate.replaceAll('"', '\\"')}"\n`)
+  const count = args.text('limit')
+  if (count !== undefined && !/^[1-9]\d*$/.test(count))
+    throw new Error(`--limit must be a positive integer, not "${count}"`)
+  return { stages, limit: count === undefined ? [] : [`limit(${count})`] }
+}
+
+async function* search(
+  client: AdminClient,
+  parameters: Record<string, string>
+): AsyncGenerator<SearchRow | 'done'> {
+  for await (const { event: name, data } of client.stream(`/v1/search?${new URLSearchParams(parameters)}`)) {
+    if (name === 'error') throw new Error(data)
+    if (name === 'row') yield parseRow(data)
+    if (name === 'done') yield 'done'
+  }
+}
+
+/** Yields rows as they arrive. If `isCollecting`, first buffers the rows for stored events and yields them sorted once they are final. */
+async function* printable(
+  changes: AsyncIterable<SearchRow | 'done'>,
+  isCollecting: boolean
+): AsyncGenerator<SearchRow[]> {
+  let stored = isCollecting ? new Map<string, SearchRow>() : undefined
+  for await (const change of changes) {
+    if (change === 'done') {
+      if (stored !== undefined) yield [...stored.values()].sort(bySortValues)
+      stored = undefined
+    } else if (change.value === undefined) stored?.delete(JSON.stringify(change.idValues))
+    else if (stored === undefined) yield [change]
+    else stored.set(JSON.stringify(change.idValues), change)
+  }
+}

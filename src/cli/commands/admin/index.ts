@@ -1,0 +1,131 @@
+import { type Command, type CommanderError, Option } from 'commander'
+import type { NamedCommand } from '../../cli-command.js'
+import type { CliEnvironment, CommandRegistrar } from '../../environment.js'
+import { resolveAccessToken } from './access-token.js'
+import { AdminClient, HttpStatusError } from './admin-client.js'
+import { type OptionDefinition, ParsedArguments } from './admin-command.js'
+import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
+import { tlsOptions } from './tls-options.js'
+
+const FAILED = 1
+
+/** Registers the commands of the built-in plugins and the admin commands. */
+export const registerAdminCommands: CommandRegistrar = (program, environment, finish) => {
+  for (const command of [...environment.commands, ...ADMIN_COMMANDS])
+    addCommand(program, command, environment, finish)
+}
+
+/** Rewrites `-prop` and `-h=node-1` for the parser, which supports only single-letter short options and would include `=` in the value. */
+export function normalizeAdminArguments(argv: readonly string[]): readonly string[] {
+  if (!ADMIN_COMMANDS.some(({ name }) => name === argv[0])) return argv
+  return argv.map(argument => argument.replace(/^-prop(?==|$)/, '--property').replace(/^(-[a-zA-Z])=/, '$1'))
+}
+
+/** Registers one command with the parser, including its options, output and error handling. */
+export function addCommand(
+  program: Command,
+  command: NamedCommand,
+  environment: CliEnvironment,
+  finish: (exitCode: number) => void
+): void {
+  const { name, summary, description, operands, isLocal } = command
+  const failed = (message: string) =>
+    isLocal ? `myelin ${name}${message}\n` : `Error processing command '${name}'${message}\n`
+  const subcommand = createSubcommand(program, command)
+    .helpGroup(`${command.group}:`)
+    .summary(summary)
+    .description(`${capitalized(summary)}${description === undefined ? '' : ` ${description}`}`)
+  if (operands !== undefined) subcommand.argument(operands.usage, operands.description)
+  if (command.takesProperties) subcommand.allowUnknownOption().allowExcessArguments()
+  if (!isLocal)
+    subcommand
+      // No -h, because register-node uses it for the host.
+      .helpOption('--help', 'show help for this command')
+      .showHelpAfterError(false)
+      .configureOutput({
+        outputError: text => {
+          environment.print(subcommand.helpInformation())
+          environment.printError(failed(`: ${text.replace(/^error: /, '').trimEnd()}`))
+        }
+      })
+      .exitOverride((error: CommanderError) => {
+        if (error.exitCode !== 0) finish(FAILED)
+        throw error
+      })
+  for (const option of optionsOf(command)) subcommand.addOption(option)
+  subcommand.action(async () => {
+    const args = new ParsedArguments(byLongName(subcommand), subcommand.args)
+    try {
+      const warn = (text: string) => environment.printError(`${text}\n`)
+      const result = await command.run(args, await createClient(args, warn), warn)
+      if (typeof result !== 'object') {
+        if (result) environment.print(result)
+      } else if ('exitCode' in result) {
+        environment.print(result.text)
+        finish(result.exitCode)
+      } else await environment.printChunks(result)
+    } catch (error) {
+      const { message } = error as Error
+      const isHttpError = error instanceof HttpStatusError
+      environment.printError(failed(`${isHttpError ? ` on '${error.url}'` : ''}: ${message}`))
+      finish(command.failureCode ?? (isHttpError ? error.status : FAILED))
+    }
+  })
+}
+
+function createSubcommand(program: Command, { name, group }: NamedCommand): Command {
+  const [first, second] = name.split(' ') as [string, string?]
+  if (second === undefined) return program.command(first)
+  const parent =
+    program.commands.find(subcommand => subcommand.name() === first) ??
+    program.command(first).helpGroup(`${group}:`)
+  const subcommand = parent.command(second)
+  parent.summary(parent.commands.map(child => child.name()).join(', '))
+  return subcommand
+}
+
+async function createClient(args: ParsedArguments, warn: (text: string) => void): Promise<AdminClient> {
+  const server = args.text('server') ?? `${args.has('https') ? 'https' : 'http'}://localhost:8024`
+  if (!/^https?:\/\/[^/]/i.test(server) || !URL.canParse(server)) {
+    throw new Error(
+      `-S must have the form http://host:port, with an IPv6 address in brackets, not "${server}"`
+    )
+  }
+  return new AdminClient({
+    server,
+    warn,
+    tls: tlsOptions(args),
+    token: await resolveAccessToken(args.text('access-token'), new URL(server)),
+    isJson: args.text('output') === 'json'
+  })
+}
+
+function optionsOf(command: NamedCommand): Option[] {
+  const own = (command.options ?? []).map(toOption)
+  if (command.isLocal) return own
+  const taken = new Set(own.map(({ short }) => short))
+  const common = COMMON_OPTIONS.map(option => {
+    const [short] = option.flags.split(',')
+    return toOption(taken.has(short) ? { ...option, flags: option.flags.replace(/^-., /, '') } : option)
+  })
+  return [...own, ...common]
+}
+
+function toOption({ flags, description, variable, isRequired = false }: OptionDefinition): Option {
+  const option = new Option(flags.replace(/^-prop, /, ''), description).makeOptionMandatory(isRequired)
+  option.flags = flags
+  return variable === undefined ? option : option.env(variable)
+}
+
+/** Returns the option values by long name. The parser treats `--no-contexts` as `--contexts=false`; here it is a flag in its own right. */
+function byLongName(subcommand: Command): Readonly<Record<string, unknown>> {
+  const value = (option: Option) => {
+    const parsed: unknown = subcommand.getOptionValue(option.attributeName())
+    return option.negate ? parsed === false : parsed
+  }
+  return Object.fromEntries(subcommand.options.map(option => [option.long!.slice(2), value(option)]))
+}
+
+function capitalized(text: string): string {
+  return `${text[0]!.toUpperCase()}${text.slice(1)}.`
+}

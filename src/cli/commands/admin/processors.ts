@@ -1,0 +1,86 @@
+import type { ProcessorJson } from '../../../api/index.js'
+import type { AdminClient } from './admin-client.js'
+import type { AdminCommand, ParsedArguments } from './admin-command.js'
+import { processorTable, segmentTable, withLags } from './processor-list.js'
+import { byName } from './table.js'
+
+const LISTS: readonly string[] = ['list', 'segments']
+const CHANGES: readonly string[] = ['start', 'pause', 'split', 'merge', 'move']
+
+export const processors: AdminCommand = {
+  name: 'processors',
+  group: 'Applications',
+  summary: 'list event processors and their lag, or start, pause, split, merge or move one',
+  description:
+    'The lag is the number of events after the position of the slowest claimed segment. "processors segments [NAME]" lists the individual segments. The other actions send an instruction to the clients: "processors start NAME", "pause NAME", "split NAME" (splits the largest segment), "merge NAME" (merges the smallest) and "move NAME".',
+  operands: {
+    usage: '[action-and-name...]',
+    description: `one of ${[...LISTS, ...CHANGES].join(', ')}, followed by the name of a processor (default: list)`
+  },
+  options: [
+    { flags: '-c, --context <name>', description: 'select only processors in this context' },
+    { flags: '--token-store <id>', description: 'select only processors that use this token store' },
+    { flags: '--segment <number>', description: 'the segment to move' },
+    { flags: '--to <client>', description: 'the client to move the segment to' }
+  ],
+  example: 'processors move orders --segment 1 --to 2@shop',
+  run: async (args, client) => {
+    const [action = 'list', name, ...rest] = args.operands
+    const isChange = CHANGES.includes(action)
+    if (rest.length > 0 || (isChange ? name === undefined : !LISTS.includes(action)))
+      throw new Error(
+        `expected "processors ${LISTS.join('|')} [NAME]" or "processors ${CHANGES.join('|')} NAME"`
+      )
+    const found = (await client.get<ProcessorJson[]>('/v1/processors'))
+      .filter(
+        processor =>
+          matches(name, processor.name) &&
+          matches(args.text('context'), processor.context) &&
+          matches(args.text('token-store'), processor.tokenStoreIdentifier)
+      )
+      .sort(byName(processor => `${processor.context}\n${processor.name}`))
+    if (name !== undefined && found.length === 0)
+      throw new Error(
+        `no connected client runs a matching processor named ${name}; run "myelin processors" to list them`
+      )
+    if (isChange) return change(requireSingle(found), args, client)
+    const listed = await withLags(found, client)
+    if (client.isJson) return `${JSON.stringify(listed)}\n`
+    return action === 'segments' ? segmentTable(listed) : processorTable(listed)
+  }
+}
+
+function matches(filter: string | undefined, value: string | undefined): boolean {
+  return filter === undefined || filter === value
+}
+
+function requireSingle(found: readonly ProcessorJson[]): ProcessorJson {
+  if (found.length === 1) return found[0]!
+  const choices = found.map(
+    ({ context, tokenStoreIdentifier = '' }) =>
+      `-c ${context} --token-store ${JSON.stringify(tokenStoreIdentifier)}`
+  )
+  throw new Error(
+    `${found.length} processors have this name, so nothing was changed; add ${choices.join(' or ')}`
+  )
+}
+
+async function change(
+  { name, context, components, tokenStoreIdentifier = '' }: ProcessorJson,
+  args: ParsedArguments,
+  client: AdminClient
+): Promise<string> {
+  const action = args.operands[0]!
+  const query = new URLSearchParams({ context, tokenStoreIdentifier })
+  const steps = [components[0] || '-', 'processors', name]
+  if (action !== 'start' && action !== 'pause') steps.push('segments')
+  if (action === 'move') {
+    steps.push(args.required('segment'))
+    query.set('target', args.required('to'))
+  }
+  const message = await client.change(
+    'PATCH',
+    `/v1/components/${steps.map(encodeURIComponent).join('/')}/${action}?${query}`
+  )
+  return `${client.isJson ? JSON.stringify({ success: true, message }) : message}\n`
+}

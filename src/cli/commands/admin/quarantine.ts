@@ -1,0 +1,92 @@
+import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
+import { formatAddress } from '../../../kernel/index.js'
+import type { AdminCommand } from './admin-command.js'
+import { promptForName } from './confirm-name.js'
+
+const PATH = '/v1/quarantine'
+/** A long timeout, because the first listing reads the newest file of every entry. */
+const LIST_MS_MAX = 120_000
+const OPERANDS = { usage: '<id>', description: 'ID of the entry, as shown by "myelin quarantine list"' }
+
+/** The subcommands of `myelin quarantine`. Each affects only the node that receives the request. */
+export const quarantineCommands: readonly AdminCommand[] = [
+  {
+    name: 'quarantine list',
+    group: 'Cluster',
+    summary: "list a node's quarantined event files, which no replica uses anymore",
+    description:
+      'The node purges an entry automatically once other members have intact copies of the same events.',
+    options: [],
+    example: 'quarantine list',
+    run: async (_args, client) => {
+      const entries = await client.get<QuarantineStatus[]>(PATH, LIST_MS_MAX)
+      if (client.isJson) return `${JSON.stringify(entries)}\n`
+      return entries.map(describe).join('') || 'The quarantine of this node is empty.\n'
+    }
+  },
+  {
+    name: 'quarantine restore',
+    group: 'Cluster',
+    summary: 'restore a quarantine entry as the event store of a new context',
+    operands: OPERANDS,
+    options: [{ flags: '--as <name>', description: 'name of the new context', isRequired: true }],
+    example: 'quarantine restore orders.member-4 --as orders-recovered',
+    run: async (args, client) => {
+      const response = await client.change('POST', `${pathOf(args.operands)}/restore`, {
+        as: args.required('as')
+      })
+      if (client.isJson) return `${response}\n`
+      const restored = JSON.parse(response) as RestoredEntry
+      const { context, dcb, events, hasState } = restored
+      const without = hasState
+        ? ''
+        : ', without snapshots, scheduled events, persistent streams and changed tags'
+      return `Restored ${events} events${without}. Now create the context (if the node is not in a cluster, run "myelin init-cluster" first):\n  myelin register-context -c ${context}${dcb ? ' --dcb' : ''} ${targetOptions(restored, client.server)}\n`
+    }
+  },
+  {
+    name: 'quarantine purge',
+    group: 'Cluster',
+    summary: 'permanently delete a quarantine entry',
+    description: 'This cannot be undone, and the entry may hold the last copy of some events.',
+    operands: OPERANDS,
+    options: [{ flags: '--yes', description: 'skip the confirmation prompt' }],
+    example: 'quarantine purge orders.member-4',
+    run: async (args, client) => {
+      const id = args.operands[0]!
+      if (!args.has('yes'))
+        await promptForName(
+          id,
+          `This may destroy the last copy of some events. Type ${id} to confirm, or use --yes: `
+        )
+      await client.change('DELETE', pathOf(args.operands))
+      return client.isJson ? '' : `Purged ${id}.\n`
+    }
+  }
+]
+
+/** Returns the options for the suggested command. Only admin nodes can create contexts, and by default only they become members. */
+function targetOptions({ node, adminNode }: RestoredEntry, server: string): string {
+  if (adminNode === undefined) return `-S ${server}`
+  const { protocol, pathname } = new URL(server)
+  return `-n ${node} -S ${protocol}//${formatAddress(adminNode.host, adminNode.httpPort)}${pathname.replace(/\/$/, '')}`
+}
+
+function pathOf([id]: readonly string[]): string {
+  return `${PATH}/${encodeURIComponent(id!)}`
+}
+
+function describe({
+  id,
+  context,
+  reason,
+  atMs,
+  bytes,
+  firstToken,
+  lastToken,
+  keptBecause
+}: QuarantineStatus): string {
+  const tokens = firstToken === undefined ? '' : `, tokens ${firstToken} to ${lastToken}`
+  const since = atMs === 0 ? '' : ` at ${new Date(atMs).toISOString()}`
+  return `${id}\n  context ${context}${tokens}, ${(bytes / 1e6).toFixed(1)} MB, ${reason}${since}\n  retained because ${keptBecause}\n`
+}

@@ -1,0 +1,32 @@
+import type { MembershipJson } from '../../../api/index.js'
+
+/** Formats rows as a table. A positive width left-aligns a column, a negative width right-aligns it, and 0 adds no padding. */
+export function table(widths: readonly number[], rows: readonly (readonly unknown[])[]): string {
+  const cell = (value: unknown, width: number) => {
+    // Names may contain control characters, which a terminal would interpret.
+    const text = String(value).replace(/\p{Cc}/gu, '_')
+    return width < 0 ? text.padStart(-width) : text.padEnd(width)
+  }
+  return rows.map(row => `${row.map((value, i) => cell(value, widths[i]!)).join(' ')}\n`).join('')
+}
+
+/** Like `table`, but sizes each column to fit its cells. */
+export function fittedTable(rows: readonly (readonly unknown[])[]): string {
+  const widths = rows[0]!.map(
+    (_, i) => 1 + rows.reduce((width, row) => Math.max(width, String(row[i]).length), 0)
+  )
+  return table(widths, rows).replace(/ +$/gm, '')
+}
+
+/** Formats members as `node-1[PRIMARY],node-2[PRIMARY]`, followed by the status of any pending membership change. */
+export function formatMembers({ roles, ...pending }: MembershipJson): string {
+  const listed = roles.map(({ node, role }) => `${node}[${role}]`).join(',')
+  if (!pending.changePending) return listed
+  const since = new Date(pending.pendingSince ?? 0).toISOString()
+  return `${listed} (changing since ${since}${pending.waitsFor ? `, waiting for ${pending.waitsFor}` : ''})`
+}
+
+/** Returns a comparator that sorts entries by the given name. */
+export function byName<Entry>(name: (entry: Entry) => string): (one: Entry, other: Entry) => number {
+  return (one, other) => (name(one) < name(other) ? -1 : 1)
+}

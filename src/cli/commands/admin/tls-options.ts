@@ -1,0 +1,50 @@
+import { readFileSync } from 'node:fs'
+import type { SecureContextOptions } from 'node:tls'
+import type { ParsedArguments } from './admin-command.js'
+
+export interface ClientTls
+  extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'allowPartialTrustChain'> {
+  /** Whether to verify the server's certificate. */
+  readonly rejectUnauthorized: boolean
+}
+
+/** Builds the TLS options for a command, reading the certificate and key files. */
+export function tlsOptions(args: ParsedArguments): ClientTls {
+  const [ca, cert, key] = ['cacert', 'cert', 'key'].map(name => contentOf(args, name))
+  if (key !== undefined && cert === undefined)
+    throw new Error('--key requires --cert, the matching certificate')
+  // As in curl, the --cert file may also contain the key.
+  return {
+    rejectUnauthorized: !args.has('insecure-ssl'),
+    // As in curl, the --cacert file may contain an intermediate CA without its root.
+    allowPartialTrustChain: true,
+    ...(ca && { ca }),
+    ...(cert && { cert, key: key ?? cert })
+  }
+}
+
+/** Explains a TLS error and suggests the option that fixes it. Returns undefined for any other error. */
+export function describeTlsError(
+  { code = '', message }: NodeJS.ErrnoException,
+  url: URL
+): string | undefined {
+  if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
+    return `the server's certificate is not valid for ${url.hostname}; with -S, use a host name that the certificate lists (${message})`
+  if (/^(UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code))
+    return "the server's certificate was issued by an unknown CA; specify the CA certificate with --cacert, or skip verification with -i"
+  if (/CERTIFICATE_REQUIRED|HANDSHAKE_FAILURE/.test(code))
+    return 'the server requires a client certificate; specify one with --cert and --key'
+  if (code === 'ERR_SSL_WRONG_VERSION_NUMBER' || code === 'ERR_SSL_PACKET_LENGTH_TOO_LONG')
+    return `${url.host} does not use TLS; try http://${url.host}`
+  return undefined
+}
+
+function contentOf(args: ParsedArguments, name: string): Buffer | undefined {
+  const file = args.text(name)
+  if (file === undefined) return undefined
+  try {
+    return readFileSync(file)
+  } catch (error) {
+    throw new Error(`--${name}: ${(error as Error).message}`)
+  }
+}

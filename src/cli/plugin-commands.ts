@@ -1,0 +1,50 @@
+import type { Command } from 'commander'
+import type { CommandFile } from '../kernel/index.js'
+import type { CliCommand } from './cli-command.js'
+import { addCommand } from './commands/admin/index.js'
+import type { CliEnvironment } from './environment.js'
+
+interface Invocation {
+  readonly argv: readonly string[]
+  readonly environment: CliEnvironment
+  readonly finish: (exitCode: number) => void
+}
+
+/**
+ * Registers the commands of third-party plugins. The configuration is read only for help or for a command that is not built in, so that a
+ * broken plugin cannot affect the other commands. Throws if the requested command cannot be loaded.
+ */
+export async function addPluginCommands(
+  program: Command,
+  { argv, environment, finish }: Invocation
+): Promise<void> {
+  const requested = argv[0] === 'help' ? argv[1] : argv[0]
+  const has = (name: string | undefined) => program.commands.some(command => command.name() === name)
+  if (has(requested) || requested === '-V' || requested === '--version') return
+  const files = await environment.findCommands().catch((error: Error) => {
+    environment.printError(`Plugin commands are unavailable: ${error.message}\n`)
+    return []
+  })
+  for (const file of files) {
+    const { name, plugin } = file
+    if (has(name) || name === 'help')
+      environment.printError(
+        `Ignoring the command ${name} from plugin ${plugin}, because that name is already in use\n`
+      )
+    else if (name === requested)
+      addCommand(program, { ...(await load(file)), name, group: 'Plugins' }, environment, finish)
+    else program.command(name).helpGroup('Plugins:').summary(`provided by ${plugin}`)
+  }
+}
+
+async function load({ name, plugin, load }: CommandFile): Promise<CliCommand> {
+  try {
+    const command = (await load()) as CliCommand | undefined
+    if (command?.summary && typeof command.run === 'function') return command
+    throw new Error('its default export must be an object with "summary" and "run"')
+  } catch (error) {
+    throw new Error(`Cannot load the command ${name} from plugin ${plugin}: ${(error as Error).message}`, {
+      cause: error
+    })
+  }
+}
