@@ -1,5 +1,5 @@
 import type { AdminClient } from './commands/admin/admin-client.js'
-import type { OptionDefinition, ParsedArguments } from './commands/admin/admin-command.js'
+import type { OptionDefinition, ParsedArguments } from './options.js'
 
 /** A `myelin` subcommand. A plugin adds one by default-exporting it from a file listed under `myelin.commands` in its `package.json`. */
 export interface CliCommand {
@@ -33,4 +33,19 @@ export interface NamedCommand extends CliCommand {
   readonly takesProperties?: boolean
   /** The heading under which the command is listed in the help. */
   readonly group: string
+}
+
+/** A command that calls a running server. Its name, options, output and exit codes match those of `axonserver-cli`. */
+export interface AdminCommand extends NamedCommand {
+  readonly group:
+    | 'Cluster'
+    | 'Context'
+    | 'Replication group'
+    | 'Events'
+    | 'Applications'
+    | 'Users'
+    | 'Metrics'
+  readonly options: readonly OptionDefinition[]
+  /** A working example, without the leading `myelin`. */
+  readonly example: string
 }

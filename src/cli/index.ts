@@ -1,13 +1,11 @@
 import { Command, CommanderError } from 'commander'
 import { normalizeAdminArguments, registerAdminCommands } from './commands/admin/index.js'
-import { registerConfigCommand } from './commands/config.js'
-import { registerStartCommand } from './commands/start.js'
+import { registerConfigCommand, registerStartCommand } from './commands/server.js'
 import { type CliEnvironment, type CommandRegistrar, USAGE_EXIT_CODE } from './environment.js'
 import { addPluginCommands } from './plugin-commands.js'
 
 export { writeBanner } from './banner.js'
 export type { NamedCommand } from './cli-command.js'
-export type { ParsedArguments } from './commands/admin/admin-command.js'
 /** @public Used by scripts/generators/command-line.mjs, which knip cannot detect. */
 export { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands/admin/commands.js'
 export type {
@@ -17,6 +15,7 @@ export type {
 } from './environment.js'
 export { restrictFilePermissions, warnIfDataIsWorldReadable } from './file-permissions.js'
 export { tuneGarbageCollection } from './garbage-collection.js'
+export type { ParsedArguments } from './options.js'
 export { PidFile } from './pid-file.js'
 export { printChunks } from './print-chunks.js'
 export { listenForStop, type StopRequest } from './stop-request.js'

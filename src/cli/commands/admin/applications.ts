@@ -1,6 +1,6 @@
-import type { ApplicationJson } from '../../../api/index.js'
-import type { AdminCommand } from './admin-command.js'
-import { byName, table } from './table.js'
+import type { ApplicationJson, ClientJson, SaveApplicationBody } from '../../../api/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import { byName, fittedTable, table } from './table.js'
 
 export const applications: AdminCommand = {
   name: 'applications',
@@ -24,4 +24,88 @@ export const applications: AdminCommand = {
         ]
       )
     )
+}
+
+const TOKEN_CHARACTERS_MIN = 16
+
+export const registerApplication: AdminCommand = {
+  name: 'register-application',
+  group: 'Applications',
+  summary: 'register an application, with an access token and roles',
+  description:
+    'Prints the token, which is shown only once. If the application already exists, updates its description and roles and keeps its token.',
+  options: [
+    { flags: '-a, --application <name>', description: 'name of the application', isRequired: true },
+    {
+      flags: '-r, --roles <list...>',
+      description: 'comma-separated roles, each as ROLE@context, or as ROLE for all contexts',
+      isRequired: true
+    },
+    { flags: '-d, --description <text>', description: 'human-readable description' },
+    {
+      flags: '-T, --token <text>',
+      description: `token to assign, at least ${TOKEN_CHARACTERS_MIN} characters long (default: a random token)`
+    },
+    { flags: '-prop, --property <key=value...>', description: 'properties of the application' }
+  ],
+  example: 'register-application -a shop -r USE_CONTEXT@orders',
+  run: async (args, client, warn) => {
+    const token = args.text('token')
+    if (token !== undefined && token.length < TOKEN_CHARACTERS_MIN) {
+      warn(`A token must be at least ${TOKEN_CHARACTERS_MIN} characters long; nothing was changed`)
+      return ''
+    }
+    const created = await client.change<SaveApplicationBody>('POST', '/v1/applications', {
+      name: args.required('application'),
+      description: args.text('description') ?? null,
+      token: token ?? null,
+      roles: rolesPerContext(args.list('roles')),
+      metaData: args.map('property')
+    })
+    if (created === '') return 'The application keeps its existing token\n'
+    return `AccessToken is: ${created}\nSave this token now: it is shown only once\n`
+  }
+}
+
+function rolesPerContext(texts: readonly string[]): { context: string; roles: string[] }[] {
+  const byContext = new Map<string, string[]>()
+  for (const text of texts) {
+    const at = text.indexOf('@')
+    const [role, context] = at < 0 ? [text, '*'] : [text.slice(0, at), text.slice(at + 1)]
+    byContext.set(context, [...(byContext.get(context) ?? []), role])
+  }
+  return [...byContext].map(([context, roles]) => ({ context, roles }))
+}
+
+export const deleteApplication: AdminCommand = {
+  name: 'delete-application',
+  group: 'Applications',
+  summary: 'delete an application and revoke its token',
+  description: "The application's open streams are closed immediately.",
+  options: [{ flags: '-a, --application <name>', description: 'name of the application', isRequired: true }],
+  example: 'delete-application -a shop',
+  run: async (args, client) => {
+    await client.change('DELETE', `/v1/applications/${encodeURIComponent(args.required('application'))}`)
+    return ''
+  }
+}
+
+export const clients: AdminCommand = {
+  name: 'clients',
+  group: 'Applications',
+  summary: 'list the clients connected to the cluster',
+  options: [{ flags: '-c, --context <name>', description: 'list only the clients of this context' }],
+  example: 'clients',
+  run: async (args, client) => {
+    const listed = (await client.get<ClientJson[]>('/v1/components/clients'))
+      .filter(({ context }) => context === (args.text('context') ?? context))
+      .sort(byName(({ componentName, name, context }) => [componentName, name, context].join('\n')))
+    if (client.isJson) return `${JSON.stringify(listed)}\n`
+    return fittedTable([['Application', 'Client', 'Context', 'Node', 'Tags'], ...listed.map(rowOf)])
+  }
+}
+
+function rowOf({ componentName, name, context, axonServerNode, tags }: ClientJson): string[] {
+  const pairs = Object.entries(tags).map(tag => tag.join('='))
+  return [componentName, name, context, axonServerNode, pairs.join(',')]
 }

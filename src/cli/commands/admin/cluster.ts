@@ -1,7 +1,7 @@
 import type { NodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
+import type { AdminCommand } from '../../cli-command.js'
 import { type AdminClient, HttpStatusError } from './admin-client.js'
-import type { AdminCommand } from './admin-command.js'
 import { byName, table } from './table.js'
 
 /** Prints the table to standard output, where scripts parse it, and any health findings to standard error. */

@@ -1,38 +1,34 @@
-import { addNodeToContext } from './add-node-to-context.js'
-import { addNodeToReplicationGroup } from './add-node-to-replication-group.js'
-import type { AdminCommand, OptionDefinition } from './admin-command.js'
-import { applications } from './applications.js'
-import { clients } from './clients.js'
+import type { AdminCommand } from '../../cli-command.js'
+import type { OptionDefinition } from '../../options.js'
+import { applications, clients, deleteApplication, registerApplication } from './applications.js'
 import { cluster } from './cluster.js'
-import { contexts } from './contexts.js'
-import { continueAlone } from './continue-alone.js'
-import { convertContext } from './convert-context.js'
-import { deleteApplication } from './delete-application.js'
-import { deleteContext } from './delete-context.js'
-import { deleteNodeFromContext } from './delete-node-from-context.js'
-import { deleteNodeFromReplicationGroup } from './delete-node-from-replication-group.js'
-import { deleteReplicationGroup } from './delete-replication-group.js'
-import { deleteUser } from './delete-user.js'
+import {
+  addNodeToContext,
+  contexts,
+  convertContext,
+  deleteContext,
+  deleteNodeFromContext,
+  registerContext,
+  updateContext
+} from './contexts.js'
 import { events } from './events.js'
-import { initCluster } from './init-cluster.js'
 import { metrics } from './metrics.js'
+import { initCluster, registerNode, unregisterNode, updateLicense } from './nodes.js'
 import { processors } from './processors.js'
 import { quarantineCommands } from './quarantine.js'
-import { recoveries } from './recoveries.js'
-import { registerApplication } from './register-application.js'
-import { registerContext } from './register-context.js'
-import { registerNode } from './register-node.js'
-import { registerReplicationGroup } from './register-replication-group.js'
-import { registerUser } from './register-user.js'
+import { continueAlone, recoveries } from './quorum-recovery.js'
 import { repair } from './repair.js'
-import { replicationGroups } from './replication-groups.js'
+import {
+  addNodeToReplicationGroup,
+  deleteNodeFromReplicationGroup,
+  deleteReplicationGroup,
+  registerReplicationGroup,
+  replicationGroups,
+  transferLeadership
+} from './replication-groups.js'
 import { scrub } from './scrub.js'
 import { status } from './status.js'
-import { transferLeadership } from './transfer-leadership.js'
-import { unregisterNode } from './unregister-node.js'
-import { updateContext } from './update-context.js'
-import { updateLicense } from './update-license.js'
-import { users } from './users.js'
+import { deleteUser, registerUser, users } from './users.js'
 
 /** The admin commands, in the order in which the help and the documentation list them. */
 export const ADMIN_COMMANDS: readonly AdminCommand[] = [

@@ -1,5 +1,5 @@
 import { createInterface } from 'node:readline/promises'
-import type { OptionDefinition, ParsedArguments } from './admin-command.js'
+import type { OptionDefinition, ParsedArguments } from '../../options.js'
 
 export const YES_OPTION: OptionDefinition = {
   flags: '--yes',

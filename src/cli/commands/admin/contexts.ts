@@ -1,5 +1,15 @@
-import type { ContextJson } from '../../../api/index.js'
-import type { AdminCommand } from './admin-command.js'
+import type { ContextJson, CreateContextBody } from '../../../api/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import { confirmName, YES_OPTION } from './confirm-name.js'
+import {
+  describeEventDeletion,
+  MEMBER_OPTIONS,
+  PRESERVE_OPTION,
+  parseMembers,
+  preserveQuery,
+  queryString,
+  ROLE_OPTION
+} from './members.js'
 import { byName, formatMembers, table } from './table.js'
 
 export const contexts: AdminCommand = {
@@ -25,4 +35,133 @@ export const contexts: AdminCommand = {
         ]
       )
     )
+}
+
+export const registerContext: AdminCommand = {
+  name: 'register-context',
+  group: 'Context',
+  summary: 'create a context',
+  description:
+    'If -g names an existing replication group, the context is added to that group. Otherwise a new group is created from the given nodes or, if none are given, from all admin nodes as PRIMARY.',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-g, --replication-group <name>', description: 'name of an existing or new replication group' },
+    { flags: '--dcb', description: 'create a DCB context, which Axon Framework 5 requires' },
+    ...MEMBER_OPTIONS,
+    { flags: '-prop, --property <key=value...>', description: 'properties of the context' }
+  ],
+  example: 'register-context -c orders -n node-1,node-2,node-3',
+  run: async (args, client, warn) => {
+    const roles = parseMembers(args)
+    const metaData = args.map('property')
+    const message = await client.change<CreateContextBody & { leader: null }>('POST', '/v1/context', {
+      context: args.required('context'),
+      leader: null,
+      replicationGroup: args.text('replication-group') ?? null,
+      nodes: roles.map(({ node }) => node),
+      roles,
+      ...(args.has('dcb') && { dcbContext: true }),
+      metaData
+    })
+    // The message lists any properties that have no effect.
+    if (Object.keys(metaData).length > 0) warn(message)
+    return ''
+  }
+}
+
+export const updateContext: AdminCommand = {
+  name: 'update-context',
+  group: 'Context',
+  summary: 'change the properties of a context',
+  description:
+    'Properties that you do not specify are left unchanged. Only event.retention-time, event.retention-deletes-last-copy and event.deleted-events have an effect; see "Retention" in docs/operations.md.',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-prop, --property <key=value...>', description: 'the properties to set', isRequired: true }
+  ],
+  example: 'update-context -c orders -prop event.retention-time=30d',
+  run: async (args, client, warn) => {
+    const path = `/v1/context/${encodeURIComponent(args.required('context'))}`
+    warn(await client.change('PATCH', path, args.map('property')))
+    return ''
+  }
+}
+
+export const convertContext: AdminCommand = {
+  name: 'convert-context',
+  group: 'Context',
+  summary: 'irreversibly convert a context to a DCB context, which Axon Framework 5 requires',
+  description:
+    'The context stays available, and keeps its events, tokens and snapshots. New aggregate events get their position as their sequence number, so sequence numbers will have gaps. Read docs/moving-to-framework-5.md first.',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    YES_OPTION
+  ],
+  example: 'convert-context -c orders',
+  run: async (args, client) => {
+    const context = args.required('context')
+    await confirmName(
+      args,
+      context,
+      `Conversion to a DCB context cannot be undone. The sequence numbers of aggregates in ${context} will have gaps. Axon Framework 4 tolerates gaps, but its aggregate cache does so only from version 4.13.2. Clients that compute sequence numbers themselves will get conflicts.`
+    )
+    await client.change('PUT', `/v1/context/${encodeURIComponent(context)}/dcb`)
+    return `Context ${context} is being converted to a DCB context. This cannot be undone.\nEach node serves DCB calls as soon as it has indexed the existing events; the metric myelin.dcb.index.behind shows how many remain.\n`
+  }
+}
+
+export const deleteContext: AdminCommand = {
+  name: 'delete-context',
+  group: 'Context',
+  summary: 'delete a context and all of its events',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    PRESERVE_OPTION,
+    YES_OPTION
+  ],
+  example: 'delete-context -c orders',
+  run: async (args, client) => {
+    const name = args.required('context')
+    await confirmName(args, name, `This deletes the context ${name}. ${describeEventDeletion(args)}`)
+    await client.change('DELETE', `/v1/context/${encodeURIComponent(name)}${preserveQuery(args)}`)
+    return ''
+  }
+}
+
+export const addNodeToContext: AdminCommand = {
+  name: 'add-node-to-context',
+  group: 'Context',
+  summary: 'add a node to a context, or change its role',
+  description:
+    "The node joins the context's replication group, and therefore every context in that group. To change the role, run the command again with a different one.",
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
+    ROLE_OPTION
+  ],
+  example: 'add-node-to-context -c orders -n node-3 -r MESSAGING_ONLY',
+  run: async (args, client) => {
+    const [where, node] = [args.required('context'), args.required('node')].map(encodeURIComponent)
+    const path = `/v1/context/${where}/${node}`
+    return `${await client.change('POST', path + queryString({ role: args.text('role') }))}\n`
+  }
+}
+
+export const deleteNodeFromContext: AdminCommand = {
+  name: 'delete-node-from-context',
+  group: 'Context',
+  summary: 'remove a node from a context',
+  description: "The node leaves the context's replication group, and therefore every context in that group.",
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context', isRequired: true },
+    { flags: '-n, --node <name>', description: 'name of the node', isRequired: true },
+    PRESERVE_OPTION
+  ],
+  example: 'delete-node-from-context -c orders -n node-3',
+  run: async (args, client) => {
+    const [where, node] = [args.required('context'), args.required('node')].map(encodeURIComponent)
+    const path = `/v1/context/${where}/${node}`
+    await client.change('DELETE', path + preserveQuery(args))
+    return ''
+  }
 }

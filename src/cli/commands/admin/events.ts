@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
+import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import type { AdminCommand, ParsedArguments } from './admin-command.js'
 import { bySortValues, parseRow, type SearchRow, SearchTable } from './search-table.js'
 
 /** The server's default row limit (`axoniq.axonserver.query.limit`). */

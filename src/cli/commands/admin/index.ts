@@ -1,9 +1,9 @@
 import { type Command, type CommanderError, Option } from 'commander'
 import type { NamedCommand } from '../../cli-command.js'
 import type { CliEnvironment, CommandRegistrar } from '../../environment.js'
+import { type OptionDefinition, ParsedArguments } from '../../options.js'
 import { resolveAccessToken } from './access-token.js'
 import { AdminClient, HttpStatusError } from './admin-client.js'
-import { type OptionDefinition, ParsedArguments } from './admin-command.js'
 import { ADMIN_COMMANDS, COMMON_OPTIONS } from './commands.js'
 import { tlsOptions } from './tls-options.js'
 

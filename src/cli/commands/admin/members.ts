@@ -1,5 +1,5 @@
 import type { MemberJson } from '../../../api/index.js'
-import type { OptionDefinition, ParsedArguments } from './admin-command.js'
+import type { OptionDefinition, ParsedArguments } from '../../options.js'
 
 /** Maps each member option to the role that it assigns. */
 const ROLES = {

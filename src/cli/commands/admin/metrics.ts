@@ -1,6 +1,6 @@
 import type { MetricJson, MetricNames } from '../../../api/index.js'
+import type { AdminCommand } from '../../cli-command.js'
 import { HttpStatusError } from './admin-client.js'
-import type { AdminCommand } from './admin-command.js'
 import { table } from './table.js'
 
 const PATH = '/actuator/metrics'

@@ -1,6 +1,7 @@
 import type { ProcessorJson } from '../../../api/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import type { AdminCommand, ParsedArguments } from './admin-command.js'
 import { processorTable, segmentTable, withLags } from './processor-list.js'
 import { byName } from './table.js'
 

@@ -1,6 +1,6 @@
 import type { QuarantineStatus, RestoredEntry } from '../../../api/index.js'
 import { formatAddress } from '../../../kernel/index.js'
-import type { AdminCommand } from './admin-command.js'
+import type { AdminCommand } from '../../cli-command.js'
 import { promptForName } from './confirm-name.js'
 
 const PATH = '/v1/quarantine'

@@ -1,5 +1,5 @@
 import type { RepairBody, RepairResult } from '../../../api/index.js'
-import type { AdminCommand } from './admin-command.js'
+import type { AdminCommand } from '../../cli-command.js'
 import { confirmName, YES_OPTION } from './confirm-name.js'
 import { describeCorruption } from './scrub.js'
 

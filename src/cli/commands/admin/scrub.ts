@@ -1,6 +1,6 @@
 import { setTimeout } from 'node:timers/promises'
 import type { ScrubStatus } from '../../../api/index.js'
-import type { AdminCommand } from './admin-command.js'
+import type { AdminCommand } from '../../cli-command.js'
 import { queryString } from './members.js'
 
 const POLL_MS = 250

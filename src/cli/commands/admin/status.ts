@@ -1,7 +1,7 @@
 import type { LocalNodeJson } from '../../../api/index.js'
 import type { HealthReport } from '../../../cluster/index.js'
+import type { AdminCommand } from '../../cli-command.js'
 import type { AdminClient } from './admin-client.js'
-import type { AdminCommand } from './admin-command.js'
 import { formatFinding } from './cluster.js'
 
 /** The states and exit codes of Nagios plugins, which most monitoring systems understand. */

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs'
 import type { SecureContextOptions } from 'node:tls'
-import type { ParsedArguments } from './admin-command.js'
+import type { ParsedArguments } from '../../options.js'
 
 export interface ClientTls
   extends Pick<SecureContextOptions, 'ca' | 'cert' | 'key' | 'allowPartialTrustChain'> {

@@ -1,20 +1,3 @@
-import type { NamedCommand } from '../../cli-command.js'
-
-/** A command that calls a running server. Its name, options, output and exit codes match those of `axonserver-cli`. */
-export interface AdminCommand extends NamedCommand {
-  readonly group:
-    | 'Cluster'
-    | 'Context'
-    | 'Replication group'
-    | 'Events'
-    | 'Applications'
-    | 'Users'
-    | 'Metrics'
-  readonly options: readonly OptionDefinition[]
-  /** A working example, without the leading `myelin`. */
-  readonly example: string
-}
-
 /** The definition of a command-line option. */
 export interface OptionDefinition {
   /** For example `-c, --context <name>`, or `-n, --nodes <names...>` for a list. */

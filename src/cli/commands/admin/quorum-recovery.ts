@@ -1,6 +1,7 @@
-import type { RecoveryPreview, ReplicaSummary } from '../../../cluster/index.js'
+import type { RecoveryPreview, RecoveryRecord, ReplicaSummary } from '../../../cluster/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import type { ParsedArguments } from '../../options.js'
 import type { AdminClient } from './admin-client.js'
-import type { AdminCommand, ParsedArguments } from './admin-command.js'
 import { promptForName } from './confirm-name.js'
 import { queryString } from './members.js'
 import { fittedTable } from './table.js'
@@ -65,4 +66,25 @@ function describeOutcome(node: string, replicas: readonly ReplicaSummary[], isCl
     : 'Add members with add-node-to-context'
   const contexts = replicas.length === 1 ? replicas[0]!.context : `${replicas.length} contexts`
   return `${node} now has the only replica of ${contexts}. ${next}.\nReset every projection that has read beyond these tokens.\n`
+}
+
+export const recoveries: AdminCommand = {
+  name: 'recoveries',
+  group: 'Cluster',
+  summary: 'list past quorum-loss recoveries and the events that each preserved',
+  options: [],
+  example: 'recoveries',
+  run: (_args, client) =>
+    client.list<RecoveryRecord>(
+      '/v1/recoveries',
+      all => all.map(formatRecovery).join('') || 'No quorum-loss recovery has taken place.\n'
+    )
+}
+
+function formatRecovery({ atMs, by, node, without, lostCluster, contexts }: RecoveryRecord): string {
+  const what = lostCluster === undefined ? 'contexts' : `the cluster ${lostCluster}`
+  return [
+    `${new Date(atMs).toISOString()} ${node} continued ${what} without ${without.join(', ')}, requested by ${by}\n`,
+    ...contexts.map(({ name, lastToken }) => `  ${name}: complete up to token ${lastToken}\n`)
+  ].join('')
 }

@@ -1,0 +1,112 @@
+import { readFileSync } from 'node:fs'
+import type { JoinClusterBody } from '../../../api/index.js'
+import { ADDRESS_FORMS, parseAddress } from '../../../kernel/index.js'
+import type { AdminCommand } from '../../cli-command.js'
+import { HttpStatusError } from './admin-client.js'
+import { queryString } from './members.js'
+
+export const initCluster: AdminCommand = {
+  name: 'init-cluster',
+  group: 'Cluster',
+  summary: 'bootstrap a new cluster on this node',
+  description:
+    'Creates the contexts _admin and default, with this node as their leader. Run it only on the first node; the other nodes join with register-node. The command is idempotent.',
+  options: [
+    { flags: '-c, --context <name>', description: 'name of the context to create instead of default' },
+    { flags: '--dcb', description: 'create a DCB context, which Axon Framework 5 requires' }
+  ],
+  example: 'init-cluster -S http://node-1:8024',
+  run: async (args, client) => {
+    const context = args.text('context')
+    await client.change(
+      'POST',
+      args.has('dcb')
+        ? `/v2/cluster/init${queryString({ context, dcb: 'true' })}`
+        : `/v1/context/init${queryString({ context })}`
+    )
+    return ''
+  }
+}
+
+const INTERNAL_PORT = '8224'
+
+export const registerNode: AdminCommand = {
+  name: 'register-node',
+  group: 'Cluster',
+  summary: 'add a new node to a cluster',
+  description:
+    'Send this command to the new node (-S), which then joins through the existing node given with -h. By default, it joins all contexts as PRIMARY. Their events are replicated in the background after the command returns.',
+  options: [
+    {
+      flags: '-h, --internal-host <host>',
+      description: 'internal host[:port] of an existing node, as reachable from the new node',
+      isRequired: true
+    },
+    {
+      flags: '-p, --internal-port <port>',
+      description: `internal port of that node (default: ${INTERNAL_PORT})`
+    },
+    { flags: '-c, --context <names>', description: 'join only these contexts (comma-separated)' },
+    { flags: '--no-contexts', description: 'join the cluster without joining any context' }
+  ],
+  example: 'register-node -S http://node-2:8024 -h node-1',
+  run: async (args, client) => {
+    const context = args.text('context')
+    const noContexts = args.has('no-contexts')
+    if (context !== undefined && noContexts) throw new Error('-c and --no-contexts are mutually exclusive')
+    const written = args.required('internal-host')
+    const address = parseAddress(written)
+    if (address === undefined) throw new Error(`-h must be ${ADDRESS_FORMS}, not "${written}"`)
+    const port = args.text('internal-port') ?? String(address.port ?? INTERNAL_PORT)
+    if (!/^\d+$/.test(port)) throw new Error(`"${port}" is not a valid port number`)
+    if (address.port !== undefined && address.port !== Number(port))
+      throw new Error(`-h specifies port ${address.port} but -p specifies port ${port}; use only one of them`)
+    await client.change<JoinClusterBody>('POST', '/v1/cluster', {
+      internalHostName: address.host,
+      internalGrpcPort: Number(port),
+      context: context ?? null,
+      noContexts: noContexts || null
+    })
+    return ''
+  }
+}
+
+export const unregisterNode: AdminCommand = {
+  name: 'unregister-node',
+  group: 'Cluster',
+  summary: 'permanently remove a node from the cluster',
+  description: 'Removes the node from every context first. This works even if the node is down.',
+  options: [{ flags: '-n, --node <name>', description: 'name of the node to remove', isRequired: true }],
+  example: 'unregister-node -n node-3',
+  run: async (args, client) => {
+    await client.change('DELETE', `/v1/cluster/${encodeURIComponent(args.required('node'))}`)
+    return ''
+  }
+}
+
+const LICENSE_PATH = '/v1/cluster/upload-license'
+
+export const updateLicense: AdminCommand = {
+  name: 'update-license',
+  group: 'Cluster',
+  summary: 'upload a license file (no effect)',
+  description:
+    'Provided for compatibility with scripts written for Axon Server. Myelin does not need a license key, and discards the file.',
+  options: [{ flags: '-f, --file <path>', description: 'the license file', isRequired: true }],
+  example: 'update-license -f axoniq.license',
+  run: async (args, client) => {
+    await client.upload(LICENSE_PATH, readLicense(args.required('file')), {
+      part: 'licenseFile',
+      fileName: 'axoniq.license'
+    })
+    return ''
+  }
+}
+
+function readLicense(path: string): Buffer {
+  try {
+    return readFileSync(path)
+  } catch (error) {
+    throw new HttpStatusError(`${path}: ${(error as Error).message}`, 404, LICENSE_PATH)
+  }
+}

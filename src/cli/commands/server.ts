@@ -1,0 +1,65 @@
+import { type CommandRegistrar, USAGE_EXIT_CODE } from '../environment.js'
+
+export const registerStartCommand: CommandRegistrar = (program, environment, finish) => {
+  program
+    .command('start')
+    .summary('start the server')
+    .description(
+      'Starts the server. Any property can be set as an argument, such as --axoniq.axonserver.port=8124 or -Daxoniq.axonserver.port=8124.'
+    )
+    .usage('[--explain] [--<property>=<value> ...] [-D<property>=<value> ...]')
+    .argument('[properties...]')
+    .option('--explain', 'print the duration of each startup step, and the stack trace on failure')
+    .allowUnknownOption()
+    .action(async (args: string[], { explain = false }: { explain?: boolean }) => {
+      const { properties, others } = splitArguments(args)
+      if (others.length > 0) {
+        environment.printError(unexpectedArgumentMessage('start', others[0]!))
+        finish(USAGE_EXIT_CODE)
+      } else finish(await environment.startServer({ argv: properties, explain }))
+    })
+}
+
+export const registerConfigCommand: CommandRegistrar = (program, environment, finish) => {
+  program
+    .command('config')
+    .summary('check the configuration')
+    .description('Checks the configuration.')
+    .command('check')
+    .summary('validate the configuration without starting the server')
+    .description(
+      'Reads the configuration and loads the configured plugins without starting them. Prints the properties that are set, their sources, and any errors or warnings. The exit code is 1 if there are any errors or warnings.'
+    )
+    .usage('[FILE] [--<property>=<value> ...]')
+    .argument('[file]', 'read this file instead of the default locations')
+    .argument('[properties...]')
+    .allowUnknownOption()
+    .action(async (file: string | undefined, args: string[]) => {
+      const { properties, others } = splitArguments([...(file === undefined ? [] : [file]), ...args])
+      if (others.length > 1) {
+        environment.printError(unexpectedArgumentMessage('config check', others[1]!))
+        finish(USAGE_EXIT_CODE)
+        return
+      }
+      const { text, exitCode } = await environment.checkServer(properties, others[0])
+      environment.print(text)
+      finish(exitCode)
+    })
+}
+
+interface SplitArguments {
+  /** Arguments of the form `--name=value`, `--name` or `-Dname=value`. */
+  readonly properties: readonly string[]
+  readonly others: readonly string[]
+}
+
+/** Separates the properties on a command line from all other arguments. */
+function splitArguments(args: readonly string[]): SplitArguments {
+  const isProperty = (arg: string) => /^(--[A-Za-z]|-D[^=])/.test(arg)
+  return { properties: args.filter(isProperty), others: args.filter(arg => !isProperty(arg)) }
+}
+
+/** Returns the error message for an argument that is not a property. */
+function unexpectedArgumentMessage(command: string, argument: string): string {
+  return `error: unexpected argument ${argument} for myelin ${command}. Specify properties as --name=value.\n`
+}
