@@ -15,7 +15,7 @@ import { decodeMessage, encodeMessage, type Operation, ServerError } from '../..
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.ApplicationAdminService'
 
-/** io.axoniq.axonserver.grpc.admin.ApplicationAdminService */
+/** Implements `io.axoniq.axonserver.grpc.admin.ApplicationAdminService`, which manages applications and their tokens. */
 export function applicationAdminService(access: AccessAdministration): GrpcService {
   return {
     methods: [
@@ -59,7 +59,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
         request => {
           const name = nameIn(request)
           const found = access.state.applications.find(application => application.name === name)
-          if (found === undefined) throw new ServerError('AXONIQ-1300', `There is no application ${name}`)
+          if (found === undefined) throw new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
           return overview(found)
         },
         about('LIST_APPS')

@@ -13,13 +13,16 @@ import { decodeMessage, encodeMessage, type Identity, ServerError } from '../../
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.AuthenticationService'
 const FOR_ADMINISTRATORS = { anyContext: true, operation: 'ADMINISTER_NODE' } as const
 
-/** What clients expect for the two tokens of the properties, which have no registered roles. */
+/** The responses that clients expect for the two tokens configured in the properties, which have no registered roles. */
 const CONFIGURED = [
   ['admin-token', { applicationName: 'Admin', applicationRole: [{ role: 'ADMIN', context: 'default' }] }],
   ['token', { applicationName: 'User', applicationRole: [] }]
 ] as const satisfies readonly [string, ApplicationRoles][]
 
-/** Lets other programs verify passwords and tokens, also while access control is off. Wrong guesses are slowed down as at the login. */
+/**
+ * Implements `AuthenticationService`, which lets other programs verify passwords and tokens even while access control is disabled. Failed
+ * attempts are throttled like logins.
+ */
 export function authenticationService(control: AccessControl, settings: Settings): GrpcService {
   const rolesOf = (identity: Identity): ContextRole[] =>
     (control.grantsOf(identity) ?? []).flatMap(({ context, roles }) => roles.map(role => ({ role, context })))
@@ -55,7 +58,7 @@ export function authenticationService(control: AccessControl, settings: Settings
   }
 }
 
-/** Without the port, so that a new connection does not start the count of wrong guesses again. */
+/** Strips the port, so that reconnecting does not reset the count of failed attempts. */
 function addressOf(peer: string): string {
   return peer.replace(/:\d+$/, '')
 }

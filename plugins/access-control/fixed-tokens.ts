@@ -12,10 +12,10 @@ import { readSystemToken } from './system-token.js'
 const PREFIX = 'axoniq.axonserver.accesscontrol'
 const CHARACTERS_MIN = 16
 
-/** Knows the system token, and the tokens from the properties of this node, for installations that register no applications. */
+/** Authenticates the system token and the tokens in this node's properties, for installations that do not register applications. */
 export class FixedTokens implements Authenticator {
   readonly name = 'fixed-tokens'
-  /** First, so that these tokens reach no other authenticator, and work while another one is down. */
+  /** Runs first, so that these tokens are never passed to another authenticator, and still work while one is down. */
   readonly order = Number.MIN_SAFE_INTEGER
   readonly #byHash = new Map<string, Principal>()
 
@@ -23,6 +23,7 @@ export class FixedTokens implements Authenticator {
     return token ? this.#byHash.get(hashToken(token)) : undefined
   }
 
+  /** Reads the configured tokens and the system token, which is generated if its default file does not exist. */
   async load(settings: Settings, log: Logger): Promise<void> {
     this.#readProperties(settings, log)
     const given = settings.string(`${PREFIX}.systemtokenfile`)
@@ -36,7 +37,7 @@ export class FixedTokens implements Authenticator {
     const adminToken = settings.string(`${PREFIX}.admin-token`)
     if ((token === undefined) !== (adminToken === undefined))
       log.warn(
-        `${PREFIX}.${token === undefined ? 'token' : 'admin-token'} is not set: ${token === undefined ? 'clients' : 'administrators'} need the token of an application, or the system token`
+        `${PREFIX}.${token === undefined ? 'token' : 'admin-token'} is not set: ${token === undefined ? 'clients' : 'administrators'} need an application token or the system token`
       )
     const used = [
       { name: 'User', text: token, roles: ['USE_CONTEXT'] },
@@ -46,7 +47,7 @@ export class FixedTokens implements Authenticator {
       if (text === undefined) continue
       if (text.length < CHARACTERS_MIN)
         log.warn(
-          `the token of ${principal.name} has less than ${CHARACTERS_MIN} characters, and can be guessed: use a longer one`
+          `the ${principal.name} token is shorter than ${CHARACTERS_MIN} characters and could be guessed: use a longer one`
         )
       this.#byHash.set(hashToken(text), principal)
     }

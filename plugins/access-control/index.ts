@@ -15,7 +15,7 @@ const AccessControlToken = token<AccessControl>('access-control/AccessControl@1'
 const FixedTokensToken = token<FixedTokens>('access-control/FixedTokens@1')
 const RECHECK_INTERVAL_MS = 5_000
 
-/** Access control of this node, for the ports for clients and for HTTP. */
+/** Provides access control for the client gRPC port and the HTTP port. */
 export default definePlugin({
   name: 'access-control',
   version: '1.0.0',
@@ -57,7 +57,7 @@ export default definePlugin({
     if (!control.isClosed) {
       for (const { name } of services.all(Authenticator).filter(other => other !== fixedTokens))
         log.warn(
-          `the authenticator ${name} is not asked, and everybody may do everything: set ${PREFIX}.accesscontrol.enabled=true`
+          `access control is disabled, so the authenticator ${name} is not used and every caller has all permissions: set ${PREFIX}.accesscontrol.enabled=true`
         )
       return undefined
     }
@@ -75,7 +75,7 @@ export default definePlugin({
       problems: problem === undefined ? [] : [problem],
       warnings: isPlain
         ? [
-            'Access control is on and TLS is off: anyone who can read the network traffic learns the tokens of clients'
+            'Access control is enabled but TLS is disabled: anyone who can read the network traffic can capture client tokens'
           ]
         : [],
       notes: []
@@ -83,10 +83,10 @@ export default definePlugin({
   }
 })
 
-/** The problem if a node with access control has other nodes beside it, but no token for them. */
+/** Returns an error message if the node has peers, or is configured to join some, but has no internal token to authenticate them. */
 function openNeighbours(settings: Settings, nodes: number): string | undefined {
   const hasToken = settings.string(`${PREFIX}.accesscontrol.internal-token`) !== undefined
   const hasNeighbours = nodes > 1 || settings.string(`${PREFIX}.autocluster.first`) !== undefined
   if (hasToken || !hasNeighbours) return undefined
-  return `Access control is on, and this node has others beside it: set ${PREFIX}.accesscontrol.internal-token, the same on all nodes`
+  return `Access control is enabled and this node has peers: set ${PREFIX}.accesscontrol.internal-token to the same value on all nodes`
 }

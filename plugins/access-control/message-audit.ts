@@ -1,7 +1,7 @@
 import type { Logger } from '../../src/kernel/index.js'
 import type { InterceptedMessage, Interceptor } from '../../src/wire/index.js'
 
-/** Logs who sends each message (`myelin.audit.messages`). The data of payloads and the metadata are left out. */
+/** Returns an interceptor that logs the sender of each message (`myelin.audit.messages`). Payload data and metadata are never logged. */
 export function messageAudit(audit: Logger): Interceptor {
   const note = (
     { context, rights, head }: InterceptedMessage<{ messageIdentifier: string }>,

@@ -7,30 +7,30 @@ const OWNER_ONLY = 0o600
 const READABLE_BY_OTHERS = 0o044
 
 /**
- * The token that the command line on this machine uses. An existing file is read and never written, so that operators can provide
- * their own, also on a read-only volume.
+ * Returns the system token, which the CLI on this machine uses. A missing file is created, unless the operator configured its path. An
+ * existing file is never written, so operators can provide their own token, even on a read-only volume.
  */
 export async function readSystemToken(file: string, isOperators: boolean, log: Logger): Promise<string> {
   const found = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
     if (error.code === 'ENOENT' && !isOperators) return undefined
     throw new Error(
-      `The system token cannot be read from ${file}: ${error.message}. Correct the file, or axoniq.axonserver.accesscontrol.systemtokenfile`
+      `Cannot read the system token from ${file}: ${error.message}. Fix the file, or change axoniq.axonserver.accesscontrol.systemtokenfile`
     )
   })
   if (found === undefined) return makeToken(file)
   const token = found.trim()
   if (token === '')
-    throw new Error(`The file ${file} for the system token is empty. Remove it, or write a token into it`)
+    throw new Error(`The system token file ${file} is empty. Remove it, or write a token to it`)
   const { mode } = await stat(file)
   if (process.platform !== 'win32' && (mode & READABLE_BY_OTHERS) !== 0)
     log.warn(
       { file },
-      'the system token can be read by other users of this machine: restrict the file to its owner (chmod 600)'
+      'the system token is readable by other users on this machine: restrict the file to its owner (chmod 600)'
     )
   return token
 }
 
-/** Writes a new token. Fails if the path already exists, also as a broken link. */
+/** Generates a token and writes it to `file`. Fails if the path already exists, even as a dangling symbolic link. */
 async function makeToken(file: string): Promise<string> {
   const token = newToken()
   await mkdir(dirname(file), { recursive: true })

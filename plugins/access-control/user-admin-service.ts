@@ -5,7 +5,7 @@ import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 
 const SERVICE = '/io.axoniq.axonserver.grpc.admin.UserAdminService'
 
-/** io.axoniq.axonserver.grpc.admin.UserAdminService */
+/** Implements `io.axoniq.axonserver.grpc.admin.UserAdminService`, which manages users and their roles. */
 export function userAdminService(access: AccessAdministration): GrpcService {
   return {
     methods: [

@@ -10,7 +10,7 @@ const APPEND = {
   method: 'POST',
   group: 'Events',
   headers: ContextHeader,
-  responses: { 200: { description: 'Stored durably' } },
+  responses: { 200: { description: 'The data was stored durably' } },
   errors: [
     'AXONIQ-1302',
     'AXONIQ-1900',

@@ -24,10 +24,12 @@ export function describeStream(description: string, example: string): ContentDes
   }
 }
 
+/** Formats one server-sent event, with `name` as its event type if given. */
 export function serverEvent(data: string, name?: string): string {
   return `${name === undefined ? '' : `event:${name}\n`}data:${data.replace(/\r\n?|\n/g, '\ndata:')}\n\n`
 }
 
+/** Formats an error as a server-sent event of type `error`. */
 export function errorEvent(error: unknown): string {
   return serverEvent(toCallStatus(error).description, 'error')
 }

@@ -6,7 +6,7 @@ import { dispatchRoutes } from './dispatch-routes.js'
 import { readRoutes } from './read-routes.js'
 import { searchRoute } from './search-route.js'
 
-/** Events, snapshots, searches, commands and queries over HTTP. Each route translates to a gRPC method of this node. */
+/** Serves events, snapshots, searches, commands and queries over HTTP. Each route calls a gRPC method of this node. */
 export default definePlugin({
   name: 'rest-messages',
   version: '1.0.0',

@@ -56,6 +56,7 @@ export function clampInteger(value: number): number {
   return Math.max(Number.MIN_SAFE_INTEGER, Math.min(Number.MAX_SAFE_INTEGER, value))
 }
 
+/** Encodes a validated JSON event as an `Event` message. The metadata comes from `exact`, and `nowMs` is the default timestamp. */
 export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, nowMs: number): Buffer {
   const event = encodeMessage(Event, {
     ...commonFields(json, nowMs),
@@ -67,6 +68,7 @@ export function encodeEvent(json: Infer<typeof EventJson>, exact: ExactMessage, 
   return withMetaData(event, META_DATA.event, exact)
 }
 
+/** Like `encodeEvent`, for a `Command` message. */
 export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessage, nowMs: number): Buffer {
   const command = encodeMessage(Command, {
     ...commonFields(json, nowMs),
@@ -77,6 +79,7 @@ export function encodeCommand(json: Infer<typeof CommandJson>, exact: ExactMessa
   return withMetaData(command, META_DATA.message, exact)
 }
 
+/** Like `encodeEvent`, for a `QueryRequest` message. */
 export function encodeQuery(json: Infer<typeof QueryJson>, exact: ExactMessage, nowMs: number): Buffer {
   const query = encodeMessage(QueryRequest, {
     ...commonFields(json, nowMs),

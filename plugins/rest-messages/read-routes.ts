@@ -23,7 +23,7 @@ import { EXAMPLE_EVENT } from './schemas.js'
 
 const END = ':End of stream\n\n'
 const TIMER_MS_MAX = 2 ** 31 - 1
-/** event.proto, `EventWithToken.event` */
+/** The field number of `EventWithToken.event` in event.proto. */
 const EVENT_FIELD = 2
 
 const READ = {
@@ -32,7 +32,7 @@ const READ = {
   headers: ContextHeader,
   responses: {
     200: describeStream(
-      'One `data` event each. The stream of an aggregate ends with the comment `End of stream`.',
+      'One `data` event per event or snapshot. The stream of an aggregate ends with the comment `End of stream`.',
       serverEvent(JSON.stringify(EXAMPLE_EVENT)) + END
     )
   },

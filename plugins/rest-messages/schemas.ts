@@ -37,7 +37,9 @@ export const EventJson = Type.Object({
         "Numbers the aggregate's events from 0, without gaps. In a DCB context, use the number of the last event that you read, plus one."
     })
   ),
-  aggregateType: Type.Optional(Type.String({ description: 'Without it, the event has no aggregate' }))
+  aggregateType: Type.Optional(
+    Type.String({ description: 'If omitted, the event does not belong to an aggregate' })
+  )
 })
 
 const HandlerName = Type.String({ description: 'The name that handlers subscribe to', minLength: 1 })

@@ -16,7 +16,7 @@ import { describeStream, errorEvent, eventStream, serverEvent } from './event-st
 import { exactJson } from './message-json.js'
 import { METHODS } from './methods.js'
 
-/** event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
+/** Field numbers in event.proto: `QueryEventsResponse.row`, and the fields of `RowResponse`. */
 const FIELDS = { row: 2, id: 1, sort: 2, values: 3 }
 const DONE = serverEvent('Done', 'done')
 const INCOMPLETE =

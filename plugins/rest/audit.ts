@@ -12,7 +12,7 @@ export function auditProtection(settings: Settings, audit: Logger): void {
     `SSL is ${state('axoniq.axonserver.ssl.enabled')}, access control is ${state('axoniq.axonserver.accesscontrol.enabled')}`
   )
   if (settings.boolean('axoniq.axonserver.devmode.enabled')) {
-    audit.info('development mode is enabled: the events of the context default can be deleted over HTTP')
+    audit.info('development mode is enabled: the events of the default context can be deleted over HTTP')
   }
 }
 

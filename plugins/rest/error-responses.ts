@@ -31,7 +31,7 @@ export class ErrorResponses {
     private readonly routes: readonly HttpRoute[]
   ) {}
 
-  /** An error without a 4xx `statusCode` or an error code is logged, and results in status 500. */
+  /** Returns the response for an error. One without a 4xx `statusCode` or an error code is logged, and results in status 500. */
   forError(error: Error & { readonly statusCode?: number }, request: IncomingRequest): HttpResponse {
     if (error instanceof ServerError) {
       const { code, message } = error

@@ -6,7 +6,7 @@ import { createHttpServer, type HttpServer, type HttpServerOptions } from './htt
 import { LimitMeters } from './meters/limit-meters.js'
 
 export interface HttpListenerOptions extends HttpServerOptions {
-  /** Addresses to listen on: the first one that exists on this machine is used. */
+  /** Candidate addresses to listen on. The first one that exists on this machine is used. */
   readonly hosts: readonly string[]
   readonly port: number
   /** The property that sets the port, for error messages. */
@@ -14,12 +14,12 @@ export interface HttpListenerOptions extends HttpServerOptions {
   readonly connectionsMax: number
 }
 
-/** Used instead of `localhost`, for which Fastify opens further servers that would get no connection limit and no new certificates. */
+/** Used instead of `localhost`, for which Fastify opens additional servers that would miss the connection limit and certificate reloads. */
 const LOOPBACK = ['127.0.0.1', '::1']
 
 const WILDCARDS = ['::', '0.0.0.0']
 
-/** Opens an HTTP port, and closes it. */
+/** Opens and closes one HTTP port, and reports its metrics. */
 export class HttpListener implements MetricsSource {
   #app: HttpServer | undefined
   #limit: ConnectionLimit | undefined
@@ -27,14 +27,14 @@ export class HttpListener implements MetricsSource {
 
   constructor(private readonly options: HttpListenerOptions) {}
 
-  /** The port in use, also if the configured one is 0 (any free port). */
+  /** The bound port, even if port 0 (any free port) was configured. */
   get port(): number {
     const address = this.#app?.server.address() as AddressInfo | null | undefined
     return address?.port ?? this.options.port
   }
 
   /**
-   * The URL of the start page. A port on all addresses is named `localhost`; with TLS it is named `hostName`, which certificates are
+   * Returns the URL of the start page. For a wildcard address the host is `localhost`, or with TLS `hostName`, which the certificate is
    * issued for.
    */
   url(hostName: string): string {
@@ -49,13 +49,14 @@ export class HttpListener implements MetricsSource {
     yield gauge('myelin.http.connections', 'Open HTTP connections', this.#limit?.open ?? 0, tags)
     yield counter(
       'myelin.http.connections.refused',
-      'HTTP connections refused because there were as many as allowed',
+      'HTTP connections refused because the connection limit was reached',
       this.#limit?.dropped ?? 0,
       tags
     )
     if (this.options.guard !== undefined) yield* this.#limitMeters.measurements(tags)
   }
 
+  /** Starts serving `routes`. Rejects if a route is invalid or the port cannot be bound. */
   async listen(routes: readonly HttpRoute[]): Promise<void> {
     const { log } = this.options
     const hosts = this.options.hosts.flatMap(host => (host === 'localhost' ? LOOPBACK : host))
@@ -65,12 +66,12 @@ export class HttpListener implements MetricsSource {
     log.info(`HTTP started on port(s): ${this.port} (${this.options.tls === undefined ? 'http' : 'https'})`)
   }
 
-  /** False: this machine does not have the address, and the next one is to be tried. */
+  /** Listens on one address. Returns false if this machine does not have the address and there is another one to try. */
   async #listenOn(host: string, routes: readonly HttpRoute[], isLast: boolean): Promise<boolean> {
     const app = createHttpServer({ ...this.options, limitMeters: this.#limitMeters }, routes)
-    // Fails for a wrong route, which another address or port would not mend.
+    // Outside the `try`, because an invalid route would fail on any address or port.
     await app.ready()
-    // No connection is trusted: an HTTP client whose connection was replaced opens another one.
+    // No connection is protected from eviction, because an HTTP client simply reconnects.
     this.#limit = new ConnectionLimit(
       app.server,
       Math.min(this.options.connectionsMax, connectionBudget('http'))
@@ -101,11 +102,11 @@ function refusal(error: unknown, host: string, { port, portProperty }: HttpListe
   const { code, message } = error as NodeJS.ErrnoException
   const reason =
     code === 'EADDRINUSE'
-      ? 'another process listens there. Stop it, or choose another port'
+      ? 'the port is already in use. Stop the other process, or choose another port'
       : code === 'EACCES'
-        ? 'this user may not listen there. Choose a port above 1023'
+        ? 'permission denied. Choose a port above 1023'
         : `${message}. Choose an address of this machine (${portProperty.replace(/port$/, 'address')}), or another port`
-  return new Error(`HTTP cannot listen on ${host} port ${port}: ${reason} (${portProperty})`, {
+  return new Error(`Cannot listen for HTTP on ${host} port ${port}: ${reason} (${portProperty})`, {
     cause: error
   })
 }

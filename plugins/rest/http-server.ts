@@ -1,4 +1,4 @@
-// The only file that knows Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
+// The only file that uses Fastify. It mounts the routes, and defines the order of the steps that every request passes through.
 
 import Fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from 'fastify'
 import { type Clock, type Logger, reasonOf, systemClock } from '../../src/kernel/index.js'
@@ -90,7 +90,7 @@ export function createHttpServer(options: HttpServerOptions, routes: readonly Ht
   return app
 }
 
-/** Completes each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
+/** Extends each request to an `IncomingRequest`, and records it in the metrics and the audit log. */
 function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpServerOptions): void {
   const auditRequest = audit && requestAuditor(audit, guard !== undefined)
   app.decorateRequest('route').decorateRequest('rights')
@@ -109,7 +109,7 @@ function observeRequests(app: FastifyInstance, { guard, audit, requests }: HttpS
 function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   const { guard, allowedHosts = [], clock = systemClock, limitMeters } = options
   if (guard === undefined) {
-    // Without access control, every client may do anything, except a foreign page running in a user's browser.
+    // Without access control, any client may do anything, except a cross-origin page running in a user's browser.
     app.addHook('onRequest', async request => {
       refuseForeignHost(request.headers, allowedHosts)
       refuseForeignPage(incoming(request))
@@ -128,7 +128,7 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
     done(null, payload)
   })
   app.addHook('preHandler', async request => recheckAfterBody(incoming(request)))
-  // Otherwise Node would read the rest of an unwanted chunked body, however long it is.
+  // Close the connection, or Node would read the rest of an unwanted chunked body, however long it is.
   app.addHook('onSend', ({ raw, headers }, reply, payload, done) => {
     if (!raw.complete && headers['transfer-encoding'] !== undefined) reply.header('Connection', 'close')
     done(null, payload)

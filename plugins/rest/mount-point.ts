@@ -1,7 +1,7 @@
 import { statSync } from 'node:fs'
 import { dirname } from 'node:path'
 
-/** The highest directory on the same file system, or the path itself if it cannot be read. */
+/** Returns the topmost ancestor of `path` on the same file system, or `path` itself if it cannot be read. */
 export function mountPoint(path: string): string {
   const device = deviceOf(path)
   let highest = path
@@ -10,7 +10,7 @@ export function mountPoint(path: string): string {
   return highest
 }
 
-/** The number of the file system; undefined if the path cannot be read. */
+/** Returns the device ID of the file system that holds `path`, or undefined if the path cannot be read. */
 export function deviceOf(path: string): number | undefined {
   try {
     return statSync(path).dev

@@ -3,27 +3,27 @@ import type { HealthCheck } from '../../src/kernel/index.js'
 import { deviceOf, mountPoint } from './mount-point.js'
 
 export interface DiskSpaceOptions {
-  /** Name of the store, for example `default-event`, to its directory. */
+  /** Returns the directory of each store by its name, such as `default-event`. */
   readonly stores: () => ReadonlyMap<string, string>
-  /** management.health.diskspace.threshold */
+  /** Free space below which the status is WARN (`management.health.diskspace.threshold`). */
   readonly thresholdBytes: number
 }
 
 interface Space {
-  /** Where the file system is mounted. */
+  /** The mount point of the file system. */
   readonly path: string
   readonly free: number
   readonly total: number
 }
 
-/** Free disk space of all stores. */
+/** Returns the `diskSpace` health component: WARN if any store is low on space, and DOWN if a directory cannot be read. */
 export function diskSpace({ stores, thresholdBytes }: DiskSpaceOptions): HealthCheck {
   return {
     name: 'diskSpace',
     check: async () => {
       const byName = stores()
       const spaces = new Map<string, Space>()
-      // Each context has a directory, and most share their file system.
+      // Query each file system only once, because most stores share one.
       const byDevice = new Map<number | string, Space>()
       for (const path of new Set(byName.values())) {
         const device = deviceOf(path) ?? path
@@ -48,6 +48,7 @@ async function spaceOf(path: string): Promise<Space | Error> {
   }
 }
 
+/** Returns a health component that is always UP. */
 export function always(name: string): HealthCheck {
   return { name, check: () => ({ status: 'UP' }) }
 }

@@ -69,7 +69,7 @@ export function versionRoute({
     summary: 'Get the product name and version',
     responses: {
       200: {
-        description: 'The version is that of the protocol',
+        description: '`version` is the supported Axon Server protocol version',
         schema: Type.Object({ productName: Type.String(), version: Type.String() }),
         example: { productName: product, version }
       }
@@ -78,6 +78,7 @@ export function versionRoute({
   })
 }
 
+/** Returns an uncacheable HTML response with the given Content Security Policy. */
 export function pageResponse(policy: string, body: string) {
   const headers = { 'Content-Security-Policy': policy, 'Cache-Control': 'no-store' }
   return { type: 'text/html; charset=utf-8', headers, body }

@@ -1,14 +1,16 @@
 import type { Administration, NodeAndRole } from '../../src/cluster/index.js'
 import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
 
-/** Readiness must not wait forever for contexts that need other nodes: an orchestrator may start those only when this node is ready. */
+/**
+ * Readiness must not wait forever for contexts that need other nodes, because an orchestrator may not start those until this node is ready.
+ */
 const WAIT_MS_MAX = 30_000
-/** A context may be this many entries behind, because under load the newest entries are always still being applied. */
+/** How many entries a ready context may lag behind. Under load, the newest entries are always still being applied. */
 const LATE_ENTRIES = 1000
 
 /**
- * Component `readinessState`: UP from the moment when all ports are open until the stop begins. After a start it also waits for the
- * contexts of this node, so that a rolling restart continues with the next node only when this one serves its contexts again.
+ * Returns the `readinessState` health component, which is UP from when all ports are open until shutdown starts. After startup it also
+ * waits for this node's contexts, so that a rolling restart does not move on until this node is serving them again.
  */
 export function readiness(
   info: Pick<KernelInfo, 'phase'>,
@@ -33,12 +35,13 @@ export function readiness(
   }
 }
 
-/** Why a context of this node is not ready yet, or undefined if all are. */
+/** Returns why a context of this node is not ready yet, or undefined if all are ready. */
 function missing(administration: Administration): string | undefined {
-  if (administration.isRejoining) return 'This node has lost its journal, and is not a full member again yet'
+  if (administration.isRejoining)
+    return 'This node lost its journal and has not fully rejoined the cluster yet'
   const replicas = administration.replicas()
   const stored = new Set(replicas.map(({ context }) => context))
-  // Ignores contexts without a replica here: their copy is damaged, which health reports and waiting does not repair.
+  // Skip contexts without an open replica on this node. Such a replica is corrupt, which health reports and waiting will not fix.
   const canServe = (context: string, { node, role }: NodeAndRole) =>
     node === administration.node && (role === 'MESSAGING_ONLY' || stored.has(context))
   const own = administration
@@ -47,5 +50,5 @@ function missing(administration: Administration): string | undefined {
   const leaderless = own.find(({ leader }) => leader === null)
   if (leaderless !== undefined) return `Context ${leaderless.context} has no leader yet`
   const late = replicas.find(({ applied, committed }) => committed - applied > LATE_ENTRIES)
-  return late === undefined ? undefined : `Context ${late.context} is not up to date yet on this node`
+  return late === undefined ? undefined : `Context ${late.context} has not caught up on this node yet`
 }

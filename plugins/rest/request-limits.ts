@@ -6,13 +6,13 @@ import type { CallRights } from '../../src/wire/index.js'
 import type { IncomingRequest } from './incoming-request.js'
 import { LimitMeters } from './meters/limit-meters.js'
 
-/** Enough for the login form. */
+/** Maximum body size for unauthenticated callers. It is enough for the login form. */
 const ANONYMOUS_BODY_BYTES_MAX = 16 * 1024
-/** Shared by the bodies that authenticated callers are currently sending. */
+/** Memory budget shared by all bodies that authenticated callers are currently sending. */
 const BODIES_BYTES_MAX = 64 * 1024 * 1024
 /** Maximum number of outstanding requests on one connection. */
 const PIPELINED_MAX = 64
-/** Responses per second that need no permission, above which throttling starts. */
+/** Throttling starts above this many error responses and responses of open routes per second. */
 const UNTHROTTLED_PER_SECOND = 200
 const DELAY_MS = 100
 const LINGER_MS = 10_000
@@ -85,7 +85,8 @@ export class RequestLimits {
           '413 Content Too Large',
           `Without a login, the body is limited to ${ANONYMOUS_BODY_BYTES_MAX} bytes`
         )
-      else reject(socket, '429 Too Many Requests', 'Too many bodies are being received; try again later')
+      else
+        reject(socket, '429 Too Many Requests', 'Too many request bodies are being received; try again later')
     }
     const release = () => {
       socket.off('close', release)

@@ -6,32 +6,34 @@ import {
   type Settings
 } from '../../src/kernel/index.js'
 
+/** The settings of the HTTP port and the actuator. */
 export interface RestOptions {
-  /** Tried in this order: IPv4 alone is used only if the machine has no IPv6. */
+  /** Addresses to try in order. The IPv4 wildcard is used only if the machine has no IPv6. */
   readonly hosts: readonly string[]
   readonly port: number
   readonly contextPath: string
   readonly trustProxy: boolean
-  /** For each port. */
+  /** Maximum number of connections per port. */
   readonly connectionsMax: number
-  /** Undefined: the actuator uses the main HTTP port. */
+  /** The actuator's own port, or undefined if it shares the main HTTP port. */
   readonly actuatorPort: number | undefined
-  /** Like `hosts`, for the actuator on a port of its own. */
+  /** Like `hosts`, for the actuator's own port. */
   readonly actuatorHosts: readonly string[]
   readonly actuatorPath: string
   readonly exposes: (endpoint: string) => boolean
-  /** Whether health shows its components. */
+  /** Which callers see the components and details of the health response. */
   readonly showsDetails: 'always' | 'when-authorized' | 'never'
   readonly healthCode: (status: HealthStatus) => number
   readonly probes: boolean
-  /** Kernel states among the components of health. */
+  /** Whether health includes the `livenessState` component. `readinessState` works the same way. */
   readonly livenessState: boolean
   readonly readinessState: boolean
   readonly showsInfo: boolean
-  /** Time after which an unused login ends. */
+  /** Idle time after which a browser session expires. */
   readonly sessionTimeoutMs: number
 }
 
+/** Reads the options from the properties. Throws if a path prefix is invalid. */
 export function restOptions(settings: Settings): RestOptions {
   const port = settings.number('server.port')
   const actuatorPort = settings.number('management.server.port')
@@ -60,12 +62,12 @@ function showsDetails(settings: Settings): RestOptions['showsDetails'] {
   return value === 'always' || value === 'when-authorized' ? value : 'never'
 }
 
-/** Reads the prefix of paths: empty, or with a slash at its beginning. Slashes at its end are removed. */
+/** Reads a path prefix, which is either empty or starts with a slash. Trailing slashes are removed. */
 function pathPrefix(settings: Settings, property: PropertyName): string {
   const path = (settings.string(property) ?? '').replace(/\/+$/, '')
   if (path === '' || /^(\/[\w.~-]+)+$/.test(path)) return path
   throw new Error(
-    `${property} is "${path}": a path begins with "/" and has letters, digits, "-", "_", "." or "~"`
+    `${property} is "${path}", but must start with "/" and contain only letters, digits, "-", "_", "." and "~"`
   )
 }
 
@@ -81,7 +83,7 @@ function healthCode(settings: Settings): (status: HealthStatus) => number {
   return status => codes.get(plain(status)) ?? (status === 'DOWN' || status === 'OUT_OF_SERVICE' ? 503 : 200)
 }
 
-/** On by default: a probe that got a 404 would make an orchestrator restart a healthy node. */
+/** Probes are enabled by default, because a 404 would make an orchestrator restart a healthy node. */
 function probes(settings: Settings): boolean {
   const property = 'management.endpoint.health.probes.enabled'
   return !settings.isSet(property) || settings.boolean(property)

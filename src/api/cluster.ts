@@ -30,7 +30,7 @@ export const LocalNodeJson = Type.Object({
 })
 export type LocalNodeJson = Infer<typeof LocalNodeJson>
 
-/** Not an enum, because clients expect AXONIQ-2510 for an unknown role. */
+/** A plain string rather than an enum, because clients expect AXONIQ-2510 for an unknown role. */
 export const NodeRole = Type.String({
   description: 'PRIMARY, MESSAGING_ONLY, ACTIVE_BACKUP, PASSIVE_BACKUP or SECONDARY',
   default: 'PRIMARY'
@@ -96,7 +96,7 @@ export const JoinClusterBody = Type.Object(
     internalHostName: Type.String({ minLength: 1 }),
     internalGrpcPort: Type.Optional(Type.Integer({ minimum: 1, maximum: 65535, default: 8224 })),
     context: Type.Optional(Type.String({ description: 'Join only these contexts, separated by commas' })),
-    noContexts: Type.Optional(Type.Boolean({ description: 'Join no context', default: false }))
+    noContexts: Type.Optional(Type.Boolean({ description: 'Do not join any context', default: false }))
   },
   {
     description: 'The address at which the new node can reach a member of the cluster',

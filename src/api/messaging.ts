@@ -24,7 +24,7 @@ const SegmentJson = Type.Object({
   onePartOf: Type.Integer({ description: 'The segment handles 1/n of the events', examples: [2] })
 })
 
-/** The optional members exist only for streaming processors. */
+/** An event processor of one application. The optional members are present only for streaming processors. */
 export const ComponentProcessorJson = Type.Object({
   name: Type.String({ examples: ['orders'] }),
   context: ContextName,

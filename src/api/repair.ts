@@ -10,7 +10,9 @@ export const ScrubStatus = Type.Object({
   bytesDone: Type.Int64({ description: 'Event bytes verified in the current or last pass' }),
   bytesTotal: Type.Int64(),
   completedAtMs: Type.Optional(EpochMs),
-  isOverdue: Type.Boolean({ description: 'Whether the current pass has taken over twice the interval' }),
+  isOverdue: Type.Boolean({
+    description: 'Whether the current pass has taken more than twice the scrub interval'
+  }),
   problem: Type.Optional(Type.String({ description: 'A read failure other than corrupt events' })),
   closed: Type.Array(Type.Object({ context: ContextName, reason: Type.String() }), {
     description: 'Replicas that cannot be scrubbed because they failed to open'
@@ -29,7 +31,7 @@ export const ScrubStatus = Type.Object({
           { folders: Type.Array(Type.String()), tokens: TokenRanges, lacking: TokenRanges },
           {
             description:
-              'The directories given for a repair contain `tokens`, which could not be stored yet, but not `lacking`'
+              'Progress of a repair from directories: `tokens` were found there but could not be stored yet, and `lacking` were not found'
           }
         )
       )
@@ -90,7 +92,7 @@ export const RestoredEntry = Type.Object({
   adminNode: Type.Optional(
     Type.Object(
       { host: Type.String(), httpPort: Type.Integer() },
-      { description: 'Where to create the context. Absent if `node` is in `_admin`, or in no cluster.' }
+      { description: 'Where to create the context. Absent if `node` is in `_admin`, or is not in a cluster.' }
     )
   )
 })

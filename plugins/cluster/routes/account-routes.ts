@@ -58,7 +58,8 @@ export function accountRoutes(access: AccessAdministration): HttpRoute[] {
       errors: ['AXONIQ-1300'],
       handle({ params: { name } }) {
         const application = access.state.applications.find(application => application.name === name)
-        if (application === undefined) throw new ServerError('AXONIQ-1300', `There is no application ${name}`)
+        if (application === undefined)
+          throw new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
         return { json: applicationJson(application) }
       }
     }),

@@ -1,4 +1,4 @@
-// What the routes that change the cluster have in common.
+// Schemas and helpers shared by the routes that change the cluster.
 
 import { CHANGE_ERRORS, ChangeResult, Type } from '../../../src/api/index.js'
 import type { NodeAndRole } from '../../../src/cluster/index.js'
@@ -26,10 +26,12 @@ export const MEMBER_ERRORS = [
   ...CHANGE_ERRORS
 ] as const
 
+/** Returns a 200 response with a `ChangeResult`. */
 export function succeeded(message: string) {
   return { json: { success: true, message } }
 }
 
+/** Returns a 202 response with a `ChangeResult`, for a change that may still be in progress. */
 export function accepted(message: string) {
   return { status: 202, ...succeeded(message) }
 }

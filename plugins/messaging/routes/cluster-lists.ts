@@ -1,4 +1,4 @@
-// What the routes that list the clients, handlers and processors of the whole cluster have in common.
+// Helpers shared by the routes that list the clients, handlers and processors of the whole cluster.
 
 import { ComponentName, Type } from '../../../src/api/index.js'
 import type { ClusterRows, HandledCount } from '../../../src/messaging/index.js'

@@ -3,32 +3,33 @@ import { isIP } from 'node:net'
 import { bareHost } from '../../../src/kernel/index.js'
 import { BadRequest } from '../../../src/wire/index.js'
 
-/** Nobody can register a name in these domains. Kubernetes uses the last one. */
+/** Domains in which names cannot be publicly registered. Kubernetes uses the last one. */
 const PRIVATE_DOMAINS = ['*.localhost', '*.local', '*.internal', '*.home.arpa', '*.svc']
 
 /**
  * Throws if a browser addresses this node by a host name that an attacker could own. The owner of a name can serve a page and then point
  * the name at this node (DNS rebinding). The browser then treats both as one origin, and only the `Host` header reveals the attack.
  *
- * @param allowedHosts Names without a port; `*.example.com` for all in a domain; `*` for all.
+ * @param allowedHosts Host names without a port. `*.example.com` allows every name in that domain, and `*` allows any name.
  */
 export function refuseForeignHost(headers: IncomingHttpHeaders, allowedHosts: readonly string[]): void {
   if (!isBrowserWithoutTls(headers)) return
-  // X-Forwarded-Host does not count, because such a page can set it.
+  // Ignore X-Forwarded-Host, because the attacker's page can set it.
   const name = plainName(headers.host ?? '')
   if (!name.includes('.') || isIP(bareHost(name)) !== 0) return
   const fits = (allowed: string) =>
     allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
   if ([...PRIVATE_DOMAINS, ...allowedHosts].map(plainName).some(fits)) return
   throw new BadRequest(
-    `Access control is off, so this node serves browsers only under known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/proxies.md).`,
+    `Access control is disabled, so this node serves browsers only under known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/proxies.md).`,
     403
   )
 }
 
 /**
- * A page can change `User-Agent` and hide `Referer`, but it can neither remove `Accept-Language` nor add `Sec-Fetch-Mode`. Browsers send the
- * latter only to localhost and over HTTPS, where the certificate proves the name. Node's `fetch` sends both.
+ * Detects a browser that uses plain HTTP. A page can change `User-Agent` and hide `Referer`, but it can neither remove `Accept-Language`
+ * nor add `Sec-Fetch-Mode`. Browsers send the latter only to localhost and over HTTPS, where the certificate proves the name. Node's
+ * `fetch` sends both.
  */
 function isBrowserWithoutTls(headers: IncomingHttpHeaders): boolean {
   return (

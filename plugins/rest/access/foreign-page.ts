@@ -21,7 +21,7 @@ export function isForeignPage(method: string, headers: IncomingHttpHeaders, oper
   if (page === undefined) return false
   const origin = URL.parse(page)
   if (origin === null || origin.host === '') return true
-  // X-Forwarded-Host needs no trusted proxy: a foreign page can add a header only if the server permits it (CORS), and this one never does.
+  // X-Forwarded-Host needs no trusted proxy: a cross-origin page can add a header only if the server permits it (CORS), and this one never does.
   const hosts = [headers.host ?? '', ...String(headers['x-forwarded-host'] ?? '').split(',')]
   return !hosts.some(host => URL.parse(`${origin.protocol}//${host.trim()}`)?.host === origin.host)
 }

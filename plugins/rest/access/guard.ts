@@ -31,6 +31,7 @@ export interface GuardOptions {
 const ADMIN_CONTEXT = '_admin'
 const TOKEN_HEADERS = ['axoniq-access-token', 'access-token']
 
+/** Creates the `Guard` of a port with access control. */
 export function createGuard(options: GuardOptions): Guard {
   return async request => {
     if (isOpen(request)) {
@@ -88,7 +89,10 @@ function namedContexts(request: IncomingRequest): readonly string[] | undefined 
   return list?.split(',').map(name => name.trim())
 }
 
-/** The start page needs a login only for browsers. Other clients, such as load balancers, get a text without any data. */
+/**
+ * Returns whether a request needs no credentials. The start page needs a login only for browsers; other clients, such as load balancers,
+ * get a fixed text.
+ */
 function isOpen(request: IncomingRequest): boolean {
   return request.route?.operation === 'OPEN' || (isStartPage(request) && !isBrowser(request))
 }
@@ -147,7 +151,7 @@ async function ambientIdentity(
   }
 }
 
-/** Omits Basic credentials. They must go through `login`, which throttles password guessing. */
+/** Reads the credentials of a request, except for Basic credentials. Those must go through `login`, which throttles password guessing. */
 function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): Credentials {
   return {
     token: accessToken(request),
@@ -157,7 +161,7 @@ function readCredentials(request: IncomingRequest, { clientOf }: GuardOptions): 
   }
 }
 
-/** The token may also be a query parameter, because a browser's `EventSource` cannot send headers. */
+/** Reads the access token from a header, or from a query parameter because a browser's `EventSource` cannot send headers. */
 function accessToken(request: IncomingRequest): string | undefined {
   for (const name of TOKEN_HEADERS) {
     const value = request.headers[name]

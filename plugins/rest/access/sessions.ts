@@ -7,7 +7,7 @@ import type { HttpRequest, Identity } from '../../../src/wire/index.js'
 type SessionRequest = Pick<HttpRequest, 'headers' | 'protocol'>
 
 const COOKIE = 'JSESSIONID'
-/** A further login evicts the user's own least recently used session, never another user's. */
+/** A login beyond this limit evicts the same user's least recently used session, never another user's. */
 const SESSIONS_PER_USER_MAX = 100
 const ID_BYTES = 24
 
@@ -18,9 +18,9 @@ export class Sessions {
 
   constructor(
     clock: Pick<Clock, 'monotonicMs'>,
-    /** server.servlet.session.timeout */
+    /** Idle timeout (`server.servlet.session.timeout`). */
     timeoutMs: number,
-    /** server.servlet.session.cookie.secure */
+    /** Whether the cookie is marked `Secure` even over plain HTTP (`server.servlet.session.cookie.secure`). */
     private readonly isAlwaysSecure = false
   ) {
     this.#identities = lruCache(Number.MAX_SAFE_INTEGER, { clock, ttlMs: timeoutMs })
@@ -31,7 +31,7 @@ export class Sessions {
     yield gauge('myelin.http.sessions', 'Browser sessions', this.#identities.size)
     yield counter(
       'myelin.http.sessions.replaced',
-      'Sessions ended because their user had too many',
+      'Sessions evicted because their user had too many',
       this.#replaced
     )
   }

@@ -16,7 +16,7 @@ import { loggersRoutes } from './loggers-routes.js'
 import { metricsRoutes, prometheusRoute } from './metrics-routes.js'
 
 export interface ActuatorOptions {
-  /** Either empty, or with a leading slash and no trailing one. */
+  /** The prefix of the actuator's paths: either empty, or with a leading slash and no trailing one. */
   readonly basePath: string
   readonly exposes: (endpoint: string) => boolean
   /** Whether to omit the list of endpoints at the base path. */
@@ -25,7 +25,7 @@ export interface ActuatorOptions {
   readonly checks: readonly HealthCheck[]
   readonly showsDetails: RestOptions['showsDetails']
   readonly healthCode: (status: HealthStatus) => number
-  /** Whether liveness and readiness have paths of their own. */
+  /** Whether to serve the liveness and readiness probes at their own paths. */
   readonly probes: boolean
   readonly sources: readonly MetricsSource[]
   readonly nodeName: string
@@ -102,7 +102,7 @@ function allEndpoints(options: ActuatorOptions): Endpoint[] {
   ]
 }
 
-/** Probes and client test suites read `app.version` from this route. */
+/** Returns the route of `/actuator/info`. Probes and client test suites read `app.version` from it. */
 function infoRoute({ basePath, app }: ActuatorOptions): HttpRoute {
   const App = Type.Object({ name: Type.String(), description: Type.String(), version: Type.String() })
   return defineRoute({
@@ -110,7 +110,10 @@ function infoRoute({ basePath, app }: ActuatorOptions): HttpRoute {
     path: `${basePath}/info`,
     summary: 'Get the product name and version',
     responses: {
-      200: actuatorContent('The version is that of the protocol', Type.Object({ app: Type.Optional(App) }))
+      200: actuatorContent(
+        '`version` is the supported Axon Server protocol version',
+        Type.Object({ app: Type.Optional(App) })
+      )
     },
     handle: request => ({ type: actuatorType(request), json: { app } })
   })

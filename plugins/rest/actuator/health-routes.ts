@@ -11,7 +11,7 @@ import { BadRequest, defineRoute, type HttpRequest, type HttpRoute } from '../..
 import type { RestOptions } from '../rest-options.js'
 import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
 
-/** Most severe first. */
+/** Health statuses, most severe first. */
 const SEVERITY: readonly HealthStatus[] = ['DOWN', 'OUT_OF_SERVICE', 'WARN', 'UP', 'UNKNOWN']
 
 export interface HealthRoutesOptions {
@@ -52,7 +52,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
       summary: 'Get the health of this node',
       responses: {
         200: actuatorContent(
-          'The status is that of the least healthy component',
+          'The overall status is that of the least healthy component',
           Type.Object({ status: Status, components: Type.Optional(Type.Dictionary(ComponentHealth)) })
         ),
         503: UNHEALTHY
@@ -79,7 +79,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
       defineRoute({
         ...ACTUATOR_GET,
         path: `${basePath}/health/${probe}`,
-        summary: `Serve the ${probe} probe of an orchestrator`,
+        summary: `Get the result of the ${probe} probe`,
         responses: COMPONENT_RESPONSES,
         async handle(request) {
           const check = findCheck(component)
@@ -90,7 +90,7 @@ export function healthRoutes(options: HealthRoutesOptions): HttpRoute[] {
   ]
 }
 
-/** Health needs no credentials, so concurrent requests share one run of each check. */
+/** Makes concurrent requests share one run of a check, because the health routes need no credentials and could be flooded. */
 function shared(check: HealthCheck): HealthCheck {
   return { name: check.name, check: coalesced(systemClock, () => check.check()) }
 }
@@ -100,7 +100,7 @@ async function checkAll(checks: readonly HealthCheck[]): Promise<Record<string, 
   return Object.fromEntries(results)
 }
 
-/** If a check throws, its component is DOWN, and the request still succeeds. */
+/** Runs a check. If it throws, its component is reported as DOWN instead of failing the request. */
 async function runCheck(check: HealthCheck): Promise<Health> {
   try {
     return await check.check()

@@ -2,7 +2,10 @@ import { systemClock, yieldToEventLoop } from '../../../src/kernel/index.js'
 
 const ITEMS_PER_SLICE = 1000
 
-/** Lets other work run in between. Many contexts have so many metrics that one pass would delay heartbeats for a second. */
+/**
+ * Yields `items` in batches, and lets the event loop run between them. A node with many contexts has so many metrics that a single pass
+ * would delay heartbeats by a second.
+ */
 export async function* inSlices<T>(items: Iterable<T>): AsyncGenerator<T[]> {
   const slice: T[] = []
   for (const item of items) {

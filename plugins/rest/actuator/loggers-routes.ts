@@ -8,7 +8,7 @@ export interface LoggersRoutesOptions {
   readonly logging: Pick<LoggerControl, 'logger' | 'levels' | 'setLevel'>
 }
 
-/** The levels that tools offer. FATAL is accepted too, but nothing is logged at that level. */
+/** The levels that are listed to clients. FATAL is accepted too, but nothing is logged at that level. */
 const OFFERED = [...LEVELS].reverse().filter(level => level !== 'FATAL')
 const LOGGER_NAME = /^[\w$-]+(\.[\w$-]+)*$/
 const COMMON = { ...ACTUATOR_GET, operation: 'ADMINISTER_NODE', adminContext: true } as const

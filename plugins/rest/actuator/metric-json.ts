@@ -1,12 +1,14 @@
 import type { Measurement } from '../../../src/kernel/index.js'
 import { PERCENTILE_SUFFIX, PHIS, percentilesSeconds } from './percentiles.js'
 
-/** One metric of `/actuator/metrics`: the sum of these measurements, which differ only in their tags. */
+/** Returns the JSON of one metric in `/actuator/metrics`: the sum of `measurements`, which differ only in their tags. */
 export function metricJson(measurements: readonly Measurement[]): string {
   return describe(measurements[0]!, statistics(measurements), availableTags(measurements))
 }
 
-/** A percentile of the durations of all these timers. `phi` selects it; the default is the highest one. */
+/**
+ * Returns the JSON of one percentile over the combined durations of `timers`. `phi` selects the percentile, and defaults to the highest.
+ */
 export function percentileJson(timers: readonly Measurement[], phi = PHIS.at(-1)!): string {
   const { name, description } = timers[0]!
   const value = percentilesSeconds(timers)[PHIS.indexOf(phi)]!
@@ -60,7 +62,10 @@ function statistic(name: string, value: number): string {
   return `{"statistic":"${name}","value":${decimal(value)}}`
 }
 
-/** Clients expect a decimal point, also before an exponent. NaN and infinity become texts, because JSON has no numbers for them. */
+/**
+ * Formats a number with a decimal point, which clients expect even before an exponent. NaN and infinity become strings, because JSON cannot
+ * represent them.
+ */
 function decimal(value: number): string {
   if (!Number.isFinite(value)) return `"${value}"`
   const text = String(value)

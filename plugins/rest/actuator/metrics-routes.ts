@@ -117,7 +117,7 @@ async function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Pr
   return all
 }
 
-/** Empty for a source that fails, so that the metrics of the others are still available. */
+/** Reads the measurements of one source. A failing source is logged and skipped, so that the other metrics remain available. */
 async function read(source: MetricsSource, axonserver: string, log: Logger): Promise<Measurement[]> {
   try {
     const all: Measurement[] = []
@@ -125,7 +125,7 @@ async function read(source: MetricsSource, axonserver: string, log: Logger): Pro
       for (const one of slice) all.push({ ...one, tags: Object.assign({}, one.tags, { axonserver }) })
     return all
   } catch (error) {
-    log.error({ error }, 'metrics are missing, because their source failed')
+    log.error({ error }, 'failed to read a metrics source')
     return []
   }
 }

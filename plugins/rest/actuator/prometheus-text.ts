@@ -2,8 +2,8 @@ import type { Measurement } from '../../../src/kernel/index.js'
 import { hasPercentiles, PHIS, percentilesSeconds } from './percentiles.js'
 
 /**
- * The text exposition format 0.0.4. A generator lets the caller yield to the event loop; `prom-client` renders all series in one tick,
- * which would delay heartbeats.
+ * Renders measurements in the Prometheus text exposition format 0.0.4. This is a generator so that the caller can yield to the event loop;
+ * `prom-client` renders all series in one tick, which would delay heartbeats.
  */
 export function* prometheusLines(measurements: readonly Measurement[]): Iterable<string> {
   const families = new Map<string, Measurement[]>()
@@ -31,7 +31,7 @@ function lines(name: string, family: readonly Measurement[]): string[] {
       sample(`${name}_count`, timer, timer.value),
       sample(`${name}_sum`, timer, timer.totalSeconds ?? 0)
     ]),
-    head(`${name}_max`, 'gauge', `${description}: the longest`),
+    head(`${name}_max`, 'gauge', `${description} (maximum)`),
     ...family.map(timer => sample(`${name}_max`, timer, timer.maxSeconds ?? 0))
   ]
 }

@@ -2,7 +2,7 @@ import { type StatsFs, statfsSync } from 'node:fs'
 import { gauge, type MetricsSource } from '../../../src/kernel/index.js'
 import { mountPoint } from '../mount-point.js'
 
-/** Free space of each file system that has a store. One that cannot be read is left out; health reports it. */
+/** Reports the free and total space of each file system that holds a store. Unreadable ones are omitted; the health check reports them. */
 export function diskMeters(directories: () => Iterable<string>): MetricsSource {
   return {
     *measurements() {
@@ -10,7 +10,7 @@ export function diskMeters(directories: () => Iterable<string>): MetricsSource {
         const space = spaceOf(path)
         if (space === undefined) continue
         yield gauge('disk.free', 'Free disk space', space.bavail * space.bsize, { path }, 'bytes')
-        yield gauge('disk.total', 'Size of the disk', space.blocks * space.bsize, { path }, 'bytes')
+        yield gauge('disk.total', 'Total disk space', space.blocks * space.bsize, { path }, 'bytes')
       }
     }
   }

@@ -1,6 +1,6 @@
 import { LEVELS, type LoggerControl, type MetricsSource } from '../../../src/kernel/index.js'
 
-/** Number of log records by level, for alerts. */
+/** Reports the number of log records by level, for alerting. */
 export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecords'>): MetricsSource {
   return {
     *measurements() {
@@ -8,12 +8,12 @@ export function logMeters(logging: Pick<LoggerControl, 'records' | 'droppedRecor
         if (level === 'OFF' || level === 'FATAL') continue
         const value = logging.records().get(level) ?? 0
         const tags = { level: level.toLowerCase() }
-        yield { name: 'logback.events', kind: 'counter', description: 'Records logged', tags, value }
+        yield { name: 'logback.events', kind: 'counter', description: 'Log records written', tags, value }
       }
       yield {
         name: 'myelin.log.dropped',
         kind: 'counter',
-        description: 'Records that standard output or a file did not take',
+        description: 'Log records dropped because standard output or the log file could not accept them',
         value: logging.droppedRecords()
       }
     }

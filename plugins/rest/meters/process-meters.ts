@@ -5,7 +5,7 @@ import { getHeapStatistics } from 'node:v8'
 import { gauge, type KernelInfo, type Measurement, type MetricsSource } from '../../../src/kernel/index.js'
 import { fileDescriptorLimit } from '../../../src/wire/index.js'
 
-/** Metrics of this process and its machine, under the names that dashboards for Axon Server use. */
+/** Reports process and system metrics, under the names that dashboards for Axon Server use. */
 export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
   const ownUsage = recentUsage(ownTimes)
   const machineUsage = recentUsage(machineTimes)
@@ -14,49 +14,62 @@ export function processMeters({ startedAtMs }: KernelInfo): MetricsSource {
     *measurements() {
       yield gauge(
         'process.cpu.usage',
-        'Recent use of all processors by this process, from 0 to 1',
+        'Recent CPU usage of this process across all CPUs, from 0 to 1',
         ownUsage()
       )
-      yield gauge('process.uptime', 'Time since the start of this process', process.uptime(), {}, 'seconds')
-      yield gauge('process.start.time', 'Start, since the Unix epoch', startedAtMs / 1000, {}, 'seconds')
+      yield gauge('process.uptime', 'Time since this process started', process.uptime(), {}, 'seconds')
+      yield gauge(
+        'process.start.time',
+        'Start time of this process since the Unix epoch',
+        startedAtMs / 1000,
+        {},
+        'seconds'
+      )
       yield* openFiles()
-      yield gauge('system.cpu.count', 'Processors that this process may use', availableParallelism())
-      yield gauge('system.cpu.usage', 'Recent use of all processors, from 0 to 1', machineUsage())
-      yield gauge('system.load.average.1m', 'Processes that run or wait, last minute', loadavg()[0]!)
+      yield gauge('system.cpu.count', 'Number of CPUs available to this process', availableParallelism())
+      yield gauge('system.cpu.usage', 'Recent CPU usage of the whole system, from 0 to 1', machineUsage())
+      yield gauge('system.load.average.1m', 'System load average over the last minute', loadavg()[0]!)
       yield* memory()
-      yield gauge('myelin.loop.utilization', 'Recent use of the event loop, from 0 to 1', loopUsage())
+      yield gauge('myelin.loop.utilization', 'Recent event loop utilization, from 0 to 1', loopUsage())
     }
   }
 }
 
-/** `heap` is the memory that V8 manages. Buffers of messages and caches are outside of it. */
+/** `heap` is the memory that V8 manages. Message buffers and caches live outside it. */
 function* memory(): Iterable<Measurement> {
   const { heapUsed, heapTotal, external, rss } = memoryUsage()
   const heap = { area: 'heap', id: 'v8' }
   const buffers = { area: 'nonheap', id: 'buffers' }
   yield gauge('jvm.memory.used', 'Memory in use', heapUsed, heap, 'bytes')
   yield gauge('jvm.memory.used', 'Memory in use', external, buffers, 'bytes')
-  yield gauge('jvm.memory.committed', 'Memory taken', heapTotal, heap, 'bytes')
-  yield gauge('jvm.memory.committed', 'Memory taken', external, buffers, 'bytes')
-  yield gauge('jvm.memory.max', 'Most that may be taken', getHeapStatistics().heap_size_limit, heap, 'bytes')
-  yield gauge('jvm.memory.max', 'Most that may be taken', -1, buffers, 'bytes')
-  yield gauge('myelin.process.resident', 'All memory of this process', rss, {}, 'bytes')
+  yield gauge('jvm.memory.committed', 'Memory allocated', heapTotal, heap, 'bytes')
+  yield gauge('jvm.memory.committed', 'Memory allocated', external, buffers, 'bytes')
+  yield gauge(
+    'jvm.memory.max',
+    'Maximum memory, or -1 if unlimited',
+    getHeapStatistics().heap_size_limit,
+    heap,
+    'bytes'
+  )
+  yield gauge('jvm.memory.max', 'Maximum memory, or -1 if unlimited', -1, buffers, 'bytes')
+  yield gauge('myelin.process.resident', 'Resident set size of this process', rss, {}, 'bytes')
 }
 
-/** Available only on Linux. */
+/** Reports file descriptor usage, which is available only on Linux. */
 function* openFiles(): Iterable<Measurement> {
   try {
     const open = readdirSync('/proc/self/fd').length
     const most = fileDescriptorLimit()
-    yield gauge('process.files.open', 'Open files and connections', open, {}, 'files')
-    if (Number.isFinite(most)) yield gauge('process.files.max', 'Most that may be open', most, {}, 'files')
+    yield gauge('process.files.open', 'Open file descriptors, including sockets', open, {}, 'files')
+    if (Number.isFinite(most))
+      yield gauge('process.files.max', 'Maximum number of open file descriptors', most, {}, 'files')
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code !== 'ENOENT' && code !== 'EACCES' && code !== 'EMFILE') throw error
   }
 }
 
-/** Milliseconds. */
+/** Cumulative busy time and available time, in milliseconds. */
 interface Times {
   readonly used: number
   readonly available: number
@@ -84,7 +97,10 @@ function loopTimes(): Times {
 
 const SHORTEST_MS = 1000
 
-/** The usage since the previous call. Calls within a second get the same value, because several clients may read metrics. */
+/**
+ * Returns a function that reports the usage since its previous call. Calls in quick succession get the same value, because several clients
+ * may be reading the metrics.
+ */
 function recentUsage(read: () => Times): () => number {
   let before = read()
   let usage = before.available > 0 ? before.used / before.available : 0

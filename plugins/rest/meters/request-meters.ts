@@ -5,13 +5,13 @@ interface Route {
   readonly durations: DurationTimer
 }
 
-/** Dashboards for Axon Server expect the longest request of the last three minutes. */
+/** Dashboards for Axon Server expect the maximum duration to cover the last three minutes. */
 const WINDOW_MS = 3 * 60_000
 
-/** Bound for combinations of route, method and status. Normal use stays far below it. */
+/** Maximum number of distinct combinations of route, method and status. Normal use stays far below it. */
 const ROUTES_MAX = 2000
 
-/** Measures HTTP requests by route and not by path, which clients choose. Requests without a route count together. */
+/** Measures HTTP requests by route pattern rather than by path, which clients control. Unmatched requests are counted together. */
 export class RequestMeters implements MetricsSource {
   readonly #routes = new Map<string, Route>()
 
@@ -29,7 +29,7 @@ export class RequestMeters implements MetricsSource {
     route.durations.record(durationMs)
   }
 
-  /** Leaves out percentiles, which this metric has never had. */
+  /** Reports the request timers without percentiles, which this metric has never had. */
   *measurements() {
     for (const { tags, durations } of this.#routes.values()) {
       const { durations: _, ...measurement } = timer('http.server.requests', 'HTTP requests', durations, tags)

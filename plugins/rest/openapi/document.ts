@@ -22,7 +22,7 @@ export interface DocumentOptions {
 const INTERNAL = { name: 'Internal', description: 'Not a public API: these paths may change without notice.' }
 const UNDESCRIBED: RouteDescription = {
   summary: 'The plugin provides no description for this route',
-  answers: { 200: { description: 'Not described' } }
+  answers: { 200: { description: 'No description available' } }
 }
 const INTRODUCTION = `All routes on this port. Every GET route also serves HEAD. Unknown members of a request body are ignored, and optional ones may be null.
 Error codes are also sent in the \`AxonIQ-ErrorCode\` header. Credentials and roles are required only if access control is enabled.`
@@ -129,7 +129,7 @@ function* genericErrors(
   method: string
 ): Iterable<[status: number, message: string]> {
   if (parameters.length > 0 || body !== undefined)
-    yield [400, 'A parameter or the body is missing or invalid. The message says which.']
+    yield [400, 'A parameter or the body is missing or invalid. See the message for details.']
   if (method !== 'GET') yield [403, 'The request is a cross-origin request from a browser.']
   if (parameters.some(parameter => parameter.in === 'path')) yield [404, 'Nothing exists at this path.']
   if (body === undefined) return

@@ -3,9 +3,9 @@ import type { JsonSchema } from '../../../src/wire/index.js'
 
 /** How a value violates its schema. It never contains the value, which may be a password. */
 export interface Mismatch {
-  /** Such as `roles[0].node`. Empty if the value as a whole is wrong. */
+  /** The location of the problem, such as `roles[0].node`. Empty if the value as a whole is invalid. */
   readonly path: string
-  /** Such as `must be a string`. */
+  /** What is wrong, such as `must be a string`. */
   readonly problem: string
 }
 

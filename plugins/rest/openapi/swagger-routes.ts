@@ -16,7 +16,7 @@ const PAGE = `<!doctype html>
 <title>REST API</title>
 <link rel="icon" href="data:,">
 <link rel="stylesheet" href="swagger-ui.css">
-<main id="api"><noscript>This page needs JavaScript. <a href="../v3/api-docs">The description as JSON</a></noscript></main>
+<main id="api"><noscript>This page requires JavaScript. <a href="../v3/api-docs">View the OpenAPI document as JSON</a></noscript></main>
 <script src="swagger-ui-bundle.js"></script>
 <script src="start.js"></script>
 </html>
@@ -28,7 +28,7 @@ const domNode = document.getElementById('api')
 fetch(root + '/v3/api-docs')
   .then(response => (response.ok ? response.json() : Promise.reject(new Error('status ' + response.status))))
   .then(spec => SwaggerUIBundle({ domNode, spec: { ...spec, servers: [{ url: root }] }, validatorUrl: null, deepLinking: true }))
-  .catch(error => domNode.replaceChildren('The description could not be loaded (' + error.message + '). Reload the page.'))
+  .catch(error => domNode.replaceChildren('The OpenAPI document could not be loaded (' + error.message + '). Reload the page.'))
 `
 
 const SCRIPT = 'text/javascript; charset=utf-8'

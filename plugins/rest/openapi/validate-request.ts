@@ -38,7 +38,7 @@ async function readParameter(request: IncomingRequest, parameter: ParameterDescr
   const sent = [source[key] ?? []].flat()
   if (required && sent.length === 0)
     throw new BadRequest(`Required request ${kind} '${name}' is missing. ${parameter.description}`.trimEnd())
-  // Of repeated strings the first one counts even if it is empty, because that is the one the guard has checked.
+  // For a repeated string parameter, use the first value even if it is empty, because that is the one the guard checked.
   if (schema.type === 'string' && Object.keys(schema).every(key => key === 'type' || key === 'default'))
     return sent[0] || (schema.default ?? sent[0])
   // Scripts send an empty string for an option that they do not need.

@@ -42,6 +42,7 @@ export interface HttpRoute {
   handle(request: HttpRequest, input: RouteInput): HttpResponse | Promise<HttpResponse>
 }
 
+/** The request that a route's handler receives. */
 export interface HttpRequest {
   /** The path and query string exactly as sent, including the context path. */
   readonly url: string
@@ -52,7 +53,7 @@ export interface HttpRequest {
   /** The decoded values of `:name` and `*` in the route's path. They may contain slashes and `..`. */
   readonly params: Readonly<Record<string, string>>
   readonly query: URLSearchParams
-  /** Keyed by lowercase name. */
+  /** The request headers, by lowercase name. */
   readonly headers: Readonly<Record<string, string | string[] | undefined>>
   /** `:context` from the path, else the `context` parameter or the `AxonIQ-Context` header, else `default`. It may not exist. */
   readonly context: string
@@ -77,7 +78,7 @@ export interface RouteInput {
   readonly body: unknown
 }
 
-/** Has either `json` or `body`, or neither for an empty response. */
+/** The response of a route's handler. It has either `json` or `body`, or neither if it is empty. */
 export interface HttpResponse<Json = unknown> {
   /** Defaults to 200. */
   readonly status?: number

@@ -324,7 +324,7 @@ else {
       }
     })
     t.match(output, /accesscontrol\.admin-token is not set/)
-    t.match(output, /the token of User has less than 16 characters/)
+    t.match(output, /the User token is shorter than 16 characters/)
     t.equal((await fetch(`${nodes.url('axonserver')}/actuator/info`)).status, 200)
     t.same(await nodes.quicktest(machine, '--token=my-token', 'axonserver-0'), ['axonserver-0:8124'])
     t.match(

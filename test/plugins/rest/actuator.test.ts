@@ -78,7 +78,7 @@ async function start(t: Test, changes: Partial<ActuatorOptions> = {}, contextPat
   return serve(t, [actuatorRoutes(options)], { contextPath })
 }
 
-t.test('health has the worst status of its components; DOWN and OUT_OF_SERVICE are 503', async t => {
+t.test('health reports the worst status of its components, with 503 for DOWN and OUT_OF_SERVICE', async t => {
   const up = check('up', { status: 'UP', details: { a: 1 } })
   const warn = check('attention', { status: 'WARN' })
   const down = check('zdown', new Error('broken'))
@@ -105,7 +105,7 @@ t.test('health has the worst status of its components; DOWN and OUT_OF_SERVICE a
   }
 })
 
-t.test('details are hidden when they are switched off', async t => {
+t.test('health details are hidden when they are disabled', async t => {
   const app = await start(t, {
     checks: [check('up', { status: 'UP', details: { a: 1 } })],
     showsDetails: 'never' as const
@@ -114,7 +114,7 @@ t.test('details are hidden when they are switched off', async t => {
   t.equal((await ask(app, '/actuator/health/up')).text, '{"status":"UP"}')
 })
 
-t.test('probes can ask for liveness and readiness', async t => {
+t.test('serves the liveness and readiness probes', async t => {
   const checks = [
     check('livenessState', { status: 'UP' }),
     check('readinessState', { status: 'OUT_OF_SERVICE' })
@@ -125,7 +125,7 @@ t.test('probes can ask for liveness and readiness', async t => {
   t.match(await ask(app, '/actuator/health'), { status: 503, body: { groups: ['liveness', 'readiness'] } })
 })
 
-t.test('low disk space is a warning, and a path that can not be read is down', async t => {
+t.test('low disk space is WARN, and an unreadable path is DOWN', async t => {
   const stores = () =>
     new Map([
       ['a-event', t.testdirName],
@@ -148,7 +148,7 @@ t.test('low disk space is a warning, and a path that can not be read is down', a
   })
 })
 
-t.test('only exposed endpoints exist and are linked, also below a context path', async t => {
+t.test('only exposed endpoints are served and linked, even under a context path', async t => {
   const app = await start(t, { exposes: name => name === 'health' || name === 'info' }, '/axon')
   const { body } = await ask(app, { url: '/axon/actuator', headers: { host: 'example.com:8024' } })
   const base = 'http://example.com:8024/axon/actuator'
@@ -170,7 +170,7 @@ t.test('only exposed endpoints exist and are linked, also below a context path',
   t.match(plain.headers['content-type'], /^application\/json/)
 })
 
-t.test('the base path may be the root, and product information can be switched off', async t => {
+t.test('the base path may be the root, and product information can be disabled', async t => {
   const app = await start(t, { basePath: '', app: undefined })
   t.match(await ask(app, '/health'), { status: 200 })
   t.match(await ask(app, '/info'), { status: 200, text: '{}' })
@@ -211,7 +211,7 @@ t.test('metrics are summed over meters with matching tags, and have a decimal po
   })
 })
 
-t.test('timers with a window have percentiles over all their meters', async t => {
+t.test('percentiles of windowed timers are computed over all matching meters', async t => {
   const timer = (context: string, durationsMs: readonly number[]): Measurement => {
     const durations = new DurationWindow()
     for (const durationMs of durationsMs) durations.record(durationMs)
@@ -226,7 +226,7 @@ t.test('timers with a window have percentiles over all their meters', async t =>
     return status === 200 ? (body as { measurements: { value: number }[] }).measurements[0]!.value : status
   }
   const isNear = (found: number, expected: number) => Math.abs(found / expected - 1) < 0.07
-  t.ok(isNear(await value(''), 1), 'the highest unless phi is given')
+  t.ok(isNear(await value(''), 1), 'defaults to the highest percentile')
   t.ok(isNear(await value('?tag=phi:0.5'), 0.001))
   t.ok(isNear(await value('?tag=phi:0.5&tag=context:b'), 1))
   t.equal(await value('?tag=phi:0.7'), 404)
@@ -246,7 +246,7 @@ axon_commands_seconds_count{axonserver="node-1",context="a"} 3
 axon_commands_seconds_sum{axonserver="node-1",context="a"} 0.5
 axon_commands_seconds_count{axonserver="node-1",context="b"} 1
 axon_commands_seconds_sum{axonserver="node-1",context="b"} 1e-7
-# HELP axon_commands_seconds_max Commands: the longest
+# HELP axon_commands_seconds_max Commands (maximum)
 # TYPE axon_commands_seconds_max gauge
 axon_commands_seconds_max{axonserver="node-1",context="a"} 0.25
 axon_commands_seconds_max{axonserver="node-1",context="b"} 1e-7
@@ -266,7 +266,7 @@ none{axonserver="node-1"} NaN
   )
 })
 
-t.test('every line of the Prometheus text is valid, whatever names, tags and texts are', async () => {
+t.test('every line of the Prometheus text is valid for arbitrary names, tags and descriptions', async () => {
   const line =
     /^(# (HELP|TYPE) [a-zA-Z_:][\w:]* .*|[a-zA-Z_:][\w:]*(\{([a-zA-Z_]\w*="([^"\\\n]|\\["\\n])*",?)*\})? (NaN|[+-]Inf|[-+\d.e]+))$/
   const measurement = fc.record({
@@ -282,25 +282,31 @@ t.test('every line of the Prometheus text is valid, whatever names, tags and tex
   fc.assert(
     fc.property(fc.array(measurement, { minLength: 1, maxLength: 5 }), list => {
       const lines = [...prometheusLines(list)].join('').split('\n')
-      if (lines.pop() !== '') throw new Error('the last line does not end')
+      if (lines.pop() !== '') throw new Error('the last line has no trailing newline')
       const bad = lines.find(text => !line.test(text))
-      if (bad !== undefined) throw new Error(`not readable: ${bad}`)
+      if (bad !== undefined) throw new Error(`invalid line: ${bad}`)
     }),
     { numRuns: 200 }
   )
 })
 
-t.test('a source of metrics that fails is logged and left out, and others are shown', async t => {
-  const failing = {
-    *measurements() {
-      yield measurements[0]!
-      throw new Error('broken')
+t.test(
+  'a failing metrics source is logged and skipped, and the other sources are still reported',
+  async t => {
+    const failing = {
+      *measurements() {
+        yield measurements[0]!
+        throw new Error('broken')
+      }
     }
+    const logger = new ErrorLog()
+    const sources = [failing, { measurements: () => [measurements[2]!] }]
+    const app = await start(t, {
+      sources,
+      logging: { logger, levels: () => new Map(), setLevel: () => true }
+    })
+    t.same((await ask(app, '/actuator/metrics')).body, { names: ['axon.x.total'] })
+    t.match(await ask(app, '/actuator/prometheus'), { status: 200, text: /^axon_x_total\{.*\} 7/m })
+    t.match(logger.errors, [{ error: { message: 'broken' } }, { error: { message: 'broken' } }])
   }
-  const logger = new ErrorLog()
-  const sources = [failing, { measurements: () => [measurements[2]!] }]
-  const app = await start(t, { sources, logging: { logger, levels: () => new Map(), setLevel: () => true } })
-  t.same((await ask(app, '/actuator/metrics')).body, { names: ['axon.x.total'] })
-  t.match(await ask(app, '/actuator/prometheus'), { status: 200, text: /^axon_x_total\{.*\} 7/m })
-  t.match(logger.errors, [{ error: { message: 'broken' } }, { error: { message: 'broken' } }])
-})
+)

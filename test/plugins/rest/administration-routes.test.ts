@@ -7,7 +7,7 @@ import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 import { ask, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
-/** The HTTP interfaces of nodes that can reach each other. */
+/** Serves the HTTP routes of nodes that can reach each other. */
 async function serveNodes(t: Test, ...names: string[]) {
   const network = new Map<string, MemoryAdministration>()
   const nodes = []
@@ -34,7 +34,7 @@ async function serveNodes(t: Test, ...names: string[]) {
   return nodes
 }
 
-/** Three nodes that are members of all contexts. */
+/** Serves three nodes that are members of all contexts. */
 async function serveCluster(t: Test) {
   const nodes = await serveNodes(t, 'node-1', 'node-2', 'node-3')
   const [first, second, third] = nodes
@@ -45,7 +45,7 @@ async function serveCluster(t: Test) {
   return first!
 }
 
-/** The answer has exactly these members, because command line clients fail with others. */
+/** Matches a response with exactly these members, because CLI clients fail on any others. */
 const succeeded = (status: number, message: RegExp) => ({
   status,
   text: /^\{"success":true,"message":"[^"]*"\}$/,
@@ -57,7 +57,7 @@ const refused = (status: number, code: string) => ({
   headers: { 'axoniq-errorcode': code }
 })
 
-t.test('a cluster is initialised once, and other nodes join it by a request to themselves', async t => {
+t.test('a cluster is initialised once, and other nodes join it when they receive a join request', async t => {
   const [first, second, third, fourth] = await serveNodes(t, 'node-1', 'node-2', 'node-3', 'node-4')
   t.match(await first!.call('POST', '/v1/context/init?context=orders'), succeeded(202, /Accepted/))
   t.match(await first!.call('POST', '/v1/context/init'), succeeded(202, /Accepted/))
@@ -105,7 +105,7 @@ t.test('a cluster is initialised once, and other nodes join it by a request to t
   })
 })
 
-t.test('an invalid request to join is refused, and no node is asked', async t => {
+t.test('rejects an invalid join request without contacting any node', async t => {
   const [node] = await serveNodes(t, 'node-1')
   const join = (body: unknown) => node!.call('POST', '/v1/cluster', body)
   for (const [body, message] of [
@@ -211,7 +211,7 @@ t.test('every removal can keep the event store, with each spelling of the flag',
   }
 })
 
-t.test('a pending change shows since when and for what it waits', async t => {
+t.test('a pending change reports when it started and what it is waiting for', async t => {
   const { call, administration } = await serveCluster(t)
   const pending = { changePending: true, pendingSince: 1700000000000, waitsFor: 'node-3 fetches the data' }
   administration.disturb('default', { leader: null, pending })
@@ -286,7 +286,7 @@ t.test('an uploaded license is accepted, although none is needed', async t => {
   t.match(await node!.call('POST', '/v1/cluster/upload-license', 'anything'), { status: 200, text: '' })
 })
 
-t.test('a route that does not declare which right it needs is not served', async t => {
+t.test('refuses to serve a route that does not declare the permission it requires', async t => {
   await t.rejects(
     serve(t, [textRoute('/open', '', { operation: undefined as never })]),
     /route GET \/open: its operation is undefined/

@@ -16,7 +16,7 @@ interface Described {
   readonly 'x-undescribed'?: true
 }
 
-t.test('every route has a description, whose examples fit its schemas', async t => {
+t.test('every route has a description, with examples that match its schemas', async t => {
   const server = await ServerProcess.start({
     properties: {
       'axoniq.axonserver.accesscontrol.enabled': 'true',
@@ -58,7 +58,7 @@ t.test('users and applications can be managed without the access-control plugin'
   t.strictSame((await call(`${server.url}/v1/public/applications`)).body, [])
 })
 
-t.test('the description of a route of a plugin checks its input', async t => {
+t.test("the input of a plugin's route is validated against its description", async t => {
   let calls = 0
   const moon = {
     type: 'object',
@@ -104,7 +104,7 @@ function* faultsOf(path: string, described: Described): Iterable<string> {
       if (!type.endsWith('json')) continue
       if (example === undefined) yield 'lacks an example'
       else if (findMismatch(schema, example))
-        yield `has an example that does not fit: ${JSON.stringify(example)}`
+        yield `has an example that does not match its schema: ${JSON.stringify(example)}`
     }
   }
 }

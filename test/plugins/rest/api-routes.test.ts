@@ -165,7 +165,7 @@ t.test('subscription queries are counted by component and by query', async t => 
   t.same(await get(`${path}/query/none?context=default`), nothing)
 })
 
-t.test('a request to reconnect is always answered with 200, also for an absent client', async t => {
+t.test('a reconnect request always returns 200, even for a client that is not connected', async t => {
   const { messaging, app } = await serveMessaging(t)
   const out = new FakeStream()
   const session = messaging.platform.openStream('default', out)
@@ -177,7 +177,7 @@ t.test('a request to reconnect is always answered with 200, also for an absent c
 })
 
 t.test(
-  'creating a context passes on all options, and an invalid request is refused and changes nothing',
+  'creating a context forwards all options, and an invalid request is rejected without changing anything',
   async t => {
     const administration = new MemoryAdministration('node-1')
     await administration.initialise([])
@@ -244,7 +244,7 @@ t.test(
   }
 )
 
-t.test('own errors are text with a code, other errors are objects, and bugs are logged', async t => {
+t.test('server errors are text with a code, other errors are JSON objects, and bugs are logged', async t => {
   const log = new ErrorLog()
   const app = await serve(
     t,

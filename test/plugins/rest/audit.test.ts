@@ -25,7 +25,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
   const url = '/v1/context/init?context=a%0Ab&AxonIQ-Access-Token=geheim'
   await ask(app, { method: 'POST', url })
   await ask(app, '/v1/cluster')
-  t.equal(lines.length, 1, 'a request that only reads is not logged')
+  t.equal(lines.length, 1, 'a read-only request is not logged')
   t.match(
     lines[0],
     /\[<anonymous>\] POST \/v1\/context\/init parameters=.*a\\nb.* from=127\.0\.0\.1 status=202\n$/
@@ -39,7 +39,7 @@ t.test('the audit log records who changed what, and how the node is protected', 
   )
 })
 
-t.test('behind a proxy, a caller can not fake its address', async t => {
+t.test('a caller behind a proxy cannot spoof its address', async t => {
   const lines: string[] = []
   const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const app = await serve(t, [], { audit: logging.logger, trustProxy: true })

@@ -51,7 +51,7 @@ t.test('every node lists the same clients, and counts each command once', async 
   }
 })
 
-t.test('a list does not wait for nodes that hang, and names them', async t => {
+t.test('a list does not wait for hung nodes, and names them as missing', async t => {
   const { cluster, connect } = threeNodes(t)
   connect('a', 'on a')
   const listing = cluster.get('a').activity.list('clients')
@@ -59,7 +59,7 @@ t.test('a list does not wait for nodes that hang, and names them', async t => {
   t.match(await listing, { rows: [{ clientId: 'on a' }], silent: ['b', 'c'] })
 })
 
-t.test('the clients of a node with release 0.2.0 are listed from what it does report', async t => {
+t.test('the clients of a 0.2.0 node are listed from the data that it does report', async t => {
   const { cluster, get, connect } = threeNodes(t)
   const unknown = () => {
     throw new ServerError('AXONIQ-0001', 'unknown path', { status: GrpcStatus.UNIMPLEMENTED })
@@ -87,5 +87,5 @@ t.test('the clients of a node with release 0.2.0 are listed from what it does re
     },
     headers: { 'myelin-older-nodes': /^b$/, 'myelin-silent-nodes': /^c$/ }
   })
-  t.same((await get('a', '/v1/commands/queues')).body, [], 'what is not known is not zero')
+  t.same((await get('a', '/v1/commands/queues')).body, [], 'unknown counts are omitted, not reported as zero')
 })

@@ -4,7 +4,7 @@ import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { type Answer, call, eventually, json } from './http-client.js'
 
-t.test('a clustered node follows the HTTP contract from its first start on', async t => {
+t.test('a clustered node follows the HTTP contract from its first start', async t => {
   const server = await ServerProcess.start({
     standalone: false,
     properties: {
@@ -46,7 +46,7 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
   })
 
   await t.test(
-    'repeated init requests are answered with 202 and exactly two members, whatever the body is',
+    'repeated init requests return 202 with exactly two members, regardless of their body',
     async t => {
       const bodies: (RequestInit | undefined)[] = [
         undefined,
@@ -92,7 +92,7 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
     })
   })
 
-  await t.test('health names the leaders, and each component can be read alone', async t => {
+  await t.test('health lists the leaders, and each component can be read on its own', async t => {
     const { status, body, headers } = await ask('/actuator/health')
     t.match(
       { status, body },
@@ -127,49 +127,46 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
     t.match(await ask('/v1/public/version'), { status: 200, body: { version } })
   })
 
-  await t.test(
-    'a context can be deleted and created again in its group, as client test suites do it',
-    async t => {
-      for (let round = 0; round < 2; round++) {
-        const deleted = await ask('/v1/context/default', 'DELETE')
-        t.match(deleted, { status: 202, body: { success: true } })
-        await eventually('default is gone', async () => !(await contextNames()).includes('default'))
-        const created = await create({
-          context: 'default',
-          dcbContext: false,
-          replicationGroup: 'default',
-          roles: [{ node: 'axonserver', role: 'PRIMARY' }]
-        })
-        t.equal(created.status, 202)
-        t.same(Object.keys(created.body as object).sort(), ['message', 'success'])
-        await eventually('default is back', async () => (await contextNames()).includes('default'))
-      }
-      t.match(await create({ context: 'orders', replicationGroup: 'default' }), { status: 202 })
-      t.match(await create({ context: 'alone', metaData: { 'event.index-format': 'X' } }), { status: 202 })
-      t.match((await ask('/v1/public/context')).body, [
-        {},
-        { context: 'alone', replicationGroup: 'alone', metaData: { 'event.index-format': 'X' } },
-        { context: 'default' },
-        { context: 'orders', replicationGroup: 'default' }
-      ])
-      const changed = await ask('/v1/context/alone', 'PATCH', json({ a: 'b', 'event.index-format': 'Y' }))
-      t.match(changed, { status: 200 })
-      t.same(Object.keys(changed.body as object).sort(), ['message', 'success'])
-      t.match((await ask('/v1/public/context')).body, [
-        {},
-        { context: 'alone', metaData: { a: 'b', 'event.index-format': 'Y' } }
-      ])
-      const roles = [{ node: 'axonserver', role: 'PRIMARY' }]
-      const group = { leader: 'axonserver', roles, changePending: false, pendingSince: 0 }
-      t.same((await ask('/v1/public/replicationgroups')).body, [
-        { ...group, name: '_admin', contexts: [{ context: '_admin' }] },
-        { ...group, name: 'alone', contexts: [{ context: 'alone' }] },
-        { ...group, name: 'default', contexts: [{ context: 'default' }, { context: 'orders' }] }
-      ])
-      t.match(await ask('/v1/context/alone?preserveEventStore=false', 'DELETE'), { status: 202 })
-      t.match(await ask('/v1/context/orders', 'DELETE'), { status: 202 })
+  await t.test('a context can be deleted and recreated in its group, as client test suites do', async t => {
+    for (let round = 0; round < 2; round++) {
+      const deleted = await ask('/v1/context/default', 'DELETE')
+      t.match(deleted, { status: 202, body: { success: true } })
+      await eventually('default is gone', async () => !(await contextNames()).includes('default'))
+      const created = await create({
+        context: 'default',
+        dcbContext: false,
+        replicationGroup: 'default',
+        roles: [{ node: 'axonserver', role: 'PRIMARY' }]
+      })
+      t.equal(created.status, 202)
+      t.same(Object.keys(created.body as object).sort(), ['message', 'success'])
+      await eventually('default is back', async () => (await contextNames()).includes('default'))
     }
-  )
+    t.match(await create({ context: 'orders', replicationGroup: 'default' }), { status: 202 })
+    t.match(await create({ context: 'alone', metaData: { 'event.index-format': 'X' } }), { status: 202 })
+    t.match((await ask('/v1/public/context')).body, [
+      {},
+      { context: 'alone', replicationGroup: 'alone', metaData: { 'event.index-format': 'X' } },
+      { context: 'default' },
+      { context: 'orders', replicationGroup: 'default' }
+    ])
+    const changed = await ask('/v1/context/alone', 'PATCH', json({ a: 'b', 'event.index-format': 'Y' }))
+    t.match(changed, { status: 200 })
+    t.same(Object.keys(changed.body as object).sort(), ['message', 'success'])
+    t.match((await ask('/v1/public/context')).body, [
+      {},
+      { context: 'alone', metaData: { a: 'b', 'event.index-format': 'Y' } }
+    ])
+    const roles = [{ node: 'axonserver', role: 'PRIMARY' }]
+    const group = { leader: 'axonserver', roles, changePending: false, pendingSince: 0 }
+    t.same((await ask('/v1/public/replicationgroups')).body, [
+      { ...group, name: '_admin', contexts: [{ context: '_admin' }] },
+      { ...group, name: 'alone', contexts: [{ context: 'alone' }] },
+      { ...group, name: 'default', contexts: [{ context: 'default' }, { context: 'orders' }] }
+    ])
+    t.match(await ask('/v1/context/alone?preserveEventStore=false', 'DELETE'), { status: 202 })
+    t.match(await ask('/v1/context/orders', 'DELETE'), { status: 202 })
+  })
 
   await t.test('a browser gets a page that explains the error', async t => {
     const page = await ask('/<nowhere>', 'GET', { headers: { Accept: 'text/html,*/*' } })
@@ -217,7 +214,7 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
     t.same(await contextNames(), ['_admin', 'default'])
   })
 
-  await t.test('a request to upgrade the connection is answered without an upgrade', async t => {
+  await t.test('an Upgrade request is served without upgrading the connection', async t => {
     for (const upgrade of ['TLS/1.2', 'h2c', 'websocket']) {
       for (const [method, path, expected] of [
         ['GET', '/actuator/info', 200],
@@ -248,11 +245,14 @@ t.test('a clustered node follows the HTTP contract from its first start on', asy
     t.equal(await events.lastToken(), -1)
   })
 
-  await t.test('a second server on the same HTTP port ends with a reason', async t => {
+  await t.test('a second server on the same HTTP port exits with a clear error', async t => {
     const second = ServerProcess.launch({ properties: { 'server.port': `${server.httpPort}` } })
     t.teardown(() => second.remove())
     t.not(await second.exited, 0)
-    t.match(second.output, `HTTP cannot listen on :: port ${server.httpPort}: another process listens there.`)
+    t.match(
+      second.output,
+      `Cannot listen for HTTP on :: port ${server.httpPort}: the port is already in use.`
+    )
     t.match(second.output, '(server.port)')
     t.match(await ask('/actuator/info'), { status: 200 })
   })

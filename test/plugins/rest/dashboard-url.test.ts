@@ -16,7 +16,7 @@ t.test('the URL has the scheme, the address and the path of the HTTP port', asyn
   t.equal(url({ hosts: ['::1'] }), 'http://[::1]:8024/')
 })
 
-t.test('a start ends with the URL of the dashboard', async t => {
+t.test('startup ends by printing the URL of the dashboard', async t => {
   const properties = { 'server.address': '127.0.0.1', 'server.servlet.context-path': '/axon' }
   const server = await ServerProcess.start({ properties })
   t.teardown(() => server.remove())
@@ -27,7 +27,7 @@ t.test('a start ends with the URL of the dashboard', async t => {
   t.match(await (await fetch(url, { headers: { accept: 'text/html' } })).text(), '<script')
 })
 
-t.test('a node without a dashboard names no URL', async t => {
+t.test('a node without a dashboard prints no URL', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
   t.teardown(() => server.remove())
   await server.stop()

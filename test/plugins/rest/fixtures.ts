@@ -15,7 +15,7 @@ const server = {
   log: silentLogger
 }
 
-/** An HTTP server without a port, closed when the test is over. */
+/** Creates an HTTP server without a port, which is closed after the test. */
 export async function serve(
   t: Test,
   routes: readonly (HttpRoute | readonly HttpRoute[])[],
@@ -27,12 +27,12 @@ export async function serve(
   return app
 }
 
-/** A route that needs no credentials and responds with `body`. */
+/** Returns a route that needs no credentials and responds with `body`. */
 export function textRoute(path: string, body: string, changes: Partial<HttpRoute> = {}): HttpRoute {
   return { method: 'GET', path, operation: 'OPEN', handle: () => ({ body }), ...changes }
 }
 
-/** An HTTP port that does not listen yet, closed when the test is over. */
+/** Creates an HTTP listener that is not listening yet, and is closed after the test. */
 export function listener(t: Test, changes: Partial<HttpListenerOptions> = {}): HttpListener {
   const created = new HttpListener({
     ...server,
@@ -46,7 +46,7 @@ export function listener(t: Test, changes: Partial<HttpListenerOptions> = {}): H
   return created
 }
 
-/** Status and body, parsed if it is JSON. */
+/** Injects a request and returns its response, with the body parsed if it is JSON. */
 export async function ask(app: FastifyInstance, request: InjectOptions | string) {
   const { statusCode: status, headers, body } = await app.inject(request)
   const isJson = /json/.test(`${headers['content-type']}`)
@@ -66,7 +66,7 @@ export class ErrorLog implements Logger {
   }
 }
 
-/** The routes that describe the nodes of `administration`, with every optional feature off. */
+/** Returns the routes that describe the nodes of `administration`, with every optional feature disabled. */
 export function plainNodeRoutes(administration: Administration): HttpRoute[] {
   return nodeRoutes({
     administration,

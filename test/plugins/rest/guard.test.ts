@@ -6,7 +6,7 @@ import { MemoryAdministration } from '../../support/memory-administration.js'
 import { ServerProcess } from '../../support/server-process.js'
 import { serve } from './fixtures.js'
 
-t.test('the access check of a request can not be bypassed', { timeout: 60_000 }, async t => {
+t.test('the access check of a request cannot be bypassed', { timeout: 60_000 }, async t => {
   const server = await ServerProcess.start({
     properties: { 'axoniq.axonserver.accesscontrol.enabled': 'true' }
   })
@@ -41,7 +41,7 @@ t.test('the access check of a request can not be bypassed', { timeout: 60_000 },
     t.equal(await pause('context=default&AxonIQ-Context=null', { 'AxonIQ-Context': 'own' }), 400)
   })
 
-  await t.test('the page shows only the contexts in which the caller has a role', async t => {
+  await t.test('the dashboard shows only the contexts in which the caller has a role', async t => {
     const contexts = async (headers: Record<string, string>) => {
       const state = await (await ask('/internal/dashboard/state?details=true', 'GET', headers)).text()
       return ['_admin', 'default', 'own'].filter(name => state.includes(`"${name}"`))
@@ -50,7 +50,7 @@ t.test('the access check of a request can not be bypassed', { timeout: 60_000 },
     t.same(await contexts(token), ['own'])
   })
 
-  await t.test('refused requests do not fill the log', async t => {
+  await t.test('rejected requests do not flood the log', async t => {
     const before = server.output.length
     const path = `/${'x'.repeat(5000)}`
     for (let i = 0; i < 100; i++) t.equal((await ask(path, 'POST', {})).status, 401)
@@ -59,7 +59,7 @@ t.test('the access check of a request can not be bypassed', { timeout: 60_000 },
   })
 })
 
-t.test('without access control, requests from other web pages can not change anything', async t => {
+t.test('without access control, cross-origin requests cannot change anything', async t => {
   const administration = new MemoryAdministration('node-1')
   const app = await serve(t, [clusterRoutes(administration)])
   const begin = async (headers: Record<string, string>) =>

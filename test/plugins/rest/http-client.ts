@@ -2,7 +2,7 @@ export interface Answer {
   readonly status: number
   readonly headers: Headers
   readonly text: string
-  /** Undefined when it is no JSON. */
+  /** The parsed body, or undefined if it is not JSON. */
   readonly body: unknown
 }
 
@@ -25,7 +25,7 @@ export const json = (body: unknown): RequestInit => ({
 export async function eventually(what: string, isTrue: () => Promise<boolean>): Promise<void> {
   const endMs = Date.now() + 60_000
   while (!(await isTrue())) {
-    if (Date.now() > endMs) throw new Error(`waited in vain: ${what}`)
+    if (Date.now() > endMs) throw new Error(`timed out waiting until ${what}`)
     await new Promise(resolve => setTimeout(resolve, 20))
   }
 }

@@ -5,10 +5,10 @@ import { type Clock, systemClock } from '../../../src/kernel/index.js'
 import { listener, textRoute } from './fixtures.js'
 
 const routes = [textRoute('/', 'here')]
-/** An address for documentation (RFC 5737), which no machine has. */
+/** An address reserved for documentation (RFC 5737), which no machine has. */
 const ABSENT = '203.0.113.1'
 
-t.test('the bound port is known, and is free again after the close', async t => {
+t.test('reports the bound port, and releases it on close', async t => {
   const first = listener(t)
   await first.listen(routes)
   t.not(first.port, 0)
@@ -20,17 +20,17 @@ t.test('the bound port is known, and is free again after the close', async t => 
   t.equal(second.port, port)
 })
 
-t.test('an address that this machine does not have is skipped while there is another one', async t => {
+t.test('skips an address that this machine does not have, as long as another one remains', async t => {
   const created = listener(t, { hosts: [ABSENT, '127.0.0.1'] })
   await created.listen(routes)
   t.equal(await (await fetch(`http://127.0.0.1:${created.port}/`)).text(), 'here')
   await t.rejects(listener(t, { hosts: [ABSENT] }).listen(routes), {
     message:
-      /^HTTP cannot listen on 203\.0\.113\.1 port 0: .*EADDRNOTAVAIL.*server\.address.*\(server\.port\)$/
+      /^Cannot listen for HTTP on 203\.0\.113\.1 port 0: .*EADDRNOTAVAIL.*server\.address.*\(server\.port\)$/
   })
 })
 
-t.test('a port that is in use ends the start with a reason, and no other address is tried', async t => {
+t.test('fails with a clear error if the port is in use, without trying another address', async t => {
   const first = listener(t)
   await first.listen(routes)
   const second = listener(t, {
@@ -39,11 +39,11 @@ t.test('a port that is in use ends the start with a reason, and no other address
     portProperty: 'its.port'
   })
   await t.rejects(second.listen(routes), {
-    message: `HTTP cannot listen on 127.0.0.1 port ${first.port}: another process listens there. Stop it, or choose another port (its.port)`
+    message: `Cannot listen for HTTP on 127.0.0.1 port ${first.port}: the port is already in use. Stop the other process, or choose another port (its.port)`
   })
 })
 
-t.test('a close does not wait for a connection that is kept open', async t => {
+t.test('close does not wait for keep-alive connections', async t => {
   const created = listener(t)
   await created.listen(routes)
   await (await fetch(`http://127.0.0.1:${created.port}/`, { headers: { connection: 'keep-alive' } })).text()
@@ -77,7 +77,7 @@ t.test(
 )
 
 t.test(
-  'a connection without a request is dropped after a time limit, or at once when its caller has finished',
+  'a connection without a request is closed after a timeout, or immediately if the client half-closes it',
   async t => {
     const patient = listener(t)
     await patient.listen(routes)
@@ -96,7 +96,7 @@ t.test(
   }
 )
 
-t.test('a connection that floods an open route has to wait between its requests', async t => {
+t.test('throttles a connection that floods an open route', async t => {
   let waits = 0
   const clock: Clock = {
     ...systemClock,

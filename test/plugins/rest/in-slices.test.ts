@@ -2,7 +2,7 @@ import t from 'tap'
 import { inSlices } from '../../../plugins/rest/actuator/in-slices.js'
 import { coalesced, ManualClock } from '../../../src/kernel/index.js'
 
-t.test('other work runs between slices, but the next round waits for the last one', async t => {
+t.test('other work runs between batches, but the next collection waits for the previous one', async t => {
   const order: (number | string)[] = []
   let second: Promise<void> | undefined
   const work = async () => {

@@ -27,13 +27,17 @@ t.test('users can log in with the login page or with basic authentication', { ti
 
   for (const method of ['GET', 'HEAD', 'OPTIONS']) {
     const answer = await ask('/', {}, method)
-    t.equal(answer.status, 200, `${method} / answers a load balancer`)
+    t.equal(answer.status, 200, `${method} / responds to a load balancer`)
     t.notMatch(await answer.text(), /default|localhost/, 'without data')
   }
   t.equal((await ask('/', { ...page, 'AxonIQ-Access-Token': 'unknown' })).status, 403)
   const sentAway = await ask('/', page)
   t.same([sentAway.status, sentAway.headers.get('location')], [302, 'login'])
-  t.equal((await ask('/v1/public/context', page)).status, 401, 'other paths do not lead to the login page')
+  t.equal(
+    (await ask('/v1/public/context', page)).status,
+    401,
+    'other paths do not redirect to the login page'
+  )
   t.match(await (await ask('/login')).text(), /<form method="post"/)
   for (const word of ['constructor', '__proto__'])
     t.match(await (await ask(`/login?${word}`)).text(), /<p role="status"><\/p>/, word)
@@ -62,7 +66,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
   t.equal(
     (await create({ 'Sec-Fetch-Site': 'cross-site' })).status,
     403,
-    'another web page cannot act for the user'
+    'a cross-origin page cannot act on behalf of the user'
   )
   t.equal((await create({ Origin: 'http://evil.example' })).status, 403)
   t.equal((await create({ 'Sec-Fetch-Site': 'same-origin' })).status, 202)
@@ -72,7 +76,7 @@ t.test('users can log in with the login page or with basic authentication', { ti
   const basic = { Authorization: `Basic ${Buffer.from('ann:secret').toString('base64')}` }
   t.equal((await ask('/v1/public/users', basic)).status, 200)
   const foreign = await ask('/v1/users', { ...basic, ...json, 'Sec-Fetch-Site': 'cross-site' }, 'POST')
-  t.equal(foreign.status, 403, 'a browser also sends name and password by itself')
+  t.equal(foreign.status, 403, 'browsers also attach Basic credentials automatically')
   const bad = { Authorization: `Basic ${Buffer.from('ann:x').toString('base64')}` }
   t.match((await ask('/v1/public/users', bad)).headers.get('www-authenticate'), /^Basic/)
 
@@ -83,11 +87,11 @@ t.test('users can log in with the login page or with basic authentication', { ti
     [await health(), await health(session), await health({ 'AxonIQ-Access-Token': 'x' })],
     [false, true, false]
   )
-  t.equal((await ask('/v1/public/users', session)).status, 403, 'a role that is taken away is gone at once')
+  t.equal((await ask('/v1/public/users', session)).status, 403, 'a revoked role takes effect immediately')
   await ask('/logout', session)
   t.equal((await ask('/v1/public/user', session)).status, 401)
 
-  await t.test('the login page names the reason of a refusal', async t => {
+  await t.test('the login page explains why a login was rejected', async t => {
     const logIn = async (body: string, headers = {}) => {
       const next = (await ask('/login', { ...form, ...headers }, 'POST', body)).headers.get('location')
       return next === './' ? 'logged in' : (await ask(`/${next}`)).text()

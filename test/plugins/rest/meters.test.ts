@@ -22,7 +22,7 @@ t.test('metrics show the load of the process and its machine', async t => {
   if (process.platform === 'linux') t.ok(meters.get('process.files.max')! > meters.get('process.files.open')!)
 })
 
-t.test('a disk is measured once, and one that can not be read is left out', async t => {
+t.test('each disk is measured once, and an unreadable one is omitted', async t => {
   const directory = t.testdir({ a: {}, b: {} })
   const meters = [...diskMeters(() => [`${directory}/a`, `${directory}/b`, '/nowhere']).measurements()]
   t.same(
@@ -32,7 +32,7 @@ t.test('a disk is measured once, and one that can not be read is left out', asyn
   t.ok(directory.startsWith(meters[0]!.tags!.path!))
 })
 
-t.test('requests are counted by route, and those without a route together', async t => {
+t.test('requests are counted by route, and unmatched requests are counted together', async t => {
   const clock = new ManualClock()
   const requests = new RequestMeters(clock)
   const app = await serve(t, [textRoute('/things/:name', 'it')], {

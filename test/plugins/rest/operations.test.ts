@@ -19,7 +19,7 @@ t.test('operators can control event processors and read metrics', async t => {
   })
   const ask = (path: string, method?: string) => call(server.url + path, method)
 
-  await t.test('the answers of clients decide the status of a request to an event processor', async t => {
+  await t.test("the clients' responses determine the status of an event processor request", async t => {
     const connect = async (
       clientId: string,
       version: string,
@@ -155,7 +155,7 @@ t.test('operators can control event processors and read metrics', async t => {
     for (const line of text.split('\n').slice(0, -1)) {
       if (/^# (HELP|TYPE) [a-zA-Z_:][\w:]* ./.test(line)) continue
       const match = sample.exec(line)
-      if (match === null) t.fail(`not readable: ${line}`)
+      if (match === null) t.fail(`invalid line: ${line}`)
       else series.push(match[1]!)
     }
     t.ok(series.length > 30)
@@ -163,7 +163,7 @@ t.test('operators can control event processors and read metrics', async t => {
     t.ok(series.every(name => name.includes('axonserver="axonserver"')))
   })
 
-  await t.test('HTTP answers while events are stored', async t => {
+  await t.test('HTTP stays responsive while events are being appended', async t => {
     const events = new EventClient(server.address)
     t.teardown(() => events.close())
     let isOver = false
@@ -184,7 +184,7 @@ t.test('operators can control event processors and read metrics', async t => {
   })
 })
 
-t.test('a node behind a proxy can serve the actuator on a port of its own', async t => {
+t.test('a node behind a proxy can serve the actuator on a separate port', async t => {
   const actuatorPort = await freePort()
   const server = await ServerProcess.start({
     properties: {

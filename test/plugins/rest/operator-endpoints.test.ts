@@ -12,7 +12,7 @@ const change = (name: string, body: unknown) => ({
   payload: JSON.stringify(body)
 })
 
-t.test('a changed log level takes effect at once, until it is reset', async t => {
+t.test('a changed log level takes effect immediately, until it is reset', async t => {
   const lines: string[] = []
   const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const app = await serve(t, [loggersRoutes({ basePath: '/actuator', logging })])
@@ -43,7 +43,7 @@ t.test('a changed log level takes effect at once, until it is reset', async t =>
   t.equal(logging.records().get('DEBUG'), 1)
 })
 
-t.test('an invalid level or logger is refused, and so are too many loggers', async t => {
+t.test('rejects an invalid level, an invalid logger name, and too many loggers', async t => {
   const logging = createLogger(settingsFrom({}), { write: () => true }, t.testdir())
   const app = await serve(t, [loggersRoutes({ basePath: '/actuator', logging })])
   t.match(await ask(app, change('acme', { configuredLevel: 'LOUD' })), {

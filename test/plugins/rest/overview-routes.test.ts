@@ -44,28 +44,25 @@ t.test('a node describes itself with exactly the fields of the protocol', async 
   })
 })
 
-t.test(
-  'a dashboard is told the edition, that no user is logged in, and which contexts are visible',
-  async t => {
-    const { app } = await serveOverview(t)
-    t.same((await ask(app, '/v1/public/license')).body, {
-      expiryDate: null,
-      edition: 'Enterprise Edition',
-      licensee: null,
-      featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
-    })
-    const user = await ask(app, '/v1/public/user')
-    t.match(user, { status: 200, text: '' })
-    t.notOk('content-type' in user.headers)
-    t.same((await ask(app, '/v1/public/visiblecontexts')).body, ['default', 'other'])
-    t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=false')).body, ['default', 'other'])
-    t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=true')).body, [
-      '_admin',
-      'default',
-      'other'
-    ])
-  }
-)
+t.test('reports the edition, the absence of a logged-in user, and the visible contexts', async t => {
+  const { app } = await serveOverview(t)
+  t.same((await ask(app, '/v1/public/license')).body, {
+    expiryDate: null,
+    edition: 'Enterprise Edition',
+    licensee: null,
+    featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
+  })
+  const user = await ask(app, '/v1/public/user')
+  t.match(user, { status: 200, text: '' })
+  t.notOk('content-type' in user.headers)
+  t.same((await ask(app, '/v1/public/visiblecontexts')).body, ['default', 'other'])
+  t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=false')).body, ['default', 'other'])
+  t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=true')).body, [
+    '_admin',
+    'default',
+    'other'
+  ])
+})
 
 t.test('the overview lists each component once, with its instances and contexts', async t => {
   const { messaging, app } = await serveOverview(t)

@@ -29,42 +29,45 @@ t.test('browsers get the page, and other clients get a text with a hint', async 
     })
 })
 
-t.test('a server without the dashboard says what to add, at its start and at /', async t => {
+t.test('a server without the dashboard explains how to add it, at startup and at /', async t => {
   const server = await ServerProcess.start({ properties: { 'myelin.plugins': '-dashboard' } })
   t.teardown(() => server.stop().then(() => server.remove()))
   t.match(server.output, 'add dashboard to myelin.plugins')
   t.match(await (await fetch(server.url, { headers: browser })).text(), /is running.*add dashboard to myelin/)
 })
 
-t.test('without access control, browsers are answered only under names that no stranger can own', async t => {
-  const app = await serve(t, [rootRoutes('Myelin', '', undefined)], {
-    allowedHosts: ['Axon.example', '*.shop.example']
-  })
-  const statusOf = async (host: string, headers: object = { 'accept-language': 'en' }) =>
-    (await app.inject({ url: '/', headers: { host, ...headers } })).statusCode
-  for (const host of [
-    'node-1:8024',
-    '10.0.0.1:80',
-    '[::1]:80',
-    'a.b.svc.cluster.local',
-    'axon.example.:80',
-    'a.shop.example'
-  ])
-    t.equal(await statusOf(host), 200, host)
-  for (const host of [
-    'evil.example',
-    'myaxon.example',
-    'myshop.example',
-    '10.0.0.1.evil.example',
-    'a.local.example'
-  ])
-    t.equal(await statusOf(host), 403, host)
-  t.equal(await statusOf('evil.example', { 'accept-language': '', 'x-forwarded-host': 'localhost' }), 403)
-  t.equal(await statusOf('evil.example', { origin: 'http://evil.example' }), 403)
-  t.equal(await statusOf('any.example', {}), 200, 'a script')
-  t.equal(
-    await statusOf('any.example', { 'accept-language': 'en', 'sec-fetch-mode': 'cors' }),
-    200,
-    'over HTTPS'
-  )
-})
+t.test(
+  'without access control, browsers are served only under host names that an attacker cannot own',
+  async t => {
+    const app = await serve(t, [rootRoutes('Myelin', '', undefined)], {
+      allowedHosts: ['Axon.example', '*.shop.example']
+    })
+    const statusOf = async (host: string, headers: object = { 'accept-language': 'en' }) =>
+      (await app.inject({ url: '/', headers: { host, ...headers } })).statusCode
+    for (const host of [
+      'node-1:8024',
+      '10.0.0.1:80',
+      '[::1]:80',
+      'a.b.svc.cluster.local',
+      'axon.example.:80',
+      'a.shop.example'
+    ])
+      t.equal(await statusOf(host), 200, host)
+    for (const host of [
+      'evil.example',
+      'myaxon.example',
+      'myshop.example',
+      '10.0.0.1.evil.example',
+      'a.local.example'
+    ])
+      t.equal(await statusOf(host), 403, host)
+    t.equal(await statusOf('evil.example', { 'accept-language': '', 'x-forwarded-host': 'localhost' }), 403)
+    t.equal(await statusOf('evil.example', { origin: 'http://evil.example' }), 403)
+    t.equal(await statusOf('any.example', {}), 200, 'a script')
+    t.equal(
+      await statusOf('any.example', { 'accept-language': 'en', 'sec-fetch-mode': 'cors' }),
+      200,
+      'over HTTPS'
+    )
+  }
+)

@@ -13,28 +13,31 @@ function start() {
 
 const because = (reason: RegExp) => ({ status: 'OUT_OF_SERVICE', details: { reason } })
 
-t.test('a node is ready from the end of its start until its stop begins', async t => {
+t.test('a node is ready from the end of startup until shutdown starts', async t => {
   const { info, check } = start()
   t.match(check(), because(/starting/))
   info.phase = 'ready'
-  t.same(check(), { status: 'UP' }, 'also one that is in no cluster')
+  t.same(check(), { status: 'UP' }, 'even if it is not in a cluster')
   info.phase = 'stopping'
   t.match(check(), because(/stopping/))
 })
 
-t.test('a node names the context that it waits for, and stays ready once it was ready', async t => {
-  const { administration, info, check } = start()
-  await administration.initialise(['default'])
-  administration.disturb('default', { leader: null })
-  info.phase = 'ready'
-  t.match(check(), because(/default has no leader/))
-  administration.disturb('default', { leader: 'node-1' })
-  t.same(check(), { status: 'UP' })
-  administration.disturb('default', { leader: null })
-  t.same(check(), { status: 'UP' })
-})
+t.test(
+  'a node reports the context that it is waiting for, and stays ready once it has become ready',
+  async t => {
+    const { administration, info, check } = start()
+    await administration.initialise(['default'])
+    administration.disturb('default', { leader: null })
+    info.phase = 'ready'
+    t.match(check(), because(/default has no leader/))
+    administration.disturb('default', { leader: 'node-1' })
+    t.same(check(), { status: 'UP' })
+    administration.disturb('default', { leader: null })
+    t.same(check(), { status: 'UP' })
+  }
+)
 
-t.test('a node becomes ready after a time limit, because others may start only after it', async t => {
+t.test('a node becomes ready after a timeout, because other nodes may not start until it is', async t => {
   const { administration, clock, info, check } = start()
   await administration.initialise(['default'])
   administration.disturb('default', { leader: null })
@@ -44,7 +47,7 @@ t.test('a node becomes ready after a time limit, because others may start only a
   t.same(check(), { status: 'UP' })
 })
 
-t.test('a node that has lost its journal is not ready before it has its roles again', async t => {
+t.test('a node that has lost its journal is not ready until it has regained its roles', async t => {
   const { administration, info, check } = start()
   administration.isRejoining = true
   info.phase = 'ready'

@@ -30,7 +30,7 @@ t.test('by default there is one port on all addresses, and /actuator with detail
   ])
 })
 
-t.test('a configured address is the only one', async t => {
+t.test('listens only on the configured address', async t => {
   t.same(options({ 'server.address': '127.0.0.1' }).hosts, ['127.0.0.1'])
 })
 
@@ -40,7 +40,7 @@ t.test('the actuator has its own port only when a different one is set', async t
   t.equal(options({ 'server.port': 9000, 'management.server.port': 9001 }).actuatorPort, 9001)
 })
 
-t.test('probes are on unless the property switches them off', async t => {
+t.test('probes are enabled unless the property disables them', async t => {
   const property = 'management.endpoint.health.probes.enabled'
   t.equal(options({ [property]: false }).probes, false)
   t.equal(options({ [property]: true }).probes, true)
@@ -63,7 +63,7 @@ t.test('health details are shown to all callers, to authorized callers, or to no
   }
 })
 
-t.test('slashes at the end of a path are removed, and an invalid path is refused', async t => {
+t.test('removes trailing slashes from a path, and rejects an invalid path', async t => {
   const property = 'server.servlet.context-path'
   for (const [value, path] of [
     ['/', ''],
@@ -74,7 +74,7 @@ t.test('slashes at the end of a path are removed, and an invalid path is refused
   }
   for (const value of ['axon', '/a b', '/a/:id', '/*', '//a']) {
     t.throws(() => options({ [property]: value }), {
-      message: `${property} is "${value}": a path begins with "/" and has letters, digits, "-", "_", "." or "~"`
+      message: `${property} is "${value}", but must start with "/" and contain only letters, digits, "-", "_", "." and "~"`
     })
   }
   t.throws(() => options({ 'management.endpoints.web.base-path': 'manage' }), {
@@ -88,7 +88,7 @@ t.test('the HTTP code of each health status can be configured', async t => {
   t.same((['WARN', 'OUT_OF_SERVICE', 'DOWN', 'UP'] as const).map(healthCode), [503, 200, 503, 200])
 })
 
-t.test('every way to switch an endpoint off takes effect', async t => {
+t.test('every way of disabling an endpoint takes effect', async t => {
   const rows: readonly [Record<string, string>, string][] = [
     [{ 'endpoints.web.exposure.exclude': 'ENV' }, 'health loggers'],
     [{ 'endpoint.env.enabled': 'no' }, 'health loggers'],

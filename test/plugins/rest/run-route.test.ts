@@ -17,7 +17,7 @@ const ROUTE: HttpRoute = {
   handle: ({ context }) => ({ body: context })
 }
 
-/** A port with a context path. Its caller may read the events of the context `own`. */
+/** Opens a port with a context path. The caller may read the events of the context `own`. */
 async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   const { gate, deleteAll } = accessControl({ shop: ['READ_EVENTS@own'] })
   const parts = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
@@ -31,7 +31,7 @@ async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   return { ask, gate, deleteAll, http, log }
 }
 
-t.test('a route gets the parts of its request, and decides status and headers', async t => {
+t.test('a route receives the fields of its request, and sets the status and headers', async t => {
   const { ask } = await start(t, {
     method: 'POST',
     path: '/a/:context/*',
@@ -48,7 +48,7 @@ t.test('a route gets the parts of its request, and decides status and headers', 
   t.equal((await ask('/a/own/b')).status, 405)
 })
 
-t.test('the context that a route gets is the one that was checked', async t => {
+t.test('a route receives the context that was authorized', async t => {
   const handle: HttpRoute['handle'] = ({ rights }) => ({ json: [rights.may('own'), rights.may('default')] })
   const { ask } = await start(
     t,
@@ -78,8 +78,8 @@ t.test('an administration route checks every named context, and otherwise _admin
   t.equal(await status('POST', '/a/other?context=own'), 200)
 })
 
-for (const cause of ['its caller goes', 'its caller is deleted', 'the port closes']) {
-  t.test(`an endless answer ends when ${cause}`, async t => {
+for (const cause of ['its caller disconnects', 'its caller is deleted', 'the port closes']) {
+  t.test(`an endless response stops when ${cause}`, async t => {
     let ended: Promise<unknown> | undefined
     async function* events(signal: AbortSignal) {
       ended = once(signal, 'abort')
@@ -94,7 +94,7 @@ for (const cause of ['its caller goes', 'its caller is deleted', 'the port close
     t.equal(ended, undefined)
     const reader = (await ask('/a?context=own')).body!.getReader()
     t.equal(Buffer.from((await reader.read()).value).toString(), 'data: 1\n\n')
-    if (cause === 'its caller goes') await reader.cancel()
+    if (cause === 'its caller disconnects') await reader.cancel()
     else if (cause === 'its caller is deleted') deleteAll()
     else await http.close()
     await ended
@@ -102,7 +102,7 @@ for (const cause of ['its caller goes', 'its caller is deleted', 'the port close
   })
 }
 
-t.test('mistakes in a route are explained', async t => {
+t.test('an invalid route fails with a clear error', async t => {
   await t.rejects(start(t, {}, {}), { message: /^Cannot serve the route GET \/a: .* already declared/ })
   await t.rejects(start(t, { operation: 'READ' as never }), {
     message: /operation is READ, but must be one of APPEND_EVENT/
@@ -114,7 +114,7 @@ t.test('mistakes in a route are explained', async t => {
   })
 })
 
-t.test('a caller that is deleted before it sends its body is refused', async t => {
+t.test('rejects a caller that is deleted before it sends its body', async t => {
   const { http, deleteAll } = await start(t, { method: 'POST' })
   const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'text/plain', Expect: '100-continue' }
   const begun = request(`http://127.0.0.1:${http.port}/base/a?context=own`, { method: 'POST', headers })
@@ -124,7 +124,7 @@ t.test('a caller that is deleted before it sends its body is refused', async t =
   t.equal(answer.resume().statusCode, 403)
 })
 
-t.test('a caller that is deleted while its route prepares a stream does not get it', async t => {
+t.test('a caller that is deleted while its route prepares a stream does not receive the stream', async t => {
   const { ask, deleteAll } = await start(t, {
     handle() {
       deleteAll()
@@ -134,28 +134,25 @@ t.test('a caller that is deleted while its route prepares a stream does not get 
   t.equal((await ask('/a?context=own')).status, 403)
 })
 
-t.test(
-  'pipelined requests are answered in turn, and leave nothing behind when their caller goes',
-  async t => {
-    const signals: AbortSignal[] = []
-    const handle: HttpRoute['handle'] = ({ signal }) => {
-      signals.push(signal)
-      const body = new Readable({ read() {} })
-      body.push('begun')
-      return { body }
-    }
-    const { http, gate } = await start(t, {}, { path: '/endless', handle })
-    const socket = connect(http.port, '127.0.0.1')
-    const get = (path: string) =>
-      `GET /base/${path}?context=own HTTP/1.1\r\nHost: a\r\nAxonIQ-Access-Token: shop\r\n\r\n`
-    socket.write(get('a') + get('endless').repeat(3))
-    for await (const piece of socket) if (piece.includes('begun')) break
-    if (!signals[0]!.aborted) await once(signals[0]!, 'abort')
-    t.same([signals.filter(({ aborted }) => !aborted).length, gate.held], [0, 0])
+t.test('pipelined requests are served in order, and leak nothing when their caller disconnects', async t => {
+  const signals: AbortSignal[] = []
+  const handle: HttpRoute['handle'] = ({ signal }) => {
+    signals.push(signal)
+    const body = new Readable({ read() {} })
+    body.push('begun')
+    return { body }
   }
-)
+  const { http, gate } = await start(t, {}, { path: '/endless', handle })
+  const socket = connect(http.port, '127.0.0.1')
+  const get = (path: string) =>
+    `GET /base/${path}?context=own HTTP/1.1\r\nHost: a\r\nAxonIQ-Access-Token: shop\r\n\r\n`
+  socket.write(get('a') + get('endless').repeat(3))
+  for await (const piece of socket) if (piece.includes('begun')) break
+  if (!signals[0]!.aborted) await once(signals[0]!, 'abort')
+  t.same([signals.filter(({ aborted }) => !aborted).length, gate.held], [0, 0])
+})
 
-t.test('a route gets every spelling of a flag as true or false', async t => {
+t.test('a route receives every spelling of a boolean as true or false', async t => {
   const flag = { name: 'all', in: 'query', description: 'All', schema: { type: 'boolean' } } as const
   const { ask } = await start(t, {
     description: { summary: 'List', parameters: [flag], answers: {} },
@@ -166,7 +163,7 @@ t.test('a route gets every spelling of a flag as true or false', async t => {
   t.equal((await ask('/a?context=own&all=perhaps')).status, 400)
 })
 
-t.test('without access control, a foreign page starts neither a backup nor a search', async t => {
+t.test('without access control, a cross-origin page can start neither a backup nor a search', async t => {
   for (const operation of ['CREATE_CONTROLDB_BACKUP', 'SEARCH_EVENTS'] as const) {
     const app = await serve(t, [{ ...ROUTE, operation }])
     for (const [headers, status] of [

@@ -79,5 +79,5 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
     'local.lastsequence.readtime': 1
   }))
     t.equal(now.get(name), value, name)
-  t.notOk(figures(false).has('axon.event.count'), 'the old names can be switched off')
+  t.notOk(figures(false).has('axon.event.count'), 'the old names can be disabled')
 })

@@ -8,7 +8,7 @@ import { until } from '../../support/cluster-processes.js'
 import { ServerProcess } from '../../support/server-process.js'
 
 t.test(
-  'Swagger UI creates a context under a context path, behind a proxy that adds another',
+  'Swagger UI creates a context under a context path, behind a proxy that adds its own prefix',
   { skip: missingProgram('chromium') ?? false, timeout: 400_000 },
   async t => {
     const server = await ServerProcess.start({ properties: { 'server.servlet.context-path': '/store' } })
@@ -54,6 +54,6 @@ t.test(
     await page.locator('.execute').click()
     t.match(await page.locator('.live-responses-table').textContent(), /202.*Context orders created/s)
     t.match(await (await scrollTo('h3[data-tag="Internal"]')).textContent(), /Not a public API/)
-    t.same(faults, [], 'no breach of the policy, no error, no request elsewhere')
+    t.same(faults, [], 'no policy violations, errors or external requests')
   }
 )
