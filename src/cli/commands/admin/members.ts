@@ -15,8 +15,8 @@ export const MEMBER_OPTIONS: readonly OptionDefinition[] = [
   { flags: '-a, --active-backup <names...>', description: 'active backup nodes' },
   { flags: '-p, --passive-backup <names...>', description: 'passive backup nodes' },
   {
-    flags: 'messaging-only nodes, which route messages but store no events',
-    description: 'nodes that only route messages'
+    flags: '-m, --messaging-only <names...>',
+    description: 'messaging-only nodes, which route messages but store no events'
   },
   {
     flags: '-s, --secondary <names...>',
