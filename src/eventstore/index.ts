@@ -3,14 +3,13 @@ export { appendAwareThrottle } from './core/append/append-aware-throttle.js'
 export { type AppendLimits, checkTransactionSize } from './core/append/append-limits.js'
 export { asClassicEvent, asDcbEvent } from './core/append/event-views.js'
 export { withDcbEvent, withoutTags } from './core/append/stored-event.js'
-export { BACKUP_SUFFIX } from './core/backup/event-file-names.js'
 export type { PinnedContext, PinnedSegment, PinnedState } from './core/backup/pinned-state.js'
 export { StateImport } from './core/backup/state-import.js'
 export type {
   CheckpointCut,
   GroupCheckpoint
 } from './core/checkpoint/checkpointer.js'
-export { ContextDirectories } from './core/context-directories.js'
+export { BACKUP_SUFFIX, ContextDirectories } from './core/context-directories.js'
 export type { OperationStats } from './core/context-stats.js'
 export type { ContextStore } from './core/context-store.js'
 export { type EventStore, EventStoreToken } from './core/event-store.js'

@@ -94,6 +94,7 @@ export type {
   RecordSource,
   RepairCoordinator,
   SegmentCheckpoint,
+  SegmentDirectory,
   SegmentSummary,
   TokenRange,
   TransactionRecord

@@ -1,7 +1,8 @@
 import assert from 'node:assert'
+import type { SegmentDirectory } from '../../storage/index.js'
 import type { Feature, FeatureState } from './feature.js'
 import { KeyKind } from './state/keys.js'
-import type { SavedFeatures, SegmentPlace, StateSchema } from './state-schema.js'
+import type { SavedFeatures, StateSchema } from './state-schema.js'
 
 /** A feature together with its options and dependencies. */
 export interface WiredFeature {
@@ -98,7 +99,7 @@ export class FeatureSet implements StateSchema {
     return Math.max(0, ...saved.map(({ manifestFormat = 0 }) => manifestFormat))
   }
 
-  async removeFiles(location: SegmentPlace): Promise<void> {
+  async removeFiles(location: SegmentDirectory): Promise<void> {
     for (const { removeFiles } of this.all) await removeFiles?.(location)
   }
 }

@@ -1,5 +1,11 @@
 import type { CommittedEntry } from '../../consensus/index.js'
-import type { BeforeRead, EventSegments, RecordLocation, TransactionRecord } from '../../storage/index.js'
+import type {
+  BeforeRead,
+  EventSegments,
+  RecordLocation,
+  SegmentDirectory,
+  TransactionRecord
+} from '../../storage/index.js'
 import type { AppendLimits } from './append/append-limits.js'
 import type { TransactionScan } from './append/transaction-scan.js'
 import type { Checkpointer } from './checkpoint/checkpointer.js'
@@ -13,7 +19,7 @@ import type { EventReader } from './read/readers-ahead.js'
 import type { Cancellable, TimeSlicer } from './read/time-slicer.js'
 import type { LiveState } from './state/replaceable-state.js'
 import type { StateOverlay } from './state/state-overlay.js'
-import type { ContextCheckpoint, SegmentPlace } from './state-schema.js'
+import type { ContextCheckpoint } from './state-schema.js'
 
 /**
  * One feature of the event store (ADR 11). Every context has every feature that `assemble.ts` lists, as two objects: a `State`, which is
@@ -50,7 +56,7 @@ export interface Feature<
   /** Starts the work that only the leader does. After a transfer, the work is restarted with the new state. */
   lead?(running: { readonly store: StoreCore; readonly state: State; readonly api: Api }): LeaderWork
   /** Deletes the feature's own files from a context's directory. It must be able to rebuild them from the event files. */
-  removeFiles?(location: SegmentPlace): Promise<void>
+  removeFiles?(location: SegmentDirectory): Promise<void>
   /** Returns the token before which events are deleted. Only for features that delete events. */
   firstToken?(saved: Saved): number
   /**

@@ -1,4 +1,4 @@
-import type { FileSystem, SegmentCheckpoint } from '../../storage/index.js'
+import type { SegmentCheckpoint, SegmentDirectory } from '../../storage/index.js'
 
 /** The values that the features have saved in a checkpoint or a transfer manifest, keyed by feature name. */
 export type SavedFeatures = Readonly<Record<string, unknown>>
@@ -29,13 +29,6 @@ export interface InstalledSegments {
   readonly returned?: readonly number[]
 }
 
-export interface SegmentPlace {
-  readonly fs: FileSystem
-  /** Directory of the context. */
-  readonly directory: string
-  readonly suffix: string
-}
-
 /** Describes what the features store, so that the core can back up, transfer and remove a context's state even when it is not open. */
 export interface StateSchema {
   /** All key kinds that are scoped to a key space and belong to the replicated state, in ascending order. */
@@ -49,5 +42,5 @@ export interface StateSchema {
   /** Returns the minimum transfer manifest format that can carry a checkpoint's values, or 0 if any format can. */
   manifestFormat(checkpoint: SavedFeatures): number
   /** Deletes the files that features have derived from the event files in a directory. */
-  removeFiles(location: SegmentPlace): Promise<void>
+  removeFiles(location: SegmentDirectory): Promise<void>
 }

@@ -8,8 +8,8 @@ import {
   type SegmentSummary,
   type TokenRange
 } from '../../../storage/index.js'
-import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
 import type { Checkpointer } from '../checkpoint/checkpointer.js'
+import { BACKUP_SUFFIX, parseEventFileName } from '../context-directories.js'
 import type { ContextDefinition, CoreOptions, CorePorts } from '../event-store-options.js'
 import type { ReplicaDirectory } from '../removal/quarantine.js'
 import type { SpareSegments } from '../removal/spare-segments.js'

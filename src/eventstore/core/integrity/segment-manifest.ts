@@ -2,23 +2,21 @@ import { join } from 'node:path'
 import { Mutex } from '../../../kernel/index.js'
 import {
   type EventSegments,
-  type FileSystem,
   isSameSegment,
   type KeyValueBatch,
   type KeyValueStore,
   type ManifestEntry,
   readFirstTransactionId,
+  type SegmentDirectory,
   type SegmentSummary,
   segmentFileName
 } from '../../../storage/index.js'
 import { contextBucket, encodeOrdered, KeyKind, prefixEnd } from '../state/keys.js'
 import { listKeys } from '../state/purge.js'
 
-export interface ManifestLocation {
+/** The state store that holds a manifest, and the event files that it describes. */
+export interface ManifestLocation extends SegmentDirectory {
   readonly store: KeyValueStore
-  readonly fs: FileSystem
-  readonly directory: string
-  readonly suffix: string
 }
 
 /** Manifest updates, keyed by the segment's first token. An empty list deletes the entry. */

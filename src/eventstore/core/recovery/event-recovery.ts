@@ -9,6 +9,7 @@ import {
   REJOIN_ADVICE,
   REPLACE_ADVICE,
   type SegmentCheckpoint,
+  type SegmentDirectory,
   StorageCorruptionError,
   segmentFileName,
   type TransactionRecord,
@@ -21,14 +22,14 @@ import type { FeatureSet } from '../feature-set.js'
 import type { RecoveredLog, Sequencer } from '../ports.js'
 import { contextBucket, encodeOrdered, firstKeySpace, KeyKind, prefixEnd } from '../state/keys.js'
 import { StateOverlay } from '../state/state-overlay.js'
-import type { ContextCheckpoint, SegmentPlace } from '../state-schema.js'
+import type { ContextCheckpoint } from '../state-schema.js'
 import { FeatureRecoveries } from './feature-recoveries.js'
 import { UncheckpointedRecords } from './uncheckpointed-records.js'
 
 export interface EventRecoveryOptions {
   readonly definition: ContextDefinition
   readonly features: FeatureSet
-  readonly location: SegmentPlace
+  readonly location: SegmentDirectory
   readonly store: KeyValueStore
   readonly sequencer: Sequencer
   readonly checkpointer: Checkpointer

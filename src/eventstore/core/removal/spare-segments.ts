@@ -7,8 +7,7 @@ import {
   type SegmentSummary,
   SegmentViews
 } from '../../../storage/index.js'
-import { BACKUP_SUFFIX, parseEventFileName } from '../backup/event-file-names.js'
-import type { ContextDirectories } from '../context-directories.js'
+import { BACKUP_SUFFIX, type ContextDirectories, parseEventFileName } from '../context-directories.js'
 import { RETURNED_DIRECTORY } from '../transfer/segment-install.js'
 import type { Quarantine } from './quarantine.js'
 

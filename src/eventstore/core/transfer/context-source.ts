@@ -1,15 +1,20 @@
 import { join } from 'node:path'
 import type { GroupPosition, StateSource } from '../../../consensus/index.js'
 import { type Clock, withTimeout } from '../../../kernel/index.js'
-import { openIfExists, type ReadCache, type SegmentSummary, segmentFileName } from '../../../storage/index.js'
+import {
+  openIfExists,
+  type ReadCache,
+  type SegmentDirectory,
+  type SegmentSummary,
+  segmentFileName
+} from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
 import type { PinnedSegment } from '../backup/pinned-state.js'
-import type { SegmentPlace } from '../state-schema.js'
 import { encodeChunk } from './chunks.js'
 import type { KeySpaceScan } from './key-space-scan.js'
 import { decodeInventory, encodeManifest, type TransferManifest } from './manifest.js'
 
-export interface ContextSourceOptions extends SegmentPlace {
+export interface ContextSourceOptions extends SegmentDirectory {
   readonly position: GroupPosition
   readonly manifest: TransferManifest
   /** The pinned segments, in manifest order. */

@@ -3,16 +3,16 @@ import {
   ForkedStateError,
   findStamp,
   OfflineSegments,
+  type SegmentDirectory,
   type SegmentSummary,
   StorageCorruptionError,
   type TransactionStamp
 } from '../../../storage/index.js'
-import type { SegmentPlace } from '../state-schema.js'
 import type { SegmentStaging } from './segment-staging.js'
 
 /** The receiving replica's own event files. */
 export interface LocalEvents {
-  readonly location: SegmentPlace
+  readonly location: SegmentDirectory
   /** The local segments, which must be fully flushed. */
   readonly segments: readonly SegmentSummary[]
   readonly isOffloaded: (segment: number) => boolean
@@ -46,7 +46,7 @@ export async function requireContinuation(
 }
 
 async function readLastStamp(
-  location: SegmentPlace,
+  location: SegmentDirectory,
   last: SegmentSummary
 ): Promise<TransactionStamp | undefined> {
   try {

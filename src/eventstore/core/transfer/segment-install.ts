@@ -6,12 +6,13 @@ import {
   removeSegments,
   replaceEventFile,
   type SegmentCheckpoint,
+  type SegmentDirectory,
   STAGING_DIRECTORY,
   segmentFileName,
   unlinkEventFile
 } from '../../../storage/index.js'
 import { quarantineFiles, type ReplicaDirectory } from '../removal/quarantine.js'
-import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
+import type { InstalledSegments } from '../state-schema.js'
 
 /** Subdirectory of a context that holds the files that a rejoining member has brought back from a preserved store. */
 export const RETURNED_DIRECTORY = 'returned'
@@ -81,7 +82,7 @@ async function holdsNoEvents(fs: FileSystem, path: string): Promise<boolean> {
 }
 
 /** Removes the staging directories of finished and interrupted transfers. */
-export async function removeStagingDirectories({ fs, directory, suffix }: SegmentPlace): Promise<void> {
+export async function removeStagingDirectories({ fs, directory, suffix }: SegmentDirectory): Promise<void> {
   for (const name of await fs.list(directory)) {
     if (isStagingDirectory(name))
       await removeSegments({ fs, directory: join(directory, name), suffix }, { kind: 'staging' })

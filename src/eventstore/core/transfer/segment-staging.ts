@@ -6,6 +6,7 @@ import {
   isSameSegment,
   OfflineSegments,
   type OpenFile,
+  type SegmentDirectory,
   type SegmentSummary,
   StorageCorruptionError,
   segmentFileName,
@@ -16,10 +17,10 @@ import {
   writeStub
 } from '../../../storage/index.js'
 import { ServerError } from '../../../wire/index.js'
-import type { InstalledSegments, SegmentPlace } from '../state-schema.js'
+import type { InstalledSegments } from '../state-schema.js'
 import type { SegmentChunk } from './chunks.js'
 
-export interface SegmentStagingOptions extends SegmentPlace {
+export interface SegmentStagingOptions extends SegmentDirectory {
   /** Name of the staging directory within the context's directory. Events are never served from it. */
   readonly incoming: string
   /** The location of this node's own files, if they are not in the context's directory. */

@@ -1,7 +1,6 @@
 import { join } from 'node:path'
-import { StorageCorruptionError } from '../../../storage/index.js'
+import { type SegmentDirectory, StorageCorruptionError } from '../../../storage/index.js'
 import type { MemberServices, StateCore } from '../../core/feature.js'
-import type { SegmentPlace } from '../../core/state-schema.js'
 import type { BacklogItem } from './backlog.js'
 import { checkDiskSpace, rewrittenBytesMax } from './disk-space.js'
 import type { Transformation } from './transformation.js'
@@ -57,7 +56,7 @@ export async function rewriteSegments(environment: WorkerEnvironment, item: Back
 }
 
 /** Deletes the temporary file of a segment rewrite, if it exists. */
-export function removeTemporaryFile({ fs, directory }: SegmentPlace): Promise<void> {
+export function removeTemporaryFile({ fs, directory }: SegmentDirectory): Promise<void> {
   return fs.remove(join(directory, TEMPORARY_FILE))
 }
 

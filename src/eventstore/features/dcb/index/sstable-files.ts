@@ -1,10 +1,13 @@
 import { join } from 'node:path'
 import { crc32 } from 'node:zlib'
 import { reasonOf } from '../../../../kernel/index.js'
-import { type EventSegments, StorageCorruptionError } from '../../../../storage/index.js'
+import {
+  type EventSegments,
+  type SegmentDirectory,
+  StorageCorruptionError
+} from '../../../../storage/index.js'
 import type { ContextOptions } from '../../../core/event-store-options.js'
 import type { TimeSlicer } from '../../../core/read/time-slicer.js'
-import type { SegmentPlace } from '../../../core/state-schema.js'
 import { readEventAt } from '../match-reader.js'
 import { SSTable, type SSTableRange, UnusableTableError } from './sstable.js'
 import { SSTableWriter } from './sstable-writer.js'
@@ -146,13 +149,16 @@ export class SSTableFiles {
 }
 
 /** Returns the index versions that have a directory on disk. */
-export async function listIndexVersions({ fs, directory }: SegmentPlace): Promise<number[]> {
+export async function listIndexVersions({ fs, directory }: SegmentDirectory): Promise<number[]> {
   const found = (await fs.list(directory)).map(name => DIRECTORY_NAME.exec(name))
   return found.filter(match => match !== null).map(match => Number(match[1] ?? 0))
 }
 
 /** Deletes the tables of a context, except those of the `retained` index versions. */
-export async function removeTables(location: SegmentPlace, retained: readonly number[] = []): Promise<void> {
+export async function removeTables(
+  location: SegmentDirectory,
+  retained: readonly number[] = []
+): Promise<void> {
   const { fs, directory } = location
   for (const version of await listIndexVersions(location)) {
     const versionDirectory = versionPath(directory, version)
