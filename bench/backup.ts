@@ -28,16 +28,16 @@ try {
     const during = await rateDuringBackup(round)
     rates.push(await appendsPerSecond(() => true))
     const [before = 0, after = 0] = rates.slice(-2)
-    // The mean of both neighbours cancels a drift of the machine, and that of the growing store.
+    // Averaging the runs before and after cancels out drift from the machine and from the growing store.
     ratios.push(during / ((before + after) / 2))
     console.log(
       `  appends/s: ${before.toFixed(0)} before, ${during.toFixed(0)} during, ${after.toFixed(0)} after`
     )
   }
   const noise = median(rates.slice(1).map((rate, i) => Math.abs(rate / rates[i]! - 1)))
-  console.log(`rates without a backup differ from one to the next by ${(noise * 100).toFixed(0)} %`)
+  console.log(`noise: consecutive runs without a backup differ by ${(noise * 100).toFixed(0)}%`)
   console.log(
-    `appends during a backup: ${median(ratios).toFixed(2)} times their rate (at least ${RATIO_MIN})`
+    `append throughput during a backup: ${median(ratios).toFixed(2)}x the baseline (at least ${RATIO_MIN})`
   )
   if (median(ratios) < RATIO_MIN) process.exitCode = 1
 } finally {
@@ -46,7 +46,9 @@ try {
   server.remove()
 }
 
-/** Each round has its own parent folder, so that the backup shares nothing and copies everything. */
+/**
+ * Measures append throughput during a backup. Each round uses its own parent directory, so that it copies everything instead of linking.
+ */
 async function rateDuringBackup(round: number): Promise<number> {
   const body = JSON.stringify({ folder: `round-${round}/backup` })
   const begun = await fetch(`${server.url}/v1/backups`, {
@@ -64,7 +66,7 @@ async function rateDuringBackup(round: number): Promise<number> {
   return during
 }
 
-/** Appends while `goesOn` holds, for `--seconds` at most. */
+/** Measures append throughput for as long as `shouldContinue` returns true, but for at most `--seconds`. */
 async function appendsPerSecond(goesOn: (status: BackupStatus) => boolean): Promise<number> {
   const startedMs = performance.now()
   const seconds = () => (performance.now() - startedMs) / 1000

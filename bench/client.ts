@@ -10,13 +10,13 @@ import {
 
 const bytes = (message: Buffer) => message
 
-/** Credentials that a server may require. */
+/** Client credentials that a server may require. */
 export interface Entry {
   readonly channel?: ChannelCredentials | undefined
   readonly token?: string | undefined
 }
 
-/** A gRPC client that sends and receives encoded messages. */
+/** A gRPC client that sends and receives raw encoded messages. */
 export class BytesClient {
   readonly #client: Client
   readonly #metadata = new Metadata()

@@ -1,5 +1,5 @@
-// Compares the start of a node that has many contexts with that of the last release. Both run, and are restarted in turn. They are single
-// nodes, because the peers of two such clusters would keep the cores busy.
+// Compares the startup time of a node with many contexts against the last release. Both versions run side by side and are restarted
+// alternately. They are single nodes, because the peers of two such clusters would saturate the CPUs.
 import { parseArgs } from 'node:util'
 import { ContextHistories } from '../test/cluster/processes/context-histories.js'
 import { ManyContexts, NODES } from '../test/cluster/processes/many-contexts.js'
@@ -35,10 +35,8 @@ try {
     console.log(`${LAST_RELEASE} ${texts[0]}, now ${texts[1]}`)
   }
   const ratio = median(ratios.startMs)
-  console.log(`CPU time of a start: ${median(ratios.cpuMs).toFixed(2)} times that of ${LAST_RELEASE}`)
-  console.log(
-    `start: ${ratio.toFixed(2)} times as long ${verdict(ratio <= RATIO_MAX, `at most ${RATIO_MAX}`)}`
-  )
+  console.log(`startup CPU time: ${median(ratios.cpuMs).toFixed(2)}x that of ${LAST_RELEASE}`)
+  console.log(`startup time: ${ratio.toFixed(2)}x, ${verdict(ratio <= RATIO_MAX, `at most ${RATIO_MAX}`)}`)
   if (ratio > RATIO_MAX) process.exitCode = 1
 } finally {
   await Promise.all([before.nodes.remove(), now.nodes.remove()])

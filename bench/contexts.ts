@@ -10,7 +10,7 @@ import { Appender } from './scenarios/append.js'
 import { timeRestart } from './scenarios/restart.js'
 
 const IN_FLIGHT = 64
-/** Time for the last checkpoint, and for groups to come to rest. */
+/** Time to wait for the last checkpoint and for the groups to quiesce. */
 const CALM_DOWN_MS = 6000
 
 const { values } = parseArgs({
@@ -20,11 +20,11 @@ const contexts = Number(values.contexts)
 const durationMs = 1000 * Number(values.seconds)
 const one = await measure(1)
 const many = await measure(contexts)
-judge('start, times as long', many.startMs / one.startMs, 5)
-judge('idle, % of a core on the busiest node', many.idlePercent, 10)
-judge('MB for each context on the largest node', (many.megabytes - one.megabytes) / (contexts - 1), 0.3)
-// Two runs with the same number of contexts differ by about a tenth.
-judge('appends, times as long', one.appendsPerSecond / many.appendsPerSecond, 1.1)
+judge('startup time, relative to one context', many.startMs / one.startMs, 5)
+judge('idle CPU, % of a core on the busiest node', many.idlePercent, 10)
+judge('MB per context on the largest node', (many.megabytes - one.megabytes) / (contexts - 1), 0.3)
+// Two runs with the same number of contexts differ by about 10%.
+judge('time per append, relative to one context', one.appendsPerSecond / many.appendsPerSecond, 1.1)
 
 async function measure(count: number) {
   console.log(`${count} contexts on three nodes`)
@@ -32,13 +32,13 @@ async function measure(count: number) {
   const clients = new ContextHistories(cluster)
   try {
     await timed('forming', () => cluster.form())
-    await timed('an append to each', () => clients.appendToAll(NODES[0]))
+    await timed('one append to each context', () => clients.appendToAll(NODES[0]))
     const startMs = await timed('rolling restart', () => restartAll(cluster))
     await delay(CALM_DOWN_MS)
     const figures = { startMs, ...(await idle(cluster)), appendsPerSecond: await appends(cluster) }
     await cluster.nodes.kill(NODES[0])
     await timed('new leaders after a kill', () => cluster.ledWithout(NODES[0]))
-    await timed('return, and a read of each', () =>
+    await timed('restart and one read of each context', () =>
       cluster.nodes.start(NODES[0]).then(() => clients.readAll(NODES[0]))
     )
     await timed('joining a fourth node', () => cluster.grow())
@@ -49,14 +49,14 @@ async function measure(count: number) {
   }
 }
 
-/** Resolves with the median time of a start in milliseconds. */
+/** Restarts every node, and resolves with the median startup time in milliseconds. */
 async function restartAll(cluster: ManyContexts): Promise<number> {
   const starts = []
   for (const node of NODES) starts.push(await timeRestart(cluster, node))
   const startsMs = starts.map(start => start.startMs)
   const cpuMs = starts.map(start => start.cpuMs)
-  show('start, ms', startsMs)
-  show('start, ms of processor time', cpuMs)
+  show('startup, ms', startsMs)
+  show('startup CPU time, ms', cpuMs)
   return median(startsMs)
 }
 
@@ -73,7 +73,7 @@ async function idle(cluster: ManyContexts): Promise<{ idlePercent: number; megab
     'contexts led',
     NODES.map(node => listed.filter(({ leader }) => leader === node).length)
   )
-  show('idle, % of a core', percents)
+  show('idle CPU, % of a core', percents)
   show('resident MB', megabytes)
   show(
     'open files',
@@ -82,7 +82,7 @@ async function idle(cluster: ManyContexts): Promise<{ idlePercent: number; megab
   return { idlePercent: Math.max(...percents), megabytes: Math.max(...megabytes) }
 }
 
-/** Resolves with the appends per second to one context, on its leader. */
+/** Measures appends per second to one context, sent to its leader. */
 async function appends(cluster: ManyContexts): Promise<number> {
   const { context, leader } = (await cluster.nodes.contexts(NODES[0])).at(-1)!
   const client = new BytesClient(cluster.nodes.server(leader ?? NODES[0]).address, context)
@@ -92,7 +92,7 @@ async function appends(cluster: ManyContexts): Promise<number> {
     const count = await appendFor(client, durationMs)
     const perSecond = (1000 * count) / durationMs
     show('appends to one context per second', [perSecond])
-    show('µs of all nodes for each append', [(cpuMicros(pidsOf(cluster)) - before) / count])
+    show('CPU time of all nodes per append, µs', [(cpuMicros(pidsOf(cluster)) - before) / count])
     return perSecond
   } finally {
     client.close()

@@ -1,6 +1,6 @@
 import { Server, ServerCredentials } from '@grpc/grpc-js'
 
-/** A minimal grpc-js server in its own process, to measure the cost of the transport alone. */
+/** A minimal grpc-js server that runs in its own process, to measure the cost of the transport alone. */
 const bytes = (message: Buffer) => message
 const method = (name: string, responseStream: boolean) => ({
   path: `/bench.Echo/${name}`,

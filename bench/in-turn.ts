@@ -6,27 +6,27 @@ import { append, fill } from './scenarios/append.js'
 import { commands, commandsOfMany } from './scenarios/command.js'
 import { PERMITS, stream } from './scenarios/stream.js'
 
-/** A server that is compared with others. */
+/** One of the servers in a comparison. */
 export interface Candidate {
   readonly name: string
   readonly options: ServerProcessOptions
-  /** The credentials that it requires from clients. */
+  /** The credentials that the server requires from clients. */
   readonly entry?: Entry
 }
 
 export interface Turns {
   readonly rounds: number
   readonly seconds: number
-  /** Duration of the warm-up of each case, before the first round. */
+  /** Warm-up time per case before the first round. */
   readonly warmUpSeconds: number
-  /** Default: all. */
+  /** The scenarios to run, by default all of them. */
   readonly scenarios?: readonly Scenario[] | undefined
 }
 
 export const SCENARIOS = ['append', 'stream', 'command'] as const
 type Scenario = (typeof SCENARIOS)[number]
 
-/** Server time per operation of each candidate in one case: the median, and the median ratio to the first candidate in the same round. */
+/** The server CPU time per operation in one case. For each candidate, it has the median and the median ratio to the first candidate. */
 export interface Comparison {
   readonly scenario: string
   readonly case: string
@@ -41,7 +41,7 @@ interface Running extends Candidate {
   readonly rows: Row[][]
 }
 
-/** All servers run at the same time and are measured in turn, so that changes in the speed of the machine affect all of them. */
+/** Runs all servers side by side and measures them alternately, so that changes in machine speed affect all of them equally. */
 export async function inTurn(candidates: readonly Candidate[], turns: Turns): Promise<Comparison[]> {
   const all: Running[] = []
   try {

@@ -6,7 +6,7 @@ export interface Row {
   readonly perSecond: number
   readonly p50Ms?: number
   readonly p99Ms?: number
-  /** CPU microseconds of the server per operation, when its process is known. */
+  /** Server CPU time per operation in microseconds, if the server's process id is known. */
   readonly serverMicros?: number
   readonly serverMegabytes?: number
 }
@@ -18,7 +18,7 @@ export interface Load {
   readonly serverPid: number | undefined
 }
 
-/** Keeps `inFlight` operations in progress, and counts those that end during the measurement. */
+/** Keeps `inFlight` operations in progress, and measures those that complete during the measurement window. */
 export async function measure(
   scenario: string,
   name: string,
@@ -58,7 +58,7 @@ export async function measure(
   }
 }
 
-/** Counts the messages that a running stream delivers during the measurement. */
+/** Counts the messages that a running stream delivers during the measurement window. */
 export async function measureStream(
   scenario: string,
   name: string,
@@ -107,7 +107,7 @@ function serverFigures(
   return { serverMicros: (after - before) / Math.max(1, count), serverMegabytes: residentMegabytes(pid!) }
 }
 
-/** Read from /proc, in steps of 10 ms. */
+/** Returns the CPU time that a process has used, in microseconds. It comes from /proc and has a resolution of 10 ms. */
 export function cpuMicros(pid: number | undefined): number | undefined {
   if (pid === undefined) return undefined
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')

@@ -9,7 +9,7 @@ import { type Comparison, comparisonText, inTurn } from './in-turn.js'
 import { verdict } from './raft/figures.js'
 import { tokenCheck } from './token-check.js'
 
-/** Measures the cost of access control and TLS: one server without both, one with a token, and one with a token and TLS, in turn. */
+/** Measures the cost of access control and TLS by alternating between a plain server, one with a token, and one with a token and TLS. */
 const { values } = parseArgs({
   options: {
     rounds: { type: 'string', default: '15' },
@@ -25,7 +25,7 @@ const directory = mkdtempSync(join(tmpdir(), 'myelin-bench-certs-'))
 try {
   const { firstMicros, knownMicros } = tokenCheck()
   console.log(
-    `token check: ${knownMicros.toFixed(2)} us, of a token that is new ${firstMicros.toFixed(2)} us`
+    `token check: ${knownMicros.toFixed(2)} us for a known token, ${firstMicros.toFixed(2)} us for a new one`
   )
   const isQuick = Math.max(firstMicros, knownMicros) < TOKEN_CHECK_MICROS_MAX
   console.log(`  ${verdict(isQuick, `less than ${TOKEN_CHECK_MICROS_MAX} us`)}`)
@@ -67,7 +67,7 @@ function candidates() {
 function* linesOf(comparison: Comparison): Iterable<string> {
   yield comparisonText(comparison)
   const [, access, tls] = comparison.results
-  yield `  ${verdict(access!.ratio <= ACCESS_RATIO_MAX, `access control ${access!.ratio.toFixed(2)} times, at most ${ACCESS_RATIO_MAX}`)}`
+  yield `  ${verdict(access!.ratio <= ACCESS_RATIO_MAX, `access control ${access!.ratio.toFixed(2)}x, at most ${ACCESS_RATIO_MAX}`)}`
   const most = TLS_RATIO_MAX[comparison.scenario === 'stream' ? 'streams' : 'calls']
-  yield `  ${verdict(tls!.ratio <= most, `TLS ${tls!.ratio.toFixed(2)} times, at most ${most}`)}`
+  yield `  ${verdict(tls!.ratio <= most, `TLS ${tls!.ratio.toFixed(2)}x, at most ${most}`)}`
 }

@@ -17,7 +17,7 @@ const { values } = parseArgs({
     'in-flight': { type: 'string', default: '16' }
   }
 })
-// The background pass runs at 1 MB/s on a store of this size, so the rounds without a scrub include it, as a node in production does.
+// As in production, the rounds without a manual scrub include the background scrub, which runs at 1 MB/s on a store of this size.
 const server = await ServerProcess.start()
 const client = new BytesClient(server.address)
 try {
@@ -31,16 +31,14 @@ try {
     })
     while ((await scrub('GET')).state === 'requested') await delay(POLL_MS)
     const after = await p99Ms(async () => void (await scrub('GET')))
-    // The mean of both neighbours cancels a drift of the machine, and that of the growing store.
+    // Averaging the runs before and after cancels out drift from the machine and from the growing store.
     ratios.push(during / ((before + after) / 2))
     console.log(
       `round ${round}: p99 in ms: ${before.toFixed(2)} before, ${during.toFixed(2)} during, ${after.toFixed(2)} after`
     )
     before = after
   }
-  console.log(
-    `p99 of appends during a scrub: ${median(ratios).toFixed(2)} times that without (at most ${RATIO_MAX})`
-  )
+  console.log(`append p99 during a scrub: ${median(ratios).toFixed(2)}x the baseline (at most ${RATIO_MAX})`)
   if (median(ratios) > RATIO_MAX) process.exitCode = 1
 } finally {
   client.close()
@@ -48,7 +46,7 @@ try {
   server.remove()
 }
 
-/** Appends for `--seconds`, and calls `poll` a few times a second. */
+/** Appends for `--seconds` while calling `poll` a few times per second, and returns the p99 latency. */
 async function p99Ms(poll: () => Promise<void>): Promise<number> {
   await poll()
   const endMs = performance.now() + 1000 * Number(values.seconds)

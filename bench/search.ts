@@ -1,4 +1,4 @@
-// Compares the p99 of appends without a search and during searches that read all events. Exits with 1 if it more than doubles.
+// Compares the p99 append latency with and without searches that read all events. Exits with 1 if searching more than doubles it.
 import assert from 'node:assert'
 import { parseArgs } from 'node:util'
 import { ServerProcess } from '../test/support/server-process.js'
@@ -30,7 +30,7 @@ try {
   }
   const median = ratios.sort((a, b) => a - b)[ratios.length >> 1]!
   console.log(
-    `${table(rows)}\nDuring a search the p99 is ${median.toFixed(2)} times as long (median; at most ${RATIO_MAX})`
+    `${table(rows)}\nAppend p99 during a search: ${median.toFixed(2)}x the baseline (median; at most ${RATIO_MAX})`
   )
   process.exitCode = median <= RATIO_MAX ? 0 : 1
 } finally {
@@ -45,7 +45,7 @@ function appends(name: string): Promise<Row> {
   return measure('append', name, load, () => appender.append())
 }
 
-/** Searches again and again until the measurement is over, and lets the last search finish. */
+/** Searches repeatedly until the measurement is over, and lets the last search finish. */
 async function duringSearches(measuring: Promise<Row>): Promise<Row> {
   let isOver = false
   const measured = measuring.finally(() => {

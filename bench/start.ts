@@ -1,4 +1,4 @@
-// Compares the start of a node, and its memory when it is idle, with those of the last release.
+// Compares a node's startup time and idle memory with those of the last release.
 import { rmSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess, type ServerProcessOptions } from '../test/support/server-process.js'
@@ -7,13 +7,13 @@ import { cpuMicros, residentMegabytes } from './measure.js'
 import { median } from './raft/figures.js'
 
 const ROUNDS = 5
-/** V8 returns the garbage of the start after some seconds of rest. */
+/** How long to idle before measuring memory. V8 releases the garbage from startup only after several idle seconds. */
 const REST_MS = 30_000
 
 const checkout = lastReleaseServer()
 const candidates: Record<string, ServerProcessOptions> = {
   'last release': { checkout },
-  'without pages and search': { properties: { 'myelin.plugins': '-dashboard,-search,-rest-messages' } },
+  'without dashboard and search': { properties: { 'myelin.plugins': '-dashboard,-search,-rest-messages' } },
   'all plugins': {}
 }
 const started: { name: string; server: ServerProcess; cpuMs: number }[] = []
@@ -29,7 +29,7 @@ try {
     const own = started.filter(start => start.name === name)
     const megabytes = median(own.map(({ server }) => residentMegabytes(server.pid)))
     console.log(
-      `${name}: ${median(own.map(({ cpuMs }) => cpuMs))} ms of processor time to start, ${megabytes.toFixed(1)} MB when idle`
+      `${name}: ${median(own.map(({ cpuMs }) => cpuMs))} ms of CPU time to start, ${megabytes.toFixed(1)} MB when idle`
     )
   }
 } finally {

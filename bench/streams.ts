@@ -1,4 +1,4 @@
-// Reads the same events with ListEvents and through persistent streams, in turn. Exits with 1 if an unfiltered stream is too slow.
+// Alternately reads the same events with ListEvents and with persistent streams. Exits with 1 if an unfiltered stream is too slow.
 import { parseArgs } from 'node:util'
 import { GetEventsRequest } from '../src/wire/generated/event.js'
 import type { InitializationProperties } from '../src/wire/generated/persistent-streams.js'
@@ -17,10 +17,10 @@ import { fill } from './scenarios/append.js'
 
 const RATIO_MIN = 0.7
 const BATCH = 100
-/** As in Axon Framework. */
+/** The same number of permits that Axon Framework uses. */
 const PERMITS = 5000
 const REFILL = 2500
-/** Protobuf tags on the way from a `StreamSignal` to its token. */
+/** The Protobuf tags on the path from a `StreamSignal` to its token. */
 const TAGS = { segment: 8, streamEvent: 18, withToken: 10, token: 8 }
 
 const { values } = parseArgs({
@@ -51,7 +51,7 @@ try {
   for (const { name, rates, micros } of cases) {
     const ratio = median(rates.map((rate, round) => rate / cases[0]!.rates[round]!))
     console.log(
-      `${name}: ${median(rates).toFixed(0)} events/s (${ratio.toFixed(2)}), ${median(micros).toFixed(2)} us of the node`
+      `${name}: ${median(rates).toFixed(0)} events/s (${ratio.toFixed(2)}), ${median(micros).toFixed(2)} us of server CPU per event`
     )
     if (ratio < RATIO_MIN && !name.endsWith('filter')) process.exitCode = 1
   }
@@ -76,7 +76,7 @@ function listEvents(): Promise<void> {
   return new Promise((resolve, reject) => call.on('error', reject).on('end', resolve))
 }
 
-/** Like `listEvents`, it decodes no events. */
+/** Reads all events through a persistent stream. Like `listEvents`, it does not decode them. */
 function persistent(properties: Partial<InitializationProperties>): Promise<void> {
   const call = client.duplex(`${STREAM_SERVICE}/OpenStream`)
   const stream = new StreamClient(request => call.write(request))

@@ -12,7 +12,7 @@ import { median } from './raft/figures.js'
 const CALLERS = 5_000
 const ROUNDS = 21
 
-/** CPU time in microseconds to check whether a token allows appends, for a new token and for a known one. */
+/** Measures the CPU time to check whether a token allows appends, in microseconds, for a new token and for a known one. */
 export function tokenCheck(): { readonly firstMicros: number; readonly knownMicros: number } {
   const tokens = Array.from({ length: CALLERS }, newToken)
   const applications: ApplicationRecord[] = tokens.map((token, i) => ({

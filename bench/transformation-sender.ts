@@ -2,7 +2,8 @@ import { parentPort, workerData } from 'node:worker_threads'
 import { readEmbeddedMessage, withEmbeddedMessage, wrapMessage } from '../src/wire/index.js'
 import { TransformationClient } from '../test/support/transformation-client.js'
 
-// Replaces every tenth event for each id that it gets. It has its own thread, so that it does not delay the client that measures.
+// A worker that replaces every tenth event for each transformation id that it receives. It runs in its own thread, so that it does not
+// delay the measuring client.
 const { address, events } = workerData as { address: string; events: number }
 const client = new TransformationClient(address)
 const everyTenth: Buffer[] = []

@@ -35,7 +35,7 @@ try {
     console.log(
       verdict(
         ratio <= RATIO_MAX,
-        `p99 of appends while ${phase}: ${ratio.toFixed(2)} times (at most ${RATIO_MAX})`
+        `append p99 while ${phase}: ${ratio.toFixed(2)}x the baseline (at most ${RATIO_MAX})`
       )
     )
     if (ratio > RATIO_MAX) process.exitCode = 1
@@ -64,7 +64,7 @@ async function compare(round: number, sender: Worker) {
   return { collecting: collecting / quiet, applying: applying / quiet }
 }
 
-/** Returns the p99 of the appends, in milliseconds. */
+/** Appends while `work` runs, and returns the p99 latency in milliseconds. */
 async function appendsDuring(phase: string, work: () => Promise<unknown>): Promise<number> {
   const beganMs = performance.now()
   const times: number[] = []

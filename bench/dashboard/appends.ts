@@ -1,4 +1,4 @@
-// Compares appends without a dashboard and with ten open ones. Exits with 1 if they cost more than a tenth.
+// Compares appends with no dashboard open and with ten open. Exits with 1 if the dashboards add more than 10% CPU time.
 import assert from 'node:assert'
 import { setTimeout as delay } from 'node:timers/promises'
 import { ServerProcess } from '../../test/support/server-process.js'
@@ -23,10 +23,10 @@ try {
   const rate = median(pairs.map(([alone, watched]) => watched.perSecond / alone.perSecond))
   console.log(table(pairs.flat()))
   console.log(
-    `Medians: ${time.toFixed(2)} times the server time (at most ${RATIO_MAX}), ${rate.toFixed(2)} times the rate`
+    `Medians: ${time.toFixed(2)}x the server CPU time (at most ${RATIO_MAX}), ${rate.toFixed(2)}x the throughput`
   )
   console.log(
-    `At rest: ${await restingLoad(DASHBOARDS)} of a core with dashboards, ${await restingLoad(0)} without`
+    `Idle: ${await restingLoad(DASHBOARDS)} of a core with dashboards, ${await restingLoad(0)} without`
   )
   process.exitCode = time <= RATIO_MAX ? 0 : 1
 } finally {
@@ -35,7 +35,7 @@ try {
   server.remove()
 }
 
-/** The stream is all that an open page asks of a node. Real browsers would take its processors. */
+/** Simulates open dashboards by their update streams, their only load on a node. Real browsers would compete with it for CPU. */
 async function open(dashboards: number): Promise<AbortController> {
   const closed = new AbortController()
   for (let i = 0; i < dashboards; i++) {
@@ -48,7 +48,7 @@ async function open(dashboards: number): Promise<AbortController> {
   return closed
 }
 
-/** Percent of one core that the node takes without appends. On a busy machine this varies far less than their rate. */
+/** Measures the node's idle CPU usage as a percentage of one core. On a busy machine this is far more stable than append throughput. */
 async function restingLoad(dashboards: number): Promise<string> {
   const closed = await open(dashboards)
   await delay(1000)

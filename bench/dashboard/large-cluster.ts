@@ -1,4 +1,4 @@
-// Times the page in Chromium, with simulated answers for 50 nodes, 200 contexts and 5,000 clients.
+// Times the dashboard in Chromium, with simulated responses for 50 nodes, 200 contexts and 5,000 clients.
 import { setTimeout as delay } from 'node:timers/promises'
 import t from 'tap'
 import { ROUND_MS } from '../../plugins/dashboard/stats-collector.js'
@@ -11,13 +11,13 @@ const FIRST_VIEW_MS_MAX = 1000
 const REFRESH_MS_MAX = 60
 const LOADS = 5
 const REFRESHES = 6
-/** Resolves with the time since the navigation, in the frame after the one that has drawn the topology. */
-const DRAWN = `window.drawn = new Promise(function look(resolve) {
-  requestAnimationFrame(() => document.querySelector('.topology') ? requestAnimationFrame(() => resolve(performance.now())) : look(resolve))
+/** A page script that resolves with the time from navigation to the frame after the topology was drawn. */
+const DRAWN = `window.drawn = new Promise(function poll(resolve) {
+  requestAnimationFrame(() => document.querySelector('.topology') ? requestAnimationFrame(() => resolve(performance.now())) : poll(resolve))
 })`
 
 t.setTimeout(0)
-t.test('the page of a large cluster', withBrowser(), async t => {
+t.test('the dashboard is fast for a large cluster', withBrowser(), async t => {
   shippedServer()
   const url = `${await startLarge(t)}/`
   const tab = await Tab.open(t)
@@ -33,7 +33,7 @@ t.test('the page of a large cluster', withBrowser(), async t => {
     await tools.send('Network.clearBrowserCache')
     await page.goto(url)
     loadsMs.push(Math.round(await page.evaluate<number>('drawn')))
-    t.comment(`${(await busyMs()).toFixed(0)} ms of the main thread for the first view`)
+    t.comment(`${(await busyMs()).toFixed(0)} ms of main thread time for the first view`)
   }
   t.ok(median(loadsMs) < FIRST_VIEW_MS_MAX, `first view: ${loadsMs.join(', ')} ms`)
   t.comment(`files: ${await tab.loadedBytes()} bytes`)
@@ -44,6 +44,6 @@ t.test('the page of a large cluster', withBrowser(), async t => {
     const beforeMs = await busyMs()
     await delay(REFRESHES * ROUND_MS)
     const refreshMs = ((await busyMs()) - beforeMs) / REFRESHES
-    t.ok(refreshMs < REFRESH_MS_MAX, `${view}: ${refreshMs.toFixed(0)} ms of the main thread for a refresh`)
+    t.ok(refreshMs < REFRESH_MS_MAX, `${view}: ${refreshMs.toFixed(0)} ms of main thread time per refresh`)
   }
 })

@@ -1,10 +1,10 @@
 import { median } from '../raft/figures.js'
 
 export type Operation = (worker: number) => Promise<void>
-/** Measures one side for one round, in microseconds. */
+/** Measures one side of a comparison for one round, and resolves with the result in microseconds. */
 export type Side = () => Promise<number>
 
-/** Asks both sides in turn, and prints their medians and the median of their ratios. One more round warms up. */
+/** Measures both sides alternately after one warm-up round, and prints their medians and the median ratio. */
 export async function compare(name: string, sides: readonly Side[], rounds: number): Promise<void> {
   const micros: [number[], number[]] = [[], []]
   for (let round = 0; round <= rounds; round++) {
@@ -17,7 +17,7 @@ export async function compare(name: string, sides: readonly Side[], rounds: numb
   )
 }
 
-/** How far `readMicros` advances for one operation. */
+/** Runs an operation `count` times, and returns how far the `readMicros` clock advanced per operation. */
 export async function microsEach(
   readMicros: () => number,
   operation: Operation,

@@ -13,7 +13,7 @@ import { fillingFrom, type TaggedStore } from './tagged-client.js'
 
 const PACKAGE = '/io.axoniq.axonserver.grpc.event'
 
-/** A DCB context. */
+/** A `TaggedStore` backed by a DCB context. */
 export class MyelinStore implements TaggedStore {
   constructor(private readonly client: BytesClient) {}
 
@@ -30,7 +30,7 @@ export class MyelinStore implements TaggedStore {
   }
 }
 
-/** Stores the events of `TaggedClient.fill` in a classic context, with an aggregate for each course. */
+/** Stores the same events as `TaggedClient.fill` in a classic context, with one aggregate per course. */
 export async function fillClassic(client: BytesClient, events: number): Promise<void> {
   const sequences = new Map<string, number>()
   const classic = ({ id, name, tags: [course = ''], payloadBytes = 0 }: PlainEvent) => {

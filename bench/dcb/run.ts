@@ -42,26 +42,26 @@ async function appends(small: TaggedClient): Promise<void> {
   const plain = () => small.append()
   const others = () => Array.from({ length: 19 }, () => ({ tags: [`course=${randomUUID()}`] }))
   for (const inFlight of [64, 1])
-    await inTurn('conditional to classic append', [plain, worker => classic[worker]!.append()], inFlight)
-  await inTurn('20 alternatives to one', [() => small.append(others()), plain])
-  await inTurn('frequent to rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain])
+    await inTurn('conditional vs. classic append', [plain, worker => classic[worker]!.append()], inFlight)
+  await inTurn('20 criteria vs. one', [() => small.append(others()), plain])
+  await inTurn('frequent vs. rare tag', [() => small.append([{ tags: ['tenant=acme'] }]), plain])
 }
 
 async function size(small: TaggedClient): Promise<void> {
   const large = await filled('large', Math.ceil(Number(values.events) / STRETCH) * STRETCH)
   console.log(`after filling: ${residentMegabytes(server.pid).toFixed(0)} MB`)
-  await inTurn('append, large to small', [() => large.append(), () => small.append()], 64)
+  await inTurn('append, large vs. small context', [() => large.append(), () => small.append()], 64)
   const sources = [() => large.sourceCourse(), () => small.sourceCourse()]
-  await inTurn('source 20 events, large to small', sources)
-  await inTurn('the same as the client sees it', sources, 1, wallMicros)
+  await inTurn('source 20 events, large vs. small context', sources)
+  await inTurn('the same in wall-clock time', sources, 1, wallMicros)
   const before = diskBytes('read')
   for (let i = 0; i < 1000; i++) await large.sourceCourse()
   console.log(
-    `read from disk for each source in the large context: ${Math.round((diskBytes('read') - before) / 1000)} bytes`
+    `disk reads per source call in the large context: ${Math.round((diskBytes('read') - before) / 1000)} bytes`
   )
 }
 
-/** No event has both halves, so each long check walks through all events. */
+/** Measures append latency during slow condition checks. No event has both `half` tags, so each check scans all events. */
 async function checks(small: TaggedClient): Promise<void> {
   const load = { inFlight: 1, seconds: 2, warmUpSeconds: 0.1, serverPid: undefined }
   const p99Micros = async (longChecks: number) => {
@@ -75,7 +75,7 @@ async function checks(small: TaggedClient): Promise<void> {
     return p99Ms! * 1000
   }
   await compare(
-    'p99 of appends, during long checks to without',
+    'append p99, with vs. without slow condition checks',
     [() => p99Micros(2), () => p99Micros(0)],
     rounds
   )
@@ -87,10 +87,10 @@ async function names(small: TaggedClient): Promise<void> {
     () => small.source({}, small.head)
   ]
   const sides = reads.map(read => () => microsEach(wallMicros, read, { count: 1 }))
-  await compare('time to the head, a rare name to everything', sides, 1)
+  await compare('time to source up to the head, rare name vs. all events', sides, 1)
 }
 
-/** Counts journal, event files, index and state. Both kinds of events have the same payload. */
+/** Measures the bytes written per event to the journal, event files, index and state. Both kinds of event have the same payload. */
 async function bytes(): Promise<void> {
   const events = 5 * STRETCH
   const bytesEach = async (write: () => Promise<unknown>) => {
@@ -101,7 +101,7 @@ async function bytes(): Promise<void> {
   const tagged = await bytesEach(() => filled('bytes', events))
   const classic = await bytesEach(() => fillClassic(clients[0]!, events))
   console.log(
-    `bytes written, tagged to classic event: ${tagged} / ${classic}, ratio ${(tagged / classic).toFixed(3)}`
+    `bytes written, tagged vs. classic event: ${tagged} / ${classic}, ratio ${(tagged / classic).toFixed(3)}`
   )
 }
 
@@ -112,13 +112,13 @@ async function besideUmaDb(program: string): Promise<void> {
     await both[1]!.fill(2 * STRETCH)
     for (const inFlight of [1, 64])
       await inTurn(
-        'time for an append, to UmaDB',
+        'time per append, Myelin vs. UmaDB',
         both.map(side => () => side.append()),
         inFlight,
         wallMicros
       )
     await inTurn(
-      'time to source 20 events, to UmaDB',
+      'time to source 20 events, Myelin vs. UmaDB',
       both.map(side => () => side.sourceCourse()),
       1,
       wallMicros

@@ -3,19 +3,19 @@ import type { PlainEvent, PlainSelection, Wanted } from '../../test/support/dcb-
 
 const EVENTS_PER_FILLING = 1000
 const EVENTS_PER_COURSE = 20
-/** The events of a course are spread over a stretch of so many events. A context is filled with whole stretches. */
+/** Number of consecutive events over which the events of one course are spread. A context is filled in whole stretches. */
 export const STRETCH = 100_000
 const COURSES_PER_STRETCH = STRETCH / EVENTS_PER_COURSE
 export const RARE_EVERY = 10_000
 
 export interface TaggedStore {
-  /** Resolves with the number of events up to and including these. */
+  /** Appends events, and resolves with the total number of events up to and including them. */
   append(events: readonly PlainEvent[], unless?: PlainSelection): Promise<number>
-  /** Reads all matching events. */
+  /** Reads all matching events, and resolves with their number. */
   count(wanted: Wanted): Promise<number>
 }
 
-/** Fills and uses one store. Each event has three tags: a course, one of two halves, and a tenant that all events share. */
+/** Fills and queries one store. Each event has three tags: a course, one of two halves, and a tenant that all events share. */
 export class TaggedClient {
   head = 0
   #courses = 0
@@ -27,7 +27,7 @@ export class TaggedClient {
     this.#courses = events / EVENTS_PER_COURSE
   }
 
-  /** Appends the first event of a new course, unless the course has one or an event meets `others`. */
+  /** Appends the first event of a new course, unless the course already has one or an event matches `others`. */
   async append(others: readonly Wanted[] = [], from = this.head): Promise<void> {
     const course = `course=${randomUUID()}`
     const head = await this.store.append([event(course, 0)], {
@@ -43,11 +43,11 @@ export class TaggedClient {
 
   async source(wanted: Wanted, expected: number): Promise<void> {
     const events = await this.store.count(wanted)
-    if (events !== expected) throw new Error(`${events} events came instead of ${expected}`)
+    if (events !== expected) throw new Error(`expected ${expected} events, got ${events}`)
   }
 }
 
-/** The events of one transaction that fills a store. */
+/** Returns the events of the transaction that fills a store starting at this token. */
 export function fillingFrom(token: number): PlainEvent[] {
   return Array.from({ length: EVENTS_PER_FILLING }, (_, i) => filling(token + i))
 }

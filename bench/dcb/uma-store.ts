@@ -14,7 +14,7 @@ import type { TaggedStore } from './tagged-client.js'
 const SERVICE = '/umadb.v1.DCB'
 const BYTES = WireType.LengthDelimited
 
-/** A process of UmaDB 0.7 with its defaults. Its positions begin at 1, so "after a position" is the same as "from a marker". */
+/** An UmaDB 0.7 process with default settings. Its positions start at 1, so "after a position" is the same as "from a marker". */
 export class UmaStore implements TaggedStore {
   private constructor(
     private readonly child: ChildProcess,
@@ -31,7 +31,7 @@ export class UmaStore implements TaggedStore {
     })
     endWithThisProcess(child)
     const client = new BytesClient(address)
-    await eventually('UmaDB answers', () =>
+    await eventually('UmaDB responds', () =>
       client.unary(`${SERVICE}/Head`, Buffer.alloc(0)).then(
         () => true,
         () => false

@@ -2,7 +2,7 @@ import { PeerNetwork } from '../../plugins/peers/peer-network.js'
 import { silentLogger, systemClock } from '../../src/kernel/index.js'
 import { type StreamMethod, unaryMethod } from '../../src/wire/grpc/index.js'
 
-/** The other node of run.ts, in its own process. It sends every message back. */
+/** The peer node for run.ts, which runs in its own process and echoes every message. */
 const network = new PeerNetwork({
   node: 'echo',
   incarnation: 1,

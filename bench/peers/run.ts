@@ -9,8 +9,8 @@ import { repository } from '../../test/support/repository.js'
 import { closedLoop, type LoopResult, type Operation } from '../raft/closed-loop.js'
 
 /**
- * Compares calls between two nodes with the same calls by grpc-js. Each kind has its own server process, and they are measured in turn:
- * `node dist/bench/peers/run.js [rounds]`.
+ * Compares calls between two nodes with the same calls over grpc-js. Each transport has its own server process, and they are measured
+ * alternately. Usage: `node dist/bench/peers/run.js [rounds]`.
  */
 const rounds = Number(process.argv[2] ?? 3)
 const seconds = 2
@@ -39,7 +39,7 @@ network.setMembers(new Map([['echo', { host: 'localhost', port: node.port }]]))
 const client = new Client(`localhost:${server.port}`, credentials.createInsecure())
 const bytes = (buffer: Buffer) => buffer
 
-/** Makes one call per operation, without the promise and the timer of `callNode`. */
+/** Completes an operation when its call ends, without the overhead of the promise and timer in `callNode`. */
 class Answer implements NodeCallListener {
   constructor(private readonly done: (error?: Error) => void) {}
 
@@ -62,7 +62,7 @@ const overFrames: Operation = done => {
 const overGrpc: Operation = done =>
   void client.makeUnaryRequest('/bench.Echo/Unary', bytes, bytes, message, error => done(error ?? undefined))
 
-/** One long call for all operations, as for commands and queries. */
+/** The operations waiting on one long-lived call that they all share, as commands and queries do. */
 const waiting: ((error?: Error) => void)[] = []
 const long = network.calls.open(
   'echo',
@@ -80,8 +80,8 @@ const overOneCall: Operation = done => {
 
 const rows: [string, Operation, number][] = []
 for (const inFlight of [1, 64]) {
-  rows.push([`frames, a call each, ${inFlight} in flight`, overFrames, inFlight])
-  rows.push([`frames, one long call, ${inFlight} in flight`, overOneCall, inFlight])
+  rows.push([`frames, one call each, ${inFlight} in flight`, overFrames, inFlight])
+  rows.push([`frames, shared call, ${inFlight} in flight`, overOneCall, inFlight])
   rows.push([`grpc-js, ${inFlight} in flight`, overGrpc, inFlight])
 }
 const results = new Map<string, LoopResult[]>(rows.map(([name]) => [name, []]))
@@ -92,7 +92,7 @@ for (let round = 0; round < rounds; round++) {
   }
 }
 const median = (numbers: number[]) => numbers.sort((a, b) => a - b)[Math.floor(numbers.length / 2)]!
-console.log('medians of echoes of 500 bytes; time: of the processor, for one')
+console.log('medians for 500-byte echoes; caller and callee are CPU time per echo')
 for (const [name, all] of results) {
   const of = (field: Exclude<keyof LoopResult, 'microsByProcess'>) => median(all.map(result => result[field]))
   const rate = Math.round(of('perSecond')).toString().padStart(7)

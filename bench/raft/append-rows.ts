@@ -5,7 +5,7 @@ import { etcdPuts } from './etcd-puts.js'
 import { medianOf } from './figures.js'
 import { replicatedAppends } from './replicated-appends.js'
 
-/** The required number of appends per second, as a multiple of etcd's puts in the same run. */
+/** The cases, each with its required append throughput as a multiple of etcd's put throughput in the same run. */
 const CASES = [
   { inFlight: 1, ratioMin: 1.2 },
   { inFlight: 64, ratioMin: 1.5 },
@@ -19,7 +19,7 @@ export interface Measuring {
   readonly payloadBytes: number
   readonly seconds: number
   readonly warmUpSeconds: number
-  /** Number of rounds per case. etcd and our servers are measured in turn, and the median is used. */
+  /** Number of rounds per case. etcd and Myelin are measured alternately, and the median is reported. */
   readonly rounds: number
 }
 
@@ -39,7 +39,7 @@ export interface AppendRows {
   }
 }
 
-/** Both clusters run all the time, so that other work on the machine affects both. */
+/** Compares appends with etcd's puts. Both clusters run throughout, so that other load on the machine affects both. */
 export async function appendRows(measuring: Measuring, etcdBinary: string | undefined): Promise<AppendRows> {
   const processes = await RaftProcesses.start()
   const etcd = etcdBinary === undefined ? undefined : await EtcdCluster.start(etcdBinary)
@@ -69,7 +69,7 @@ export async function appendRows(measuring: Measuring, etcdBinary: string | unde
   }
 }
 
-/** A server that has just started must still compile its code. */
+/** Warms up both clusters, because a server that has just started has not JIT-compiled its code yet. */
 async function warmUp(
   processes: RaftProcesses,
   etcd: EtcdCluster | undefined,

@@ -4,7 +4,7 @@ import { ProbeCall } from '../../test/cluster/processes/probe-protocol.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
 import { cpuAtRest } from './process-cpu.js'
 
-/** Measures proposals with a state machine that only counts. They are spread over all groups, and each goes to the leader of its group. */
+/** Measures proposals to a state machine that only counts. They are spread over all groups, and each is sent to its group's leader. */
 export async function bareProposals(
   cluster: BareNodes,
   load: {
@@ -34,16 +34,16 @@ export interface IdleResult {
   readonly groups: number
   /** CPU time of all three processes, in milliseconds per second. */
   readonly cpuMsPerSecond: number
-  /** CPU use per node; 100 % is one core. */
+  /** CPU usage per node, where 100% is one core. */
   readonly percentPerNode: number
 }
 
-/** Measures the cost of groups without writes, which is that of ticks and heartbeats. */
+/** Measures the CPU cost of idle groups, which comes from ticks and heartbeats. */
 export async function idleGroups(groups: number, seconds: number): Promise<IdleResult> {
   const cluster = await BareNodes.start(groups)
   try {
     await cluster.leaders()
-    // By now the work that follows an election is finished.
+    // Waits for the work that follows an election to finish.
     await new Promise(resolve => setTimeout(resolve, 5000))
     const cpuMsPerSecond = await cpuAtRest(cluster.pids, seconds)
     return { groups, cpuMsPerSecond, percentPerNode: cpuMsPerSecond / 10 / cluster.nodes.length }

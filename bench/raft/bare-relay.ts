@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { closedLoop, type LoopResult } from './closed-loop.js'
 import { loopText, medianOf } from './figures.js'
 
-/** The sizes of a command and its answer on the wire. */
+/** Buffers with the wire size of a command and of its response. */
 const REQUEST = Buffer.alloc(530)
 const ANSWER = Buffer.alloc(130)
 
@@ -14,8 +14,8 @@ export interface RelayRow {
 }
 
 /**
- * Sends bytes from a caller to a handler and back, through one process that only forwards them, and through two. This is the lowest
- * possible cost of a single command, on one node and through a second one.
+ * Sends bytes from a caller to a handler and back, through one and through two forwarding processes. This is a lower bound on the cost of a
+ * single command on one node and across two.
  */
 export async function bareRelay(load: {
   readonly seconds: number
@@ -57,7 +57,7 @@ export async function bareRelay(load: {
           },
           { ...load, inFlight: 1, pids }
         )
-        // The first round is not counted, because the code is still being compiled.
+        // The first round is a JIT warm-up and is not counted.
         if (round > 0) results[name].push(result)
       }
     return { one: medianOf(results.one)!, two: medianOf(results.two)! }
@@ -69,8 +69,8 @@ export async function bareRelay(load: {
 }
 
 export function* relayLines({ one, two }: RelayRow): Iterable<string> {
-  yield `bytes through a process that only passes them on, 1 in flight: ${loopText(one)}`
+  yield `raw bytes through one forwarding process, 1 in flight: ${loopText(one)}`
   yield `  through two: ${loopText(two)}`
   const p50 = (two.p50Ms / one.p50Ms).toFixed(2)
-  yield `  p50 ${p50} times, CPU ${(two.serverMicros / one.serverMicros).toFixed(2)} times`
+  yield `  p50 ${p50}x, CPU ${(two.serverMicros / one.serverMicros).toFixed(2)}x`
 }

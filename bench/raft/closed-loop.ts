@@ -1,6 +1,6 @@
 import { cpuMicros } from './process-cpu.js'
 
-/** Starts one operation. `done` is called once, with an error if it failed. */
+/** Starts one operation, and calls `done` exactly once, with an error if it failed. */
 export type Operation = (done: (error?: Error) => void) => void
 
 export interface ClosedLoopOptions {
@@ -15,14 +15,14 @@ export interface LoopResult {
   readonly perSecond: number
   readonly p50Ms: number
   readonly p99Ms: number
-  /** CPU time of all processes per operation. */
+  /** Total CPU time of the measured processes per operation, in microseconds. */
   readonly serverMicros: number
   readonly clientMicros: number
-  /** The same as `serverMicros`, for each process. */
+  /** `serverMicros` broken down by process. */
   readonly microsByProcess?: readonly number[]
 }
 
-/** Keeps `inFlight` operations in progress, and counts those that end during the measurement. An error ends it. */
+/** Keeps `inFlight` operations in progress, and measures those that complete during the measurement window. Rejects on the first error. */
 export async function closedLoop(operation: Operation, options: ClosedLoopOptions): Promise<LoopResult> {
   const loop = new Loop(operation)
   for (let i = 0; i < options.inFlight; i++) loop.start()

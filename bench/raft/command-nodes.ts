@@ -8,10 +8,10 @@ import { loopText, medianOf, verdict } from './figures.js'
 
 export interface CommandRow {
   readonly inFlight: number
-  /** The handler is connected to the same node as the caller. */
+  /** The result with the handler connected to the same node as the caller. */
   readonly same: LoopResult
   readonly other: LoopResult
-  /** The same number of callers and handlers on all three nodes. */
+  /** The result with callers and handlers spread evenly over all three nodes. */
   readonly spread: LoopResult
 }
 
@@ -21,7 +21,7 @@ export interface CommandLoad {
   readonly rounds: number
 }
 
-/** Measures commands whose handler is on the same node, on another node, and on all nodes, in turn. */
+/** Alternately measures commands whose handler is on the caller's node, on another node, and on all nodes. */
 export async function commandNodes(load: CommandLoad): Promise<CommandRow[]> {
   const processes = await RaftProcesses.start({
     properties: { 'axoniq.axonserver.cluster.auto-balancing': 'false' }
@@ -39,7 +39,7 @@ export async function commandNodes(load: CommandLoad): Promise<CommandRow[]> {
       for (let round = 0; round <= load.rounds; round++)
         for (const [name, place] of Object.entries(places)) {
           const result = await between(place, { ...load, inFlight }, processes.pids)
-          // The first round is not counted, because the code is still being compiled.
+          // The first round is a JIT warm-up and is not counted.
           if (round > 0) results[name]!.push(result)
         }
       const [same, other, spread] = ['same', 'other', 'spread'].map(name => medianOf(results[name]!)!)
@@ -51,17 +51,17 @@ export async function commandNodes(load: CommandLoad): Promise<CommandRow[]> {
   }
 }
 
-/** Prints the results, and whether they are within their limits. */
+/** Formats the results, and whether they meet their targets. */
 export function* commandLines({ inFlight, same, other, spread }: CommandRow): Iterable<string> {
   yield `command with its handler on the same node, ${inFlight} in flight: ${loopText(same)}`
   yield `  on another node: ${loopText(other)}`
   yield `  callers and handlers on all three: ${loopText(spread)}`
   const p50 = other.p50Ms / same.p50Ms
-  yield `  ${verdict(p50 <= 1.6, `p50 ${p50.toFixed(2)} times, at most 1.6`)}`
+  yield `  ${verdict(p50 <= 1.6, `p50 ${p50.toFixed(2)}x, at most 1.6`)}`
   const cpu = other.serverMicros / same.serverMicros
-  yield `  ${verdict(cpu <= 1.6, `CPU ${cpu.toFixed(2)} times, at most 1.6`)}`
+  yield `  ${verdict(cpu <= 1.6, `CPU ${cpu.toFixed(2)}x, at most 1.6`)}`
   const rate = spread.perSecond / same.perSecond
-  yield `  ${verdict(rate >= 0.7, `rate of the same clients on three nodes ${rate.toFixed(2)} times, at least 0.7`)}`
+  yield `  ${verdict(rate >= 0.7, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.7`)}`
 }
 
 async function between(
@@ -72,7 +72,7 @@ async function between(
   const clients = callers.map(({ grpcAddress }) => new BytesClient(grpcAddress))
   const workers = handlers.map(({ grpcAddress }) => new BytesClient(grpcAddress))
   const stops = await Promise.all(workers.map(handleCommands))
-  // Other nodes learn about handlers shortly after the registrations were acknowledged.
+  // Other nodes learn about a handler shortly after its registration is acknowledged.
   await new Promise(resolve => setTimeout(resolve, 200))
   let turn = 0
   try {

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
 
-/** Runs the `append` rows of the benchmark with the released Java client on the leader of three servers, and prints its output. */
+/** Runs the `append` cases with the released Java client against the leader of three servers, and prints its output. */
 export async function connectorRows(
   jar: string,
   load: { readonly payloadBytes: number; readonly seconds: number; readonly rounds: number }
@@ -26,7 +26,7 @@ export async function connectorRows(
     const code = await new Promise(resolve =>
       spawn('java', args, { stdio: ['ignore', 'inherit', 'inherit'] }).once('exit', resolve)
     )
-    if (code !== 0) throw new Error(`the bench of the Java client ended with ${code}`)
+    if (code !== 0) throw new Error(`the Java client benchmark exited with ${code}`)
     return JSON.parse(readFileSync(json, 'utf8'))
   } finally {
     rmSync(directory, { recursive: true, force: true })

@@ -17,14 +17,14 @@ const WARM_UP_MS = 1000
 
 export interface CoreResult {
   readonly groups: number
-  /** Number of proposals that are submitted together, as under load. */
+  /** Number of proposals submitted together, as happens under load. */
   readonly batch: number
   readonly perSecond: number
-  /** Per second of CPU time, which does not depend on other processes. */
+  /** Proposals per second of CPU time, which is independent of other load on the machine. */
   readonly perCpuSecond: number
 }
 
-/** Measures proposals that are committed and applied on three replicas in one thread, without disk, network and encoding. */
+/** Measures proposals that are committed and applied on three replicas in one thread, with no disk, network or encoding. */
 export function coreProposals(groups: number, batch: number, seconds: number): CoreResult {
   const all = Array.from({ length: groups }, (_, i) => new CoreGroup(i))
   const data = Array.from({ length: batch }, () => Buffer.alloc(PAYLOAD_BYTES))
@@ -98,7 +98,7 @@ class Replica {
     })
   }
 
-  /** Delivers the messages to the other replicas. Storing and applying take no time. */
+  /** Processes one `Ready`, and returns the messages for the other replicas. Storing and applying take no time. */
   turn(): Message[] {
     const { messages, append, apply } = this.core.ready()
     const out = [...messages]
@@ -119,7 +119,7 @@ class Replica {
   }
 }
 
-/** Keeps only the newest entries. */
+/** A log that retains only the newest entries. */
 class RecentLog implements LogView {
   #entries: Entry[] = []
   #first = 1

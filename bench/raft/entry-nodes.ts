@@ -12,16 +12,16 @@ export interface EntryRow {
   readonly inFlight: number
   readonly leader: EntryResult
   readonly follower: EntryResult
-  /** The same number of clients on all three nodes. */
+  /** The result with the clients spread evenly over all three nodes. */
   readonly spread: EntryResult
 }
 
 export interface EntryResult extends LoopResult {
-  /** CPU time of the leader's process per append. */
+  /** CPU time of the leader's process per append, in microseconds. */
   readonly leaderMicros: number
 }
 
-/** Measures appends over gRPC through the leader, through a follower, and through all nodes, in turn. */
+/** Alternately measures gRPC appends through the leader, through a follower, and through all nodes. */
 export async function entryNodes(
   load: Omit<AppendLoad, 'inFlight' | 'eventsPerTransaction'> & { readonly rounds: number }
 ): Promise<EntryRow[]> {
@@ -36,7 +36,7 @@ export async function entryNodes(
       for (let round = 0; round <= load.rounds; round++)
         for (const [name, nodes] of Object.entries(places)) {
           const result = await through(nodes, leader, { ...load, inFlight }, processes.pids)
-          // The first round is not counted, because the code is still being compiled.
+          // The first round is a JIT warm-up and is not counted.
           if (round > 0) results[name]!.push(result)
         }
       const of = (name: string): EntryResult => ({
@@ -51,19 +51,19 @@ export async function entryNodes(
   }
 }
 
-/** Prints the results, and whether they are within their limits. */
+/** Formats the results, and whether they meet their targets. */
 export function* entryLines({ inFlight, leader, follower, spread }: EntryRow): Iterable<string> {
   yield `append over gRPC through the leader, ${inFlight} in flight: ${loopText(leader)}`
   yield `  through a follower: ${loopText(follower)}`
   yield `  through all three: ${loopText(spread)}`
   const p50 = follower.p50Ms / leader.p50Ms
-  yield `  ${verdict(p50 <= 1.5, `p50 ${p50.toFixed(2)} times, at most 1.5`)}`
+  yield `  ${verdict(p50 <= 1.5, `p50 ${p50.toFixed(2)}x, at most 1.5`)}`
   const cpu = follower.serverMicros / leader.serverMicros
-  yield `  ${verdict(cpu <= 1.3, `CPU ${cpu.toFixed(2)} times, at most 1.3`)}`
+  yield `  ${verdict(cpu <= 1.3, `CPU ${cpu.toFixed(2)}x, at most 1.3`)}`
   const share = follower.leaderMicros / leader.leaderMicros
-  yield `  ${verdict(share <= 0.8, `CPU of the leader ${share.toFixed(2)} times, at most 0.8`)}`
+  yield `  ${verdict(share <= 0.8, `leader CPU ${share.toFixed(2)}x, at most 0.8`)}`
   const rate = spread.perSecond / leader.perSecond
-  yield `  ${verdict(rate >= 0.9, `rate of the same clients on three nodes ${rate.toFixed(2)} times, at least 0.9`)}`
+  yield `  ${verdict(rate >= 0.9, `throughput over three nodes ${rate.toFixed(2)}x, at least 0.9`)}`
 }
 
 async function through(

@@ -6,25 +6,25 @@ const STATUS = '/etcdserverpb.Maintenance/Status'
 const FRAME_HEADER_BYTES = 5
 
 /**
- * Calls of etcd's API on HTTP/2 without a gRPC library. The client runs on the same machine as the servers, so a cheap client leaves
- * more CPU time to etcd.
+ * An etcd client that uses plain HTTP/2 instead of a gRPC library. It shares the machine with the servers, so a cheap client leaves more
+ * CPU time for etcd.
  */
 export class EtcdClient {
   readonly #session: ClientHttp2Session
 
   constructor(port: number) {
     this.#session = connect(`http://127.0.0.1:${port}`, { settings: { initialWindowSize: 1 << 20 } })
-    // Errors are reported by the calls.
+    // Each call reports its own errors.
     this.#session.on('error', () => {})
   }
 
-  /** Replaces the value of the key. The value is replicated and synced when `done` is called. */
+  /** Sets a key. When `done` is called without an error, the value is replicated and durable. */
   put(key: Buffer, value: Buffer, done: (error?: Error) => void): void {
     const request = new BinaryWriter().uint32(10).bytes(key).uint32(18).bytes(value).finish()
     this.#call(PUT, request, error => done(error))
   }
 
-  /** The ids of the member that answers and of the member that it regards as the leader. */
+  /** Returns the id of the responding member, and the id of the member that it considers the leader. */
   status(): Promise<{ readonly member: string; readonly leader: string }> {
     return new Promise((resolve, reject) => {
       this.#call(STATUS, new Uint8Array(0), (error, reply) => {
@@ -48,9 +48,9 @@ export class EtcdClient {
       },
       { endStream: false }
     )
-    let status = 'no answer'
+    let status = 'no response'
     const pieces: Buffer[] = []
-    // A call that fails at once has its status in the headers.
+    // A call that fails immediately has its status in the headers.
     call.on('response', headers => {
       status = String(headers['grpc-status'] ?? status)
     })
@@ -61,7 +61,7 @@ export class EtcdClient {
     call.on('error', () => {})
     call.on('close', () => {
       if (status === '0') done(undefined, Buffer.concat(pieces).subarray(FRAME_HEADER_BYTES))
-      else done(new Error(`etcd answered ${path} with ${status}`))
+      else done(new Error(`etcd call ${path} failed: ${status}`))
     })
     const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + request.length)
     frame[0] = 0
@@ -71,7 +71,7 @@ export class EtcdClient {
   }
 }
 
-/** Parses a StatusResponse: field 1 is the header, whose field 2 is the id of the member, and field 4 is the id of the leader. */
+/** Parses a StatusResponse. Field 1 is the header, whose field 2 is the member id, and field 4 is the leader id. */
 function decodeStatus(reply: Buffer): { member: string; leader: string } {
   const reader = new BinaryReader(reply)
   let member = ''

@@ -14,7 +14,7 @@ interface Member {
   child: ChildProcess
 }
 
-/** Three etcd processes on the loopback interface with their default settings, in a temporary directory. */
+/** Three etcd processes with default settings, on the loopback interface and in a temporary directory. */
 export class EtcdCluster {
   readonly #directory = mkdtempSync(join(tmpdir(), 'myelin-bench-etcd-'))
   #members: Member[] = []
@@ -56,7 +56,7 @@ export class EtcdCluster {
     throw new Error(`etcd has no leader after ${START_DEADLINE_MS} ms:\n${this.#output}`)
   }
 
-  /** Waits until the process has ended, restarts it, and resolves when it answers. */
+  /** Waits for a member's process to exit, restarts it, and resolves once it knows the leader. */
   async restart(member: Member): Promise<void> {
     if (isRunning(member)) await new Promise(resolve => member.child.once('exit', resolve))
     member.child = this.#spawn(member.args)
@@ -65,7 +65,7 @@ export class EtcdCluster {
       const status = await client.status().catch(() => undefined)
       client.close()
       if (status !== undefined && status.leader !== '' && status.leader !== '0') return
-      if (!isRunning(member)) throw new Error(`etcd ended:\n${this.#output}`)
+      if (!isRunning(member)) throw new Error(`etcd exited:\n${this.#output}`)
       await new Promise(resolve => setTimeout(resolve, 50))
     }
   }

@@ -4,7 +4,7 @@ import type { EtcdCluster } from './etcd-cluster.js'
 
 const KEYS = 10_000
 
-/** Measures puts to the leader, each acknowledged after a majority has synced it. */
+/** Measures puts to the leader. Each is acknowledged after a majority has fsynced it. */
 export async function etcdPuts(
   cluster: EtcdCluster,
   load: {

@@ -7,7 +7,7 @@ import { Appender } from './replicated-appends.js'
 
 const RETRY_MS = 20
 const ROUND_DEADLINE_MS = 30_000
-/** Pause between two rounds, so that the group is stable before the next election. */
+/** Pause between rounds, so that the group is stable before the next election. */
 const REST_MS = 1500
 
 export interface FailoverResult {
@@ -17,7 +17,7 @@ export interface FailoverResult {
   readonly maxMs: number
 }
 
-/** Measures the time from a kill −9 of the leader to the next acknowledged append on any node. */
+/** Measures the time from killing the leader with SIGKILL to the next acknowledged append on any node. */
 export async function failover(
   rounds: number,
   payloadBytes: number,
@@ -43,7 +43,7 @@ export async function failover(
   }
 }
 
-/** The same for etcd, whose members forward a put to the leader. */
+/** Like `failover`, for etcd, whose members forward puts to the leader. */
 export async function etcdFailover(
   binary: string,
   rounds: number,
@@ -83,11 +83,11 @@ async function measureRounds(rounds: number, round: () => Promise<number>): Prom
   return { rounds, medianMs, minMs: times[0]!, maxMs: times.at(-1)! }
 }
 
-/** Sends to all nodes repeatedly without waiting for answers, because some answers come only after the request has timed out. */
+/** Resolves at the first acknowledgement. Keeps sending to all nodes without waiting, because some responses arrive only on timeout. */
 async function firstAcknowledged(attempts: readonly (() => Promise<boolean>)[]): Promise<void> {
   await new Promise<void>((resolve, reject) => {
     const deadline = setTimeout(
-      () => settle(() => reject(new Error(`nothing was acknowledged in ${ROUND_DEADLINE_MS} ms`))),
+      () => settle(() => reject(new Error(`nothing was acknowledged within ${ROUND_DEADLINE_MS} ms`))),
       ROUND_DEADLINE_MS
     )
     const asking = setInterval(askAll, RETRY_MS)

@@ -1,6 +1,6 @@
 import type { LoopResult } from './closed-loop.js'
 
-/** The median of each figure, or undefined if nothing was measured. */
+/** Returns the median of each statistic, or undefined if there are no results. */
 export function medianOf(results: readonly LoopResult[]): LoopResult | undefined {
   if (results.length === 0) return undefined
   const middle = (figure: Exclude<keyof LoopResult, 'microsByProcess'>) =>
@@ -18,7 +18,7 @@ export function median(values: readonly number[]): number {
   return [...values].sort((a, b) => a - b)[Math.floor(values.length / 2)] ?? 0
 }
 
-/** `13,327/s, p50 14.4 ms, p99 84.7 ms, 38 us CPU` */
+/** Formats a result, for example as `13,327/s, p50 14.4 ms, p99 84.7 ms, 38 us CPU`. */
 export function loopText({ perSecond, p50Ms, p99Ms, serverMicros }: LoopResult): string {
   const cpu = serverMicros === 0 ? '' : `, ${serverMicros.toFixed(0)} us CPU`
   return `${count(perSecond)}/s, p50 ${p50Ms.toFixed(2)} ms, p99 ${p99Ms.toFixed(2)} ms${cpu}`
@@ -28,7 +28,7 @@ export function count(value: number): string {
   return Math.round(value).toLocaleString('en')
 }
 
-/** A limit and whether it was kept. */
+/** Formats a performance target and whether it was met. */
 export function verdict(isKept: boolean, promise: string): string {
-  return `${isKept ? 'kept' : 'NOT KEPT'}: ${promise}`
+  return `${isKept ? 'PASS' : 'FAIL'}: ${promise}`
 }

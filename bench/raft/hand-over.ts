@@ -8,25 +8,25 @@ import { Appender } from './replicated-appends.js'
 const CLIENTS = 16
 const LOAD_MS = 1500
 const ROUND_DEADLINE_MS = 20_000
-/** The node is not the leader, or there is no leader. The append was certainly not stored, and is sent to another node. */
+/** Error codes for "not the leader" and "no leader". The append was definitely not stored, so it is retried on another node. */
 const ELSEWHERE = new Set(['AXONIQ-1100', 'AXONIQ-2100'])
 
 export interface HandOverResult {
   readonly rounds: number
-  /** Median time from the last acknowledgement of the stopped leader to the first one of the next leader. */
+  /** Median time from the old leader's last acknowledgement to the new leader's first. */
   readonly gapMs: number
   readonly gapMaxMs: number
-  /** Time from the signal to the first acknowledgement of the next leader. */
+  /** Median time from the signal to the new leader's first acknowledgement. */
   readonly fromSignalMs: number
-  /** The longest duration of an append, including redirections. */
+  /** The highest append latency, including redirects. */
   readonly longestAppendMs: number
-  /** Appends that were refused for good, or were not acknowledged and may or may not be stored. */
+  /** Number of appends that were permanently rejected, or whose outcome is unknown. */
   readonly failed: number
   readonly failures: readonly string[]
   readonly redirected: number
 }
 
-/** Sends SIGTERM to a leader under load. The clients continue with the next leader. */
+/** Measures a graceful leader shutdown under load: sends SIGTERM to the leader while the clients fail over to its successor. */
 export async function handOver(rounds: number, payloadBytes: number): Promise<HandOverResult> {
   const processes = await RaftProcesses.start()
   const results: Round[] = []
@@ -83,7 +83,7 @@ class Round {
     await leader.exited
     const endMs = performance.now() + ROUND_DEADLINE_MS
     while (this.#firstOfNewMs === 0) {
-      if (performance.now() > endMs) throw new Error(`nobody leads\n${this.processes.outputs()}`)
+      if (performance.now() > endMs) throw new Error(`no new leader was elected\n${this.processes.outputs()}`)
       await pause(5)
     }
     await pause(LOAD_MS)
@@ -107,7 +107,7 @@ class Round {
     }
   }
 
-  /** Returns the node if it acknowledged the append, and otherwise undefined. */
+  /** Sends an append. Returns the node if it acknowledged the append, or undefined otherwise. */
   async #append(node: RaftProcess, body: Buffer): Promise<RaftProcess | undefined> {
     const error = await new Promise<Error | undefined>(resolve =>
       node.probe.call(ProbeCall.append, body, resolve)

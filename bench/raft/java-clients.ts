@@ -6,18 +6,18 @@ import { javaProject } from '../../test/support/java-project.js'
 import { median, verdict } from './figures.js'
 import { FOUNDERS, startFounder, threeNodes } from './three-nodes.js'
 
-/** The clients of the application. One handles the commands and appends events, and the other sends the commands. */
+/** The application's two clients. One handles commands and appends events, and the other sends the commands. */
 const CLIENTS = ['aggregates', 'calling']
 const WATCH_MS = 8_000
 const DEADLINE_MS = 60_000
 const PAUSE_MS_MAX = 3_000
 
 export interface JavaClientsResult {
-  /** The longest time without a new event after each kill. */
+  /** For each kill, the longest time without a new event. */
   readonly pausesMs: readonly number[]
 }
 
-/** Kills (−9) the node of an Axon Framework application, and measures how long none of its commands appends an event. */
+/** Kills the node that an Axon Framework application is connected to, and measures how long its commands append no events. */
 export async function javaClients(rounds: number): Promise<JavaClientsResult> {
   const classPath = await javaProject('framework')
   const nodes = await threeNodes()
@@ -46,16 +46,16 @@ export async function javaClients(rounds: number): Promise<JavaClientsResult> {
 
 export function* javaClientsLines({ pausesMs }: JavaClientsResult): Iterable<string> {
   const most = Math.max(...pausesMs)
-  yield `kill -9 of a node with clients of Axon Framework, to their next event: median ${median(pausesMs).toFixed(0)} ms, at most ${most.toFixed(0)} (${pausesMs.length} rounds)`
+  yield `kill -9 of a node with Axon Framework clients, time to their next event: median ${median(pausesMs).toFixed(0)} ms, at most ${most.toFixed(0)} (${pausesMs.length} rounds)`
   yield `  ${verdict(most <= PAUSE_MS_MAX, `all within ${PAUSE_MS_MAX} ms`)}`
 }
 
 async function nodeOf(nodes: ClusterProcesses, client: string): Promise<string> {
   for (const name of FOUNDERS) if ((await nodes.clients(name)).includes(client)) return name
-  throw new Error(`${client} is connected to no node`)
+  throw new Error(`${client} is not connected to any node`)
 }
 
-/** The longest time without new events after `begin`. The first event does not end it, because it may have been sent before. */
+/** Returns the longest gap between events after `begin`. It keeps watching after the first event, which may have been sent earlier. */
 async function longestPause(address: string, begin: () => Promise<void>): Promise<number> {
   const client = new EventClient(address)
   let last = await client.lastToken()
@@ -64,7 +64,7 @@ async function longestPause(address: string, begin: () => Promise<void>): Promis
   const endMs = newMs + WATCH_MS
   await begin()
   while (performance.now() < endMs || longestMs < performance.now() - newMs) {
-    if (performance.now() > endMs + DEADLINE_MS) throw new Error('nothing is appended any more')
+    if (performance.now() > endMs + DEADLINE_MS) throw new Error('appends did not resume')
     await new Promise(resolve => setTimeout(resolve, 5))
     const token = await client.lastToken().catch(() => last)
     if (token === last) continue

@@ -17,7 +17,7 @@ const COPY_RATIO_MAX = 4
 export interface JoinLoad {
   /** Number of events in the store before a node joins. */
   readonly events: number
-  /** Duration of the load before the join. */
+  /** Duration of the baseline measurement before the join. */
   readonly seconds: number
 }
 
@@ -27,11 +27,11 @@ export interface JoinResult {
   readonly p99MeanwhileMs: number
   readonly loadedJoinMs: number
   readonly joinMs: number
-  /** Time to copy the files of the context on the same disk. */
+  /** Time to copy and fsync the context's files on the same disk. */
   readonly copyMs: number
 }
 
-/** One node joins a cluster under load, and then another one without load. */
+/** Measures one node joining a cluster under load, and then another joining without load. */
 export async function joiningNode({ events, seconds }: JoinLoad): Promise<JoinResult> {
   const nodes = await threeNodes()
   const clients = FOUNDERS.map(name => new BytesClient(nodes.server(name).address))
@@ -53,15 +53,15 @@ export async function joiningNode({ events, seconds }: JoinLoad): Promise<JoinRe
 
 export function* joinLines(result: JoinResult): Iterable<string> {
   const { p99BeforeMs, p99MeanwhileMs, loadedJoinMs, joinMs, copyMs } = result
-  yield `a node joins three with ${result.events.toLocaleString('en')} events, under load in ${seconds(loadedJoinMs)}: p99 of appends ${p99BeforeMs.toFixed(1)} ms before, ${p99MeanwhileMs.toFixed(1)} ms meanwhile`
+  yield `joining a three-node cluster with ${result.events.toLocaleString('en')} events under load: ${seconds(loadedJoinMs)}, append p99 ${p99BeforeMs.toFixed(1)} ms before and ${p99MeanwhileMs.toFixed(1)} ms during the join`
   const p99 = p99MeanwhileMs / p99BeforeMs
-  yield `  ${verdict(p99 <= P99_RATIO_MAX, `${p99.toFixed(2)} times, at most ${P99_RATIO_MAX}`)}`
-  yield `without load in ${seconds(joinMs)}, a synced copy of the files takes ${seconds(copyMs)}`
+  yield `  ${verdict(p99 <= P99_RATIO_MAX, `${p99.toFixed(2)}x, at most ${P99_RATIO_MAX}`)}`
+  yield `joining without load: ${seconds(joinMs)}; copying and fsyncing the files: ${seconds(copyMs)}`
   const copies = joinMs / copyMs
-  yield `  ${verdict(copies <= COPY_RATIO_MAX, `${copies.toFixed(2)} times, at most ${COPY_RATIO_MAX}`)}`
+  yield `  ${verdict(copies <= COPY_RATIO_MAX, `${copies.toFixed(2)}x, at most ${COPY_RATIO_MAX}`)}`
 }
 
-/** Returns the milliseconds until the node is a member of `default` and has all confirmed events. */
+/** Joins a node, and returns the milliseconds until it is a member of `default` and has all acknowledged events. */
 async function joined(nodes: ClusterProcesses, name: string): Promise<number> {
   const { internal } = await nodes.ports(FOUNDERS[0])
   const startedMs = performance.now()
@@ -70,13 +70,13 @@ async function joined(nodes: ClusterProcesses, name: string): Promise<number> {
     headers: { 'Content-Type': 'application/json' },
     body: JSON.stringify({ internalHostName: 'localhost', internalGrpcPort: internal })
   })
-  if (!answer.ok) throw new Error(`${name} does not join: ${await answer.text()}`)
+  if (!answer.ok) throw new Error(`${name} failed to join: ${await answer.text()}`)
   const isMember = async () => {
     const found = (await nodes.contexts(name)).find(({ context }) => context === 'default')
     return found?.changePending === false && found.roles.some(({ node }) => node === name)
   }
   await until(`${name} is a member of default`, isMember, JOIN_DEADLINE_MS)
-  // The node answers when it has applied everything that was confirmed before the call.
+  // The node responds only once it has applied everything that was acknowledged before the call.
   const client = new EventClient(nodes.server(name).address)
   await client.lastToken()
   client.close()

@@ -7,7 +7,7 @@ import { closedLoop, type LoopResult } from './closed-loop.js'
 
 const MiB = 1024 * 1024
 const FILE_BYTES = 64 * MiB
-/** Until files are prepared, a journal begins with a file of a sixteenth of the normal size. */
+/** Until preallocated files are ready, a journal writes to a first file that is a sixteenth of the normal size. */
 const FIRST_FILE_BYTES = FILE_BYTES / 16
 const CHUNK_BYTES = 256 * 1024
 
@@ -23,11 +23,11 @@ export interface JournalFilesResult {
   readonly appending: LoopResult
 }
 
-/** Compares a journal with prepared files and one whose files grow with each write, on the disk of the temporary directory. */
+/** Compares a journal with preallocated files to one whose files grow with each write, on the disk of the temporary directory. */
 export async function journalFiles(load: JournalLoad): Promise<JournalFilesResult> {
   return {
     prepared: await measure(load, new NodeFileSystem(), {}),
-    // A growing file may have a sixteenth of the file size, so this setting gives it the size of the prepared ones.
+    // A growing file is limited to a sixteenth of `fileBytes`, so this makes it as large as the preallocated ones.
     appending: await measure(load, new WithoutSpares(), { fileBytes: FILE_BYTES * 16, fillBytes: 0 })
   }
 }
@@ -77,11 +77,11 @@ class Log {
   }
 }
 
-/** A disk that refuses to prepare files in advance. */
+/** A file system on which preallocating journal files fails. */
 class WithoutSpares extends NodeFileSystem {
   override open(path: string, mode: 'read' | 'write' | 'create'): Promise<OpenFile> {
     if (mode === 'create' && basename(path).startsWith('spare.'))
-      return Promise.reject(new StorageFullError('no file is prepared here'))
+      return Promise.reject(new StorageFullError('preallocation is disabled'))
     return super.open(path, mode)
   }
 }

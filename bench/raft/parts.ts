@@ -23,14 +23,14 @@ export interface PartContext {
   readonly failovers: number
   /** Number of events in the store before a node joins. */
   readonly events: number
-  /** Absent if there is no etcd to compare with. */
+  /** The path of the etcd binary, or undefined if there is none to compare with. */
   readonly etcd: string | undefined
-  /** The jar file of the benchmark with the Java client. */
+  /** The path of the jar of the Java client benchmark. */
   readonly connector: string | undefined
   readonly print: (line: string) => void
 }
 
-/** Measures and prints a part, and returns its results for the file. */
+/** Runs one benchmark, prints its results, and returns them for the JSON report. */
 export type Part = (context: PartContext) => Promise<unknown>
 
 const SHORT_TIMEOUTS = {
@@ -46,7 +46,7 @@ export const parts: Readonly<Record<string, Part>> = {
       context.print(`append, ${inFlight} in flight: ${loopText(ours)}`)
       if (etcd === undefined || ratio === undefined) continue
       context.print(`  etcd's put: ${loopText(etcd)}`)
-      context.print(`  ${verdict(ratio >= ratioMin, `${ratio.toFixed(2)} times etcd, at least ${ratioMin}`)}`)
+      context.print(`  ${verdict(ratio >= ratioMin, `${ratio.toFixed(2)}x etcd, at least ${ratioMin}`)}`)
     }
     const { eventsPerSecond, eventsPerSecondMin } = transactions
     context.print(`transactions of 100 events, 16 in flight: ${loopText(transactions)}`)
@@ -76,14 +76,16 @@ export const parts: Readonly<Record<string, Part>> = {
   },
   connector: async context => {
     if (context.connector !== undefined) return connectorRows(context.connector, context)
-    context.print('append through the Java client: left out, --connector FILE names the jar of its bench')
+    context.print(
+      'append through the Java client: skipped; pass the jar of its benchmark with --connector FILE'
+    )
     return undefined
   },
   core: async ({ seconds, print }) => {
     const results = [1, 500].flatMap(groups => [1, 64].map(batch => coreProposals(groups, batch, seconds)))
     for (const { groups, batch, perSecond, perCpuSecond } of results)
       print(
-        `core, three replicas in memory, ${groups} groups, ${batch} at once: ${count(perSecond)}/s, ${count(perCpuSecond)} per second of CPU`
+        `core, three replicas in memory, ${groups} groups, batches of ${batch}: ${count(perSecond)}/s, ${count(perCpuSecond)} per second of CPU`
       )
     return results
   },
@@ -109,14 +111,14 @@ export const parts: Readonly<Record<string, Part>> = {
     const results: unknown[] = []
     for (const groups of [1, 500]) {
       const result = await idleGroups(groups, seconds * 2)
-      print(`idle, ${groups} groups: ${result.percentPerNode.toFixed(2)} % of a core per node`)
+      print(`idle, ${groups} groups: ${result.percentPerNode.toFixed(2)}% of a core per node`)
       results.push(result)
     }
     return results
   },
   failover: async ({ failovers, payloadBytes, etcd, print }) => {
     const usual = await failover(failovers, payloadBytes)
-    print(`kill -9 of the leader to the next acknowledged append: ${rangeText(usual)}`)
+    print(`kill -9 of the leader, time to the next acknowledged append: ${rangeText(usual)}`)
     print(`  ${verdict(usual.medianMs < 2500, 'median under 2500 ms')}`)
     const short = await failover(failovers, payloadBytes, SHORT_TIMEOUTS)
     print(`  with election timeouts 150-300 ms, heartbeat 50 ms: ${rangeText(short)}`)
@@ -159,7 +161,7 @@ export const parts: Readonly<Record<string, Part>> = {
       const p50 = (kind: 'prepared' | 'appending') =>
         median(rounds.map(round => round[kind].p50Ms)).toFixed(3)
       context.print(
-        `journal, ${inFlight} in flight: prepared files ${count(prepared)}/s, p50 ${p50('prepared')} ms; appending files ${count(appending)}/s, p50 ${p50('appending')} ms; ${(prepared / appending).toFixed(2)} times`
+        `journal, ${inFlight} in flight: preallocated files ${count(prepared)}/s, p50 ${p50('prepared')} ms; growing files ${count(appending)}/s, p50 ${p50('appending')} ms; ${(prepared / appending).toFixed(2)}x`
       )
       results.push({ inFlight, prepared, appending, rounds })
     }

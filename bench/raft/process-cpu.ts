@@ -2,7 +2,9 @@ import { readFileSync } from 'node:fs'
 
 const CLOCK_TICK_MICROS = 10_000
 
-/** CPU time that the processes have used so far, in user and kernel mode. Read from /proc, in steps of 10 ms. */
+/**
+ * Returns the user and system CPU time that the processes have used, in microseconds. It comes from /proc and has a resolution of 10 ms.
+ */
 export function cpuMicros(pids: readonly number[]): number {
   return pids.reduce((sum, pid) => sum + cpuMicrosOf(pid), 0)
 }
@@ -13,7 +15,7 @@ function cpuMicrosOf(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) * CLOCK_TICK_MICROS
 }
 
-/** CPU time of idle processes, in milliseconds per second. */
+/** Measures the CPU usage of idle processes, in milliseconds per second. */
 export async function cpuAtRest(pids: readonly number[], seconds: number): Promise<number> {
   const before = cpuMicros(pids)
   await new Promise(resolve => setTimeout(resolve, seconds * 1000))

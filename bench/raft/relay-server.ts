@@ -1,6 +1,6 @@
 import { connect, createServer } from 'node:net'
 
-/** Forwards bytes to a port and back, in its own process. The argument is the port. */
+/** A TCP relay that runs in its own process and forwards bytes to and from the port given as its argument. */
 const target = Number(process.argv[2])
 const server = createServer(near => {
   const far = connect(target, '127.0.0.1')

@@ -5,7 +5,7 @@ import { encodeEvents, ProbeCall } from '../../test/cluster/processes/probe-prot
 import type { RaftProcesses } from '../../test/cluster/processes/raft-processes.js'
 import { closedLoop, type LoopResult } from './closed-loop.js'
 
-/** Number of events per aggregate, after which a new aggregate begins. */
+/** Number of events after which an appender starts a new aggregate. */
 const EVENTS_PER_AGGREGATE = 100
 
 export interface AppendLoad {
@@ -16,7 +16,7 @@ export interface AppendLoad {
   readonly warmUpSeconds: number
 }
 
-/** Measures transactions over an open stream to the leader of three servers. Each is synced on a majority, applied and confirmed. */
+/** Measures transactions over an open stream to the leader of three servers. Each is fsynced on a majority, applied and acknowledged. */
 export async function replicatedAppends(processes: RaftProcesses, load: AppendLoad): Promise<LoopResult> {
   const leader = await processes.leader()
   const payload = randomBytes(load.payloadBytes)
@@ -47,7 +47,7 @@ export class Appender {
     return encodeEvents(Array.from({ length: this.eventsPerTransaction }, () => this.#event()))
   }
 
-  /** One encoded event, which the caller sends as its own transaction. */
+  /** Returns one encoded event, which the caller sends as a transaction by itself. */
   nextEvent(): Buffer {
     this.#renew()
     return this.#event()

@@ -21,13 +21,13 @@ const { values } = parseArgs({
   }
 })
 
-// A signal ends this process normally, so that it stops the processes that it has started.
+// Exits normally on a signal, so that the exit handlers stop the child processes.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1))
 
 const wanted = values.only.split(',')
 const unknown = wanted.filter(name => !(name in parts))
 if (unknown.length > 0) {
-  console.error(`no such part: ${unknown.join(', ')}; there are: ${Object.keys(parts).join(', ')}`)
+  console.error(`unknown benchmark: ${unknown.join(', ')}; available: ${Object.keys(parts).join(', ')}`)
   process.exit(2)
 }
 const etcd = findEtcd(values.etcd, values['etcd-from-source'])
@@ -48,7 +48,7 @@ try {
       connector: values.connector,
       print: line => console.log(line)
     })
-    // Writes the results so far, even if a later part fails.
+    // Writes the results so far, in case a later benchmark fails.
     if (values.json !== undefined) writeFileSync(values.json, report(calibration))
   }
 } finally {

@@ -3,7 +3,7 @@ import { Appender } from '../scenarios/append.js'
 
 const PER_SECOND = 200
 
-/** Starts appends of one event at a steady rate until `end`, without waiting for answers. Returns the p99 latency in milliseconds. */
+/** Sends single-event appends at a fixed rate (open loop) until `end` settles. Returns the p99 latency in milliseconds. */
 export async function steadyAppends(clients: readonly BytesClient[], end: Promise<unknown>): Promise<number> {
   const latenciesMs: number[] = []
   const appends: Promise<void>[] = []

@@ -15,7 +15,7 @@ export async function threeNodes(): Promise<ClusterProcesses> {
   }
 }
 
-/** Starts a founder, even after it was killed. */
+/** Starts or restarts one of the initial nodes. */
 export async function startFounder(nodes: ClusterProcesses, name: string): Promise<void> {
   const { internal } = await nodes.ports(FOUNDERS[0])
   const properties = {

@@ -20,7 +20,7 @@ export interface TlsRow {
   readonly tls: LoopResult
 }
 
-/** Measures replication between nodes without TLS and with TLS, in turn. The clients always use a port without TLS. */
+/** Alternately measures replication with and without TLS between the nodes. The clients never use TLS. */
 export async function tlsAppends(
   load: Omit<AppendLoad, 'inFlight' | 'eventsPerTransaction'> & { readonly rounds: number }
 ): Promise<TlsRow[]> {
@@ -32,7 +32,7 @@ export async function tlsAppends(
     const rows: TlsRow[] = []
     for (const one of CASES) {
       const results: LoopResult[][] = [[], []]
-      // The first round is not counted, because the code is still being compiled.
+      // The first round is a JIT warm-up and is not counted.
       for (let round = 0; round <= load.rounds; round++)
         for (const [i, group] of groups.entries()) {
           const result = await replicatedAppends(group, { ...load, ...one })
@@ -50,7 +50,7 @@ export async function tlsAppends(
 
 export function* tlsLines({ inFlight, eventsPerTransaction, plain, tls }: TlsRow): Iterable<string> {
   yield `replicated appends, ${inFlight} in flight x ${eventsPerTransaction}, plain: ${loopText(plain)}`
-  yield `  with TLS between the nodes: ${loopText(tls)}, CPU ${(tls.serverMicros / plain.serverMicros).toFixed(2)} times`
+  yield `  with TLS between the nodes: ${loopText(tls)}, CPU ${(tls.serverMicros / plain.serverMicros).toFixed(2)}x`
 }
 
 function encrypted(directory: string): Readonly<Record<string, string>> {

@@ -8,7 +8,7 @@ const APPEND = '/io.axoniq.axonserver.grpc.event.EventStore/AppendEvent'
 const EVENTS_PER_AGGREGATE = 100
 const EVENTS_PER_FILLING = 200
 
-/** Measures transactions from the call to the confirmation. */
+/** Measures transactions from the call to the acknowledgement. */
 export async function append(client: BytesClient, load: Omit<Load, 'inFlight'>): Promise<Row[]> {
   const rows: Row[] = []
   for (const [inFlight, events] of [
@@ -29,7 +29,7 @@ export async function append(client: BytesClient, load: Omit<Load, 'inFlight'>):
   return rows
 }
 
-/** Fills a store with at least this number of events, as fast as the clients can. */
+/** Fills a store with at least this many events, as fast as possible. */
 export async function fill(clients: readonly BytesClient[], events: number): Promise<void> {
   let left = events
   const appenders = Array.from({ length: 32 }, async (_, i) => {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { BytesClient } from '../client.js'
 import { type Load, measure, measureStream, type Row } from '../measure.js'
 
-/** Measures a minimal grpc-js server and the disk, to compare results of different machines and days. */
+/** Measures a minimal grpc-js server and the disk, as a baseline for comparing results across machines and days. */
 export async function calibrate(load: Omit<Load, 'inFlight' | 'serverPid'>): Promise<Row[]> {
   const echo = fork(new URL('../echo-server.js', import.meta.url))
   const [port] = (await once(echo, 'message')) as [number]
@@ -33,7 +33,7 @@ export async function calibrate(load: Omit<Load, 'inFlight' | 'serverPid'>): Pro
   return rows
 }
 
-/** Writes blocks of 4 KiB into an existing file, and syncs each of them. */
+/** Overwrites 4 KiB blocks of an existing file, with an fdatasync after each. */
 function syncedWrites(seconds: number): Row {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-bench-disk-'))
   const file = openSync(join(directory, 'file'), 'w')

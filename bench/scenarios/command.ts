@@ -9,7 +9,7 @@ const SERVICE = '/io.axoniq.axonserver.grpc.command.CommandService'
 export const DISPATCH = `${SERVICE}/Dispatch`
 export const COMMAND_NAME = 'com.acme.orders.AddItemCommand'
 
-/** Measures commands from the dispatch to the answer. The handler uses another connection of this process. */
+/** Measures commands from dispatch to response. The handler runs in this process, on a separate connection. */
 export async function commands(
   client: BytesClient,
   handler: BytesClient,
@@ -25,7 +25,10 @@ export async function commands(
   return rows
 }
 
-/** The same with clients that send one command at a time. Commands that do not arrive together cost the server several times more. */
+/**
+ * Like `commands`, with many clients that each send one command at a time. Commands that do not arrive together cost the server several
+ * times as much.
+ */
 export async function commandsOfMany(
   connect: () => BytesClient,
   handler: BytesClient,
@@ -49,7 +52,7 @@ async function dispatch(client: BytesClient): Promise<void> {
   if (reply.errorCode !== '') throw new Error(reply.errorCode)
 }
 
-/** Answers every command, and renews the permits that were used. */
+/** Responds to every command, and replenishes the permits. Resolves with a function that stops the handler. */
 export async function handleCommands(client: BytesClient): Promise<() => void> {
   const call = client.duplex(`${SERVICE}/OpenStream`)
   call.on('error', () => {})
@@ -70,7 +73,7 @@ export async function handleCommands(client: BytesClient): Promise<() => void> {
 
 const [COMMAND_FIELD, INSTRUCTION_ID_FIELD] = fieldNumbers()
 
-/** Uses the codec to find the field numbers, so that they are not repeated here. */
+/** Derives the field numbers from the codec, so that they are not duplicated here. */
 function fieldNumbers(): [number, number] {
   const value = {
     messageIdentifier: 'x',

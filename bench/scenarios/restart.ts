@@ -1,7 +1,7 @@
 import type { ManyContexts } from '../../test/cluster/processes/many-contexts.js'
 import { cpuMicros } from '../raft/process-cpu.js'
 
-/** Stops a node cleanly, measures its start, and waits until it is ready. */
+/** Stops a node gracefully, measures its startup, and waits until it is ready. */
 export async function timeRestart(cluster: ManyContexts, node: string) {
   await cluster.nodes.server(node).stop('SIGTERM', cluster.deadlineMs)
   const beganMs = performance.now()

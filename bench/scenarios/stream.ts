@@ -8,7 +8,7 @@ const GET_LAST_TOKEN = '/io.axoniq.axonserver.grpc.event.EventStore/GetLastToken
 export const PERMITS = 10_000
 const EVENTS_PER_PASS_MAX = 300_000
 
-/** Measures events that are delivered to consumers, which read the beginning of the store repeatedly. */
+/** Measures event delivery to consumers that repeatedly read the store from the start. */
 export async function stream(client: BytesClient, load: Omit<Load, 'inFlight'>): Promise<Row[]> {
   const { token } = decodeMessage(TrackingToken, await client.unary(GET_LAST_TOKEN, Buffer.alloc(0)))
   const eventsPerPass = Math.min(token + 1, EVENTS_PER_PASS_MAX)
@@ -25,7 +25,7 @@ export async function stream(client: BytesClient, load: Omit<Load, 'inFlight'>):
   return rows
 }
 
-/** Begins again with the first event after each pass. */
+/** A consumer that starts over from the first event after each pass. */
 class Reader {
   delivered = 0
   #unused = 0

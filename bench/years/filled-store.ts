@@ -11,10 +11,10 @@ import { framed, plainCall } from './plain-call.js'
 
 const IN_FLIGHT = 16
 const BUSY_AGGREGATES = 1000
-/** A prime: steps of this size reach every aggregate once, from the oldest to the newest. */
+/** A prime stride, so that stepping by it visits every aggregate exactly once, old and new alike. */
 const STRIDE = 7919
 
-/** A running server that `writeHistory` has filled, and the operations that are measured on it. */
+/** A running server that `writeHistory` has filled, with the operations to measure on it. */
 export class FilledStore {
   readonly #session: ClientHttp2Session
   #busyReads = 0
@@ -39,7 +39,7 @@ export class FilledStore {
     return plainCall(this.#session, 'AppendEvent', framed(testEvent(randomUUID(), 0)))
   }
 
-  /** Processor time of the server for one of `count` operations. */
+  /** Runs an operation `count` times, and returns the server CPU time per operation in microseconds. */
   async microsFor(operation: (store: FilledStore) => Promise<unknown>, count: number): Promise<number> {
     const before = this.cpuMicros()
     let left = count
@@ -50,14 +50,17 @@ export class FilledStore {
     return (this.cpuMicros() - before) / count
   }
 
-  /** Of all threads, from the scheduler: the 10 ms steps of /proc/PID/stat are too coarse for short rounds. */
+  /**
+   * Returns the CPU time of all threads from the scheduler's statistics. The 10 ms resolution of /proc/PID/stat is too coarse for short
+   * rounds.
+   */
   cpuMicros(): number {
     const tasks = `/proc/${this.server.pid}/task`
     const nanosOf = (task: string) => Number.parseInt(readFileSync(`${tasks}/${task}/schedstat`, 'utf8'), 10)
     return readdirSync(tasks).reduce((sum, task) => sum + nanosOf(task), 0) / 1000
   }
 
-  /** Lines in the format of Prometheus; none from a version without cache and filter. */
+  /** Returns the index metrics in Prometheus format. Versions without the index cache and Bloom filter have none. */
   async indexMetrics(): Promise<string[]> {
     const response = await fetch(`${this.server.url}/actuator/prometheus`)
     return (await response.text()).split('\n').filter(line => line.startsWith('myelin_event_index'))

@@ -4,18 +4,18 @@ import { testEvent } from '../../test/support/event-client.js'
 import { framed, plainCall } from './plain-call.js'
 
 export const EVENTS_PER_AGGREGATE = 10
-/** So many aggregates get events in turn. The events of one aggregate therefore lie megabytes apart, as in a store that grew in use. */
+/** Number of aggregates whose events are interleaved. This puts the events of one aggregate megabytes apart, as in a production store. */
 export const AGGREGATES_AT_ONCE = 10_000
 
 const EVENTS_PER_TRANSACTION = 2000
 const ID_LENGTH = 36
 
-/** The id of the nth aggregate: as long and as scattered as a UUID. */
+/** Returns the id of the nth aggregate, which is as long and as randomly distributed as a UUID. */
 export function aggregateId(n: number): string {
   return createHash('sha1').update(String(n)).digest('hex').slice(0, ID_LENGTH)
 }
 
-/** Fills an empty store. `aggregates` is a multiple of `AGGREGATES_AT_ONCE`. */
+/** Fills an empty store. `aggregates` must be a multiple of `AGGREGATES_AT_ONCE`. */
 export async function writeHistory(address: string, aggregates: number): Promise<void> {
   const session = connect(`http://${address}`)
   try {

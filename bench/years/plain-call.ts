@@ -4,7 +4,7 @@ import type { ClientHttp2Session } from 'node:http2'
 const SERVICE = '/io.axoniq.axonserver.grpc.event.EventStore'
 const PREFIX_BYTES = 5
 
-/** A message with the prefix that gRPC gives it. */
+/** Adds the gRPC length prefix to a message. */
 export function framed(message: Buffer): Buffer {
   const frame = Buffer.concat([Buffer.alloc(PREFIX_BYTES), message])
   frame.writeUInt32BE(message.length, 1)
@@ -12,8 +12,8 @@ export function framed(message: Buffer): Buffer {
 }
 
 /**
- * Calls a method of the event store with framed messages, and returns the number of messages in the answer. Uses plain HTTP/2, because a
- * gRPC library would take several times as long as the server for millions of events. Throws unless the status is OK.
+ * Calls an event store method with framed messages, and returns the number of response messages. Throws unless the status is OK. Uses plain
+ * HTTP/2, because for millions of events a gRPC library would take several times as long as the server.
  */
 export async function plainCall(session: ClientHttp2Session, method: string, body: Buffer): Promise<number> {
   const call = session.request({

@@ -34,7 +34,7 @@ const large = await startLarge(resolve(values.directory))
 const small = new FilledStore(await ServerProcess.start(version), AGGREGATES_AT_ONCE)
 try {
   console.log(`start: empty ${cpuText(small.cpuMicros())}, large ${cpuText(large.cpuMicros())}`)
-  // The small store is not restarted, so that its whole index is in memory.
+  // The small store is not restarted, so its whole index stays in memory.
   await writeHistory(small.server.address, AGGREGATES_AT_ONCE)
   await buildFilter()
   for (const name of Object.keys(CASES)) await compare(name)
@@ -44,7 +44,7 @@ try {
   small.server.remove()
 }
 
-/** Fills a directory that does not exist yet. The measured process is always a new one, which has nothing in memory. */
+/** Starts a server on the directory, filling it first if it does not exist. The measured process is always new, so its caches are cold. */
 async function startLarge(directory: string): Promise<FilledStore> {
   if (!existsSync(directory)) {
     mkdirSync(directory, { recursive: true })
@@ -85,5 +85,5 @@ async function compare(name: string): Promise<void> {
 }
 
 function cpuText(micros: number): string {
-  return `${(micros / 1e6).toFixed(2)} s of processor time`
+  return `${(micros / 1e6).toFixed(2)} s of CPU time`
 }

@@ -116,5 +116,5 @@ t.test('npm start picks up an edit, even in a file that is older than the bundle
 
 t.test('npm start does not run the previous bundle if a source does not compile', async t => {
   writeFileSync(join(clone, 'src/cli/banner.ts'), 'export function (')
-  await t.rejects(npmStart(t), { message: /the server ended with 1.*banner\.ts/s })
+  await t.rejects(npmStart(t), { message: /the server exited with 1.*banner\.ts/s })
 })

@@ -9,7 +9,7 @@ import {
 } from '../../src/access/index.js'
 import { silentLogger, systemClock } from '../../src/kernel/index.js'
 
-/** The real access control, switched on. `applications` has roles by name; the token of each is its name. */
+/** Creates the real access control, enabled. `applications` maps each application's name to its roles; the name is also its token. */
 export function accessControl(
   applications: Readonly<Record<string, string[]>>,
   options: Partial<AccessControlOptions> = {}

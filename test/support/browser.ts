@@ -10,14 +10,14 @@ import { until } from './cluster-processes.js'
 const DEADLINE_MS = 60_000
 const TAB_PRESSES_MAX = 300
 
-/** Options of a test that needs the system's Chromium, and these other programs. */
+/** Returns the options for a test that needs the system's Chromium and the given programs. The test is skipped if one is missing. */
 export function withBrowser(...programs: string[]) {
   return { skip: missingProgram('chromium', ...programs) ?? false, timeout: 500_000 }
 }
 
-/** A browser with one tab, used by what a person sees. */
+/** A browser with a single tab, driven through what a user sees. */
 export class Tab {
-  /** Errors in the console, which include breaches of the content security policy. */
+  /** Console errors, including Content Security Policy violations. */
   readonly errors: string[] = []
   readonly requests: string[] = []
 
@@ -37,38 +37,40 @@ export class Tab {
     )
   }
 
-  /** The visible text, with one blank for any white space. */
+  /** Returns the visible text, with each run of whitespace collapsed to one space. */
   async text(): Promise<string> {
     return String(await this.page.evaluate('document.body.innerText').catch(() => '')).replace(/\s+/g, ' ')
   }
 
-  /** Waits for a text. Rejects with what the page shows instead. */
+  /** Waits for a text to appear. On timeout, rejects with what the page shows instead. */
   async shows(wanted: string | RegExp): Promise<void> {
     const matches = (text: string) => (typeof wanted === 'string' ? text.includes(wanted) : wanted.test(text))
-    await until('a text', async () => matches(await this.text()), DEADLINE_MS).catch(async () => {
-      throw new Error(
-        `The page does not show ${wanted}, but: ${(await this.text()).slice(0, 3000)} ${this.errors}`
-      )
-    })
+    await until('the page shows the text', async () => matches(await this.text()), DEADLINE_MS).catch(
+      async () => {
+        throw new Error(
+          `The page does not show ${wanted}. It shows: ${(await this.text()).slice(0, 3000)} ${this.errors}`
+        )
+      }
+    )
   }
 
   async go(hash: string): Promise<void> {
     await this.page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
   }
 
-  /** The last one with this name, which is that of a dialog if one is open. */
+  /** Locates the last button with this name, which is the one in the dialog if a dialog is open. */
   button(name: string) {
     return this.page.getByRole('button', { name, exact: true }).last()
   }
 
-  /** Size of all answers that the page has got to their end, as they were sent. */
+  /** Returns the total transfer size of all responses that the page has fully received, in bytes. */
   loadedBytes(): Promise<number> {
     return this.page.evaluate(
       'performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0)'
     )
   }
 
-  /** Presses Tab until the control has the focus, and types there. A line break stands for Enter. */
+  /** Presses Tab until the control has focus, and then types into it. A newline presses Enter. */
   async typeAt(control: Locator, keys: string): Promise<void> {
     await control.waitFor()
     for (let presses = 0; !(await control.evaluate(element => element.matches(':focus'))); presses++) {
@@ -78,14 +80,17 @@ export class Tab {
     await this.page.keyboard.type(keys)
   }
 
-  /** A browser without a window hides no tab, so this only tells the page. */
+  /** Fakes a visibility change, because a headless browser never hides a tab. */
   async setHidden(isHidden: boolean): Promise<void> {
     await this.page.evaluate(
       `Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true }).dispatchEvent(new Event('visibilitychange'))`
     )
   }
 
-  /** What axe-core finds in light and dark, and whether the page is too wide for a phone or for 400 % zoom. */
+  /**
+   * Returns the serious accessibility violations that axe-core finds in the light and dark themes, and any horizontal overflow at the width
+   * of a phone or of 400% zoom.
+   */
   async barriers(): Promise<string[]> {
     const { page } = this
     const size = page.viewportSize()!
@@ -110,7 +115,7 @@ export class Tab {
   }
 }
 
-/** Resolves with the URL of a new HTTP server. */
+/** Starts an HTTP server for the duration of the test, and resolves with its URL. */
 export async function listen(t: Test, listener: RequestListener): Promise<string> {
   const server = createServer(listener).listen(0, '127.0.0.1')
   t.teardown(() => server.close().closeAllConnections())

@@ -8,7 +8,7 @@ import {
 
 const DAY_MS = 24 * 60 * 60_000
 
-/** A certificate authority for tests, which writes the certificates that it issues into files. */
+/** A certificate authority for tests that writes the certificates it issues to files. */
 export class TestAuthority {
   readonly issued: IssuedCertificate
 
@@ -51,6 +51,7 @@ export class TestAuthority {
   }
 }
 
-/** A validity that ended yesterday, and one that begins tomorrow. */
+/** A validity period that ended yesterday. */
 export const past = { nowMs: Date.now() - 11 * DAY_MS, days: 10 }
+/** A validity period that starts tomorrow. */
 export const future = { nowMs: Date.now() + DAY_MS }

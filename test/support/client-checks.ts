@@ -3,7 +3,7 @@ import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, resolve } from 'node:path'
 import type { Test } from 'tap'
 
-/** The path of a program, found as a shell would. Many minimal systems have no `which`. */
+/** Looks up a program on the PATH, as a shell would. Many minimal systems have no `which`. */
 export function findProgram(name: string): string | undefined {
   return (process.env.PATH ?? '')
     .split(delimiter)
@@ -21,7 +21,8 @@ function isExecutable(path: string): boolean {
 }
 
 /**
- * Why a test is skipped when a program is missing; undefined when all are there. Throws instead where the programs are required, as in CI.
+ * Returns the reason to skip a test if a program is missing, or undefined if all are installed. Throws instead where the programs are
+ * required, as in CI.
  */
 export function missingProgram(...programs: readonly string[]): string | undefined {
   const missing = programs.filter(program => findProgram(program) === undefined)
@@ -35,7 +36,7 @@ export interface Finished {
   readonly output: string
 }
 
-/** Runs a program to its end. Resolves with its exit code and the output of both streams. */
+/** Runs a program to completion. Resolves with its exit code and its combined stdout and stderr. */
 export function run(
   command: readonly string[],
   options: {
@@ -66,17 +67,17 @@ export function run(
   })
 }
 
-/** Turns the `ok -` and `not ok -` lines of a client program into assertions of this test. */
+/** Turns the `ok -` and `not ok -` lines of a client program into assertions of the test. */
 export function reportChecks(t: Test, finished: Finished, expectedCount: number): void {
   const lines = finished.output.split('\n').filter(line => /^(not )?ok - /.test(line))
   for (const line of lines) {
     if (line.startsWith('ok')) t.pass(line.slice('ok - '.length))
     else t.fail(line)
   }
-  t.equal(lines.length, expectedCount, `${expectedCount} checks have run`)
+  t.equal(lines.length, expectedCount, `all ${expectedCount} checks ran`)
   t.equal(
     finished.code,
     0,
-    finished.code === 0 ? 'the client ended without an error' : finished.output.slice(-5000)
+    finished.code === 0 ? 'the client exited successfully' : finished.output.slice(-5000)
   )
 }

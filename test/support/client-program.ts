@@ -1,7 +1,7 @@
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import type { Finished } from './client-checks.js'
 
-/** A client program that runs while a test stops and kills servers. It answers lines of input. */
+/** A client program that keeps running while a test stops and kills servers. It responds to lines on its standard input. */
 export class ClientProgram {
   #output = ''
   readonly #child: ChildProcessWithoutNullStreams
@@ -19,7 +19,7 @@ export class ClientProgram {
     return this.#output
   }
 
-  /** Waits until the program has printed `line` this many times since its start. */
+  /** Waits until the program has printed `line` this many times in total. */
   async printed(line: string, times: number, deadlineMs: number): Promise<void> {
     const endMs = performance.now() + deadlineMs
     while (this.#output.split('\n').filter(printed => printed === line).length < times) {
@@ -33,7 +33,7 @@ export class ClientProgram {
     this.#child.stdin.write(`${line}\n`)
   }
 
-  /** Closes the input of the program, and waits until it has ended. */
+  /** Closes the program's standard input and waits for it to exit. Kills it after the deadline. */
   async end(deadlineMs: number): Promise<Finished> {
     this.#child.stdin.end()
     const timer = setTimeout(() => this.kill(), deadlineMs)

@@ -18,7 +18,7 @@ interface Ports {
 
 const DEADLINE_MS = 60_000
 
-/** Servers as operators run them: each with a name, ports and a directory that it keeps over restarts. */
+/** A set of server processes. Each keeps its name, ports and directory across restarts, as in a real deployment. */
 export class ClusterProcesses {
   readonly #ports = new Map<string, Promise<Ports>>()
   readonly #servers = new Map<string, ServerProcess>()
@@ -26,7 +26,7 @@ export class ClusterProcesses {
 
   constructor(private readonly properties: Readonly<Record<string, string>> = {}) {}
 
-  /** Starts a node, or starts it again. */
+  /** Starts or restarts a node. */
   async start(name: string, options: ServerProcessOptions = {}): Promise<ServerProcess> {
     const { internal, http, grpc } = await this.ports(name)
     const directory = this.#directories.get(name)
@@ -61,7 +61,7 @@ export class ClusterProcesses {
     return this.#servers.get(name)!
   }
 
-  /** Kills the node without a shutdown. */
+  /** Kills a node with SIGKILL. */
   async kill(name: string): Promise<void> {
     await this.server(name).stop('SIGKILL')
   }
@@ -77,7 +77,7 @@ export class ClusterProcesses {
     return listContexts(`http://localhost:${http}`)
   }
 
-  /** Ids of the clients that are connected to a node. */
+  /** Returns the ids of the clients that are connected to a node. */
   async clients(node: string): Promise<string[]> {
     const { http } = await this.ports(node)
     const response = await fetch(`http://localhost:${http}/v1/components/clients`)
@@ -85,7 +85,7 @@ export class ClusterProcesses {
     return clients.filter(({ axonServerNode }) => axonServerNode === node).map(({ name }) => name)
   }
 
-  /** Waits until the node reports no pending change, and a leader for every context. */
+  /** Waits until the node reports a leader for every context and no pending changes. */
   async settled(node: string): Promise<void> {
     const { http } = await this.ports(node)
     await allSettled(`http://localhost:${http}`)
@@ -102,9 +102,9 @@ export async function listContexts(url: string): Promise<ListedContext[]> {
   return (await response.json()) as ListedContext[]
 }
 
-/** Waits until the node at this address reports no pending change, and a leader for every context. */
+/** Waits until the node at this URL reports a leader for every context and no pending changes. */
 export async function allSettled(url: string): Promise<void> {
-  await until(`${url} sees all changes in force`, async () => {
+  await until(`${url} reports no pending changes`, async () => {
     const contexts = await listContexts(url).catch(() => [])
     return (
       contexts.length > 0 && contexts.every(({ changePending, leader }) => !changePending && leader !== null)
@@ -118,10 +118,11 @@ export function hasPrimaries(output: string, context: string, count: number): bo
   return line.split('[PRIMARY]').length === count + 1 && !line.includes('changing')
 }
 
+/** Runs a `myelin` command with `input` on its standard input, and resolves with its exit code, stdout and stderr. */
 export function runMyelin(args: readonly string[], cwd?: string, input = '') {
   return new Promise<{ exitCode: number; output: string; errors: string }>(resolve => {
     const child = spawn(process.execPath, [shippedServer(), ...args], { cwd })
-    // The command may end without reading.
+    // The command may exit without reading its input.
     child.stdin.on('error', () => {}).end(input)
     let output = ''
     let errors = ''
@@ -131,6 +132,7 @@ export function runMyelin(args: readonly string[], cwd?: string, input = '') {
   })
 }
 
+/** Polls a condition until it holds. Rejects after `deadlineMs`, with `what` in the error message. */
 export async function until(
   what: string,
   condition: () => boolean | Promise<boolean>,
@@ -138,7 +140,7 @@ export async function until(
 ): Promise<void> {
   const endMs = performance.now() + deadlineMs
   while (!(await condition())) {
-    if (performance.now() > endMs) throw new Error(`not within ${deadlineMs} ms: ${what}`)
+    if (performance.now() > endMs) throw new Error(`timed out after ${deadlineMs} ms waiting until: ${what}`)
     await new Promise(resolve => setTimeout(resolve, 50))
   }
 }

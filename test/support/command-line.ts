@@ -3,13 +3,13 @@ import { inheritedEnvironment } from './server-process.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface Outcome {
-  /** As a shell shows it. */
+  /** The exit code, or null if a signal killed the process. */
   readonly exitCode: number | null
   readonly printed: string
   readonly complaint: string
 }
 
-/** Runs a `myelin` command as its users do. */
+/** Runs a `myelin` command in a child process, as a user would. */
 export function myelin(cwd: string, ...args: string[]): Promise<Outcome> {
   return new Promise(resolve => {
     const child = spawn(process.execPath, [shippedServer(), ...args], { cwd, env: inheritedEnvironment })

@@ -8,7 +8,7 @@ import {
 } from '../../src/wire/generated/dcb.js'
 import { encodeMessage } from '../../src/wire/index.js'
 
-/** A criterion. A tag is written `key=value`. */
+/** A DCB criterion, with tags written as `key=value`. */
 export interface Wanted {
   readonly tags?: readonly string[]
   readonly names?: readonly string[]
@@ -44,12 +44,12 @@ export function appendRequest(events: readonly PlainEvent[], unless?: PlainSelec
   return encodeMessage(AppendEventsRequest, { condition, event: events.map(taggedEvent) })
 }
 
-/** A request for Source or Stream. */
+/** Encodes a request for Source or Stream. */
 export function sourceRequest({ from, criteria }: PlainSelection): Buffer {
   return encodeMessage(SourceEventsRequest, { fromSequence: from, criterion: criteria.map(criterionOf) })
 }
 
-/** A request for AddTags, RemoveTags or GetTags. */
+/** Encodes a request for AddTags, RemoveTags or GetTags. */
 export function tagsRequest(sequence: number, tags: readonly string[] = []): Buffer {
   return encodeMessage(AddTagsRequest, { sequence, tag: tags.map(tagOf) })
 }

@@ -22,11 +22,11 @@ export function dcbServiceOf(
   })
 }
 
-/** Calls the methods of a service without a network. A method is named by the end of its path. */
+/** Calls the methods of a service directly, without a network. A method is identified by the suffix of its path. */
 export class DcbPort {
   constructor(private readonly service: GrpcService) {}
 
-  /** Sends the messages, and half-closes the call. An error that the service throws fails the call, as in the server. */
+  /** Sends the messages and half-closes the call. As in the server, an error thrown by the service fails the call. */
   open(name: string, ...messages: Buffer[]): Caller {
     const method = this.service.methods.find(({ path }) => path.endsWith(name))!
     let caller = new Caller(method.path)
@@ -44,11 +44,11 @@ export class DcbPort {
     return caller
   }
 
-  /** Resolves with all answers, or rejects with the error of the call. */
+  /** Resolves with all responses, or rejects with the call's error. */
   async call(name: string, ...messages: Buffer[]): Promise<Buffer[]> {
     const caller = this.open(name, ...messages)
     await new Promise(resolve => setImmediate(resolve))
-    await until(`${name} is answered`, async () => caller.isOver)
+    await until(`${name} completes`, async () => caller.isOver)
     if (caller.error !== undefined) throw caller.error
     return caller.messages
   }

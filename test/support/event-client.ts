@@ -17,7 +17,7 @@ export interface StoredEvent {
   readonly sequence: number
 }
 
-/** A client of a server's event store, over its real port. */
+/** A gRPC client for the event store of a running server. */
 export class EventClient {
   readonly #client: Client
 
@@ -30,7 +30,7 @@ export class EventClient {
     this.#client = new Client(address, channel, { 'grpc.use_local_subchannel_pool': 1 })
   }
 
-  /** Appends these events in one transaction. Rejects with the gRPC error. */
+  /** Appends `count` events in one transaction, starting at sequence number `first`. Rejects with the gRPC error. */
   append(aggregate: string, first: number, count: number, payloadBytes = 100): Promise<void> {
     return this.appendEncoded(
       Array.from({ length: count }, (_, i) => testEvent(aggregate, first + i, payloadBytes))
@@ -87,7 +87,7 @@ export class EventClient {
     })
   }
 
-  /** Sequence numbers of an aggregate's snapshots, the newest first. */
+  /** Returns the sequence numbers of an aggregate's snapshots, newest first. */
   async snapshots(aggregateId: string): Promise<number[]> {
     const request = { aggregateId, initialSequence: 0, maxSequence: 0, maxResults: 0 }
     const snapshots = await this.serverStream(
@@ -97,7 +97,7 @@ export class EventClient {
     return snapshots.map(snapshot => decodeMessage(Event, snapshot).aggregateSequenceNumber)
   }
 
-  /** All answers of a method of the event store. */
+  /** Calls a server-streaming method of the event store, and resolves with all responses. */
   serverStream(method: string, request: Buffer): Promise<Buffer[]> {
     const answers: Buffer[] = []
     return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 
-/** The files below the directory of a server that contain the text. A file that the server removes meanwhile does not count. */
+/** Returns the files under a directory that contain the text. Files that are removed during the search are ignored. */
 export function filesWith(directory: string, text: string): string[] {
   return readdirSync(directory, { withFileTypes: true }).flatMap(entry => {
     const path = join(directory, entry.name)

@@ -6,19 +6,19 @@ import { DirectoryLock } from '../../plugins/journal/directory-lock.js'
 import { silentLogger, systemClock } from '../../src/kernel/index.js'
 
 export interface FixtureBuild {
-  /** Gets the result. Ignored by git. */
+  /** The output directory, which git ignores. */
   readonly directory: string
-  /** Folder of everything that the result is made of, below which only `target` does not count. */
+  /** The source directory. Every file in it except those under `target` is an input of the build. */
   readonly sources: string
   readonly build: () => Promise<void>
 }
 
-/** A build may have to download its libraries first. */
+/** How long to wait for another test's build, which may have to download its dependencies first. */
 const DEADLINE_MS = 400_000
 
 /**
- * Builds a fixture that several tests use. Later tests, and later runs, use the same result until a source changes. Tests that run at the
- * same time wait for the one that builds.
+ * Builds a fixture that several tests share. Later tests and runs reuse the output until a source file changes. Concurrent tests wait for
+ * the one that is building.
  */
 export async function buildOnce({ directory, sources, build }: FixtureBuild): Promise<void> {
   const stamp = join(directory, 'built-from')

@@ -4,7 +4,9 @@ import { run } from './client-checks.js'
 import { buildOnce } from './fixture-build.js'
 import { repository } from './repository.js'
 
-/** Compiles one of the projects in `test/compat/java`. Resolves with its class path. The connector is built with this version of itself. */
+/**
+ * Compiles a project in `test/compat/java` and resolves with its class path. `connectorVersion` selects the version of the Java connector.
+ */
 export async function javaProject(
   name: 'connector' | 'framework' | 'framework5' | 'interop',
   connectorVersion?: string
@@ -24,7 +26,7 @@ export async function javaProject(
 
 const INSTALLED_JDKS = '/usr/lib/jvm'
 
-/** A JDK of version 21 or later, which Axon Framework 5 needs: MYELIN_TEST_JAVA_HOME, JAVA_HOME, or one that the system has. */
+/** Finds a JDK of version 21 or later, which Axon Framework 5 needs. Tries MYELIN_TEST_JAVA_HOME, JAVA_HOME and then the installed JDKs. */
 export function java21Home(): string | undefined {
   const installed = existsSync(INSTALLED_JDKS)
     ? readdirSync(INSTALLED_JDKS).map(name => join(INSTALLED_JDKS, name))
@@ -36,9 +38,9 @@ export function java21Home(): string | undefined {
 }
 
 const home = java21Home()
-/** The program `java` of that JDK, or what to say when it is missing. */
+/** The path of that JDK's `java`, or the name to report as missing if there is no such JDK. */
 export const JAVA_21 = home === undefined ? 'Java 21 (MYELIN_TEST_JAVA_HOME)' : join(home, 'bin', 'java')
-/** The programs run only for seconds, and the framework must not ask the internet for updates. */
+/** JVM options that suit short-lived programs, and that stop the framework from checking for updates online. */
 export const JAVA_OPTIONS = [
   '-XX:TieredStopAtLevel=1',
   '-XX:+UseSerialGC',

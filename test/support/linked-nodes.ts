@@ -17,9 +17,9 @@ import {
 import type { GrpcMethod } from '../../src/wire/grpc/index.js'
 import { ServerError } from '../../src/wire/index.js'
 
-/** Nodes in one process. Their calls to each other use the same protocol as between processes, but no sockets. */
+/** Nodes in one process that call each other with the real peer protocol, but without sockets. */
 export class LinkedNodes {
-  /** False: the questions get lost by which a node finds out that its cluster was given up. */
+  /** Whether calls across clusters get through. A node uses them to find out that quorum-loss recovery has abandoned its cluster. */
   reachesOtherClusters = true
   readonly #nodes = new Map<string, LinkedNode>()
   readonly #cuts = new Set<string>()
@@ -36,7 +36,7 @@ export class LinkedNodes {
     this.#nodes.set(name, { methods: new ServedMethods(name), served: [], pipes: new Map() })
   }
 
-  /** Replaces the node by a restarted one, whose methods must be served again. */
+  /** Simulates a restart of the node. Its methods must be registered again. */
   replace(name: string): void {
     this.stop(name)
     this.add(name)
@@ -53,12 +53,12 @@ export class LinkedNodes {
     return this.nodeOf(name).methods
   }
 
-  /** The calls that the named node makes to other nodes. */
+  /** Returns the interface through which the named node calls other nodes. */
   callsOf(name: string): NodeCalls {
     return { open: (target, request, listener) => this.#open(name, target, request, listener) }
   }
 
-  /** Breaks the connections between two nodes, in both directions; calls fail until `mend`. */
+  /** Breaks the connections between two nodes in both directions. Calls fail until `mend` is called. */
   cut(a: string, b: string): void {
     this.#cuts.add(pairOf(a, b))
     for (const [from, to] of [
@@ -77,7 +77,7 @@ export class LinkedNodes {
     this.#cuts.delete(pairOf(a, b))
   }
 
-  /** Disconnects the node from all others, as if its process had ended. */
+  /** Disconnects the node from all others, as if its process had exited. */
   stop(name: string): void {
     for (const other of this.#nodes.keys()) if (other !== name) this.cut(name, other)
   }
@@ -86,7 +86,7 @@ export class LinkedNodes {
     for (const other of this.#nodes.keys()) if (other !== name) this.mend(name, other)
   }
 
-  /** The connection on which `from` calls `to`. */
+  /** Returns the connection on which `from` calls `to`. */
   pipeOf(from: string, to: string, lane: 'messages' | 'data' = 'messages'): MemoryPipe {
     const { pipes } = this.nodeOf(from)
     const key = `${to}/${lane}`
@@ -100,7 +100,7 @@ export class LinkedNodes {
 
   private nodeOf(name: string): LinkedNode {
     const node = this.#nodes.get(name)
-    if (node === undefined) throw new Error(`There is no node ${name}`)
+    if (node === undefined) throw new Error(`Unknown node ${name}`)
     return node
   }
 
@@ -122,7 +122,7 @@ export class LinkedNodes {
   }
 }
 
-/** Links nodes with these names, and serves their methods. A call to an address reaches the node whose name is the host of the address. */
+/** Links the named nodes and serves their methods. A call to an address reaches the node whose name is the address's host. */
 export function linkNodes(
   names: readonly string[],
   services: Readonly<Record<string, readonly GrpcMethod[]>> = {},
@@ -141,14 +141,14 @@ interface LinkedNode {
 
 const FLIGHT_BYTES_MAX = 1024 * 1024
 
-/** A connection on which one node calls another. */
+/** An in-memory connection on which one node calls another. */
 export class MemoryPipe {
   readonly calls: OutboundCalls
   readonly served: InboundCalls
   readonly counters: CallCounters = { calls: 0, failed: 0 }
   /** Number of writes by the calling node. */
   writes = 0
-  /** While it is true, written bytes do not arrive. `release` delivers them. */
+  /** Whether written bytes are held back. `release` delivers them. */
   isStuck = false
   #isBroken = false
   readonly #waiting: (() => void)[] = []

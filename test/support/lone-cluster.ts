@@ -6,7 +6,7 @@ import type { NodeCalls, PeerLink } from '../../src/peers/index.js'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { ServerError } from '../../src/wire/index.js'
 
-/** Shared by all nodes of a test, because two clusters never have the same id. */
+/** Shared by all nodes of a test, so that no two clusters have the same id. */
 let ids = 0
 
 export interface LoneClusterOptions {
@@ -17,7 +17,7 @@ export interface LoneClusterOptions {
   readonly closeContext?: (name: string) => void
 }
 
-/** A link without other nodes. */
+/** A peer link with no peers. */
 export const noLink: PeerLink = {
   problem: undefined,
   setMembers: () => {},
@@ -33,7 +33,7 @@ const noCalls: NodeCalls = {
   }
 }
 
-/** The cluster of a node without peers, with the event store and consensus of the test. */
+/** Creates a single-node cluster on the test's event store and consensus driver. */
 export function loneCluster({
   node,
   eventStore,

@@ -6,27 +6,27 @@ import { escapeRegExp } from './regexp.js'
 import { repository } from './repository.js'
 
 export interface ManualOptions {
-  /** The URL that replaces `http://<node>:8024`. */
+  /** Returns the URL that replaces `http://<node>:8024`. */
   readonly urlOf: (node: string) => string
-  /** Adapts a command to the test: ports, paths, a token. */
+  /** Adapts a command to the test, for example its ports, paths or token. */
   readonly localise?: (command: string) => string | Promise<string>
 }
 
 export interface StepOptions {
   readonly directory?: string
-  /** 0 unless given. */
+  /** The expected exit code. Defaults to 0. */
   readonly exitCode?: number
-  /** Repeats the command until it prints what the manual shows. For commands that can be repeated. */
+  /** Whether to retry the command until it prints what the manual shows. Use it only for idempotent commands. */
   readonly eventually?: boolean
-  /** What the operator types. */
+  /** The text to send to the command's standard input. */
   readonly input?: string
-  /** Adapts the output to the manual. */
+  /** Normalizes the output before it is compared with the manual. */
   readonly generalise?: (output: string) => string
 }
 
 /**
- * Runs the lines `$ myelin …` of sections of docs/operations.md in their order, and compares standard output with the lines below each, if any.
- * Numbers, the suffix `-dev` of a version and the widths of columns may differ, and `…` stands for any text in a line.
+ * Runs the `$ myelin …` lines in sections of docs/operations.md in order, and compares standard output with the lines below each command,
+ * if any. Numbers, a version's `-dev` suffix and column widths may differ, and `…` matches any text within a line.
  */
 export class Manual {
   readonly #text: string
@@ -44,27 +44,27 @@ export class Manual {
     this.#steps = [...found].map(([, command, printed]) => ({ command: command!, printed: printed! }))
   }
 
-  /** The commands that were not run yet. A test ends by asserting that there are none. */
+  /** The commands that have not run yet. A test should finish by asserting that there are none. */
   get left(): string[] {
     return this.#steps.map(({ command }) => command)
   }
 
-  /** The first fenced block of this language. */
+  /** Returns the first fenced code block in this language. */
   example(language: string): string {
     return (
       this.#text.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? assert.fail(`no ${language} example`)
     )
   }
 
-  /** Takes the next command without running it: for `start`, which does not end. */
+  /** Returns the next command without running it. Use it for `start`, which does not exit. */
   takeNext(): string {
-    return this.#steps.shift()?.command ?? assert.fail('the manual has no further command')
+    return this.#steps.shift()?.command ?? assert.fail('the manual has no more commands')
   }
 
-  /** Runs the next command, and resolves with its standard output. Rejects if exit code or output are not as expected. */
+  /** Runs the next command and resolves with its standard output. Rejects if the exit code or the output is not as expected. */
   async runNext(step: StepOptions = {}): Promise<string> {
     const { directory, exitCode = 0, eventually, input, generalise = text => text } = step
-    const { command, printed } = this.#steps.shift() ?? assert.fail('the manual has no further command')
+    const { command, printed } = this.#steps.shift() ?? assert.fail('the manual has no more commands')
     const { urlOf, localise = text => text } = this.options
     const local = (await localise(command)).replace(/http:\/\/(\S+):8024/, (_, node) => urlOf(node))
     let last = { exitCode: -1, output: '', errors: '' }
@@ -75,14 +75,14 @@ export class Manual {
     }
     await until(command, isAsShown, eventually ? undefined : 0).catch(() =>
       assert.fail(
-        `${command} ended with ${last.exitCode}:\n${last.output}${last.errors}The manual shows:\n${printed}`
+        `${command} exited with ${last.exitCode}:\n${last.output}${last.errors}The manual shows:\n${printed}`
       )
     )
     return last.output
   }
 }
 
-/** The texts of the sections of docs/operations.md, by their headings. */
+/** Returns the text of each section of docs/operations.md, keyed by heading. */
 function manualSections(): Map<string, string> {
   const sections = readFileSync(join(repository, 'docs', 'operations.md'), 'utf8').split(/^## /m)
   return new Map(sections.map(text => [text.slice(0, text.indexOf('\n')), text]))

@@ -45,21 +45,21 @@ class Cluster {
   }
 }
 
-/** The administration of a cluster in memory. It checks the rules of a real cluster, but carries out every change at once. */
+/** An in-memory fake of cluster administration. It validates requests like a real cluster, but applies every change immediately. */
 export class MemoryAdministration implements Administration {
   isRejoining = false
   #cluster: Cluster | undefined
   readonly #listeners = new Set<() => void>()
   readonly #lags = new Map<string, Partial<FollowerStatus>>()
   readonly #judge = new HealthEvaluator()
-  /** Why this node, which is to enter a cluster by itself, is in none yet. */
+  /** Why this node, which should join a cluster automatically, has not joined one yet. */
   notJoined: string | undefined
-  /** For each removal, whether it was to keep the event store. */
+  /** For each removal, whether it requested that the event store be preserved. */
   readonly preserved: boolean[] = []
   /** Requests that this node has received, for assertions. */
   readonly asked: unknown[] = []
 
-  /** `network` has the nodes that can reach each other, by `host:port` of their internal address. */
+  /** `network` holds the nodes that can reach each other, keyed by their internal `host:port`. */
   constructor(
     readonly node: string,
     private readonly network = new Map<string, MemoryAdministration>(),
@@ -92,12 +92,12 @@ export class MemoryAdministration implements Administration {
     this.asked.push({ join: request })
     const { first, contexts } = request
     const there = this.network.get(`${first.host}:${first.port}`)
-    if (there === undefined) fail('AXONIQ-2501', `No node answers at ${first.host}:${first.port}`)
+    if (there === undefined) fail('AXONIQ-2501', `No node responds at ${first.host}:${first.port}`)
     const cluster = there.#cluster
-    if (cluster === undefined) fail('AXONIQ-2101', `${first.host} is in no cluster`)
+    if (cluster === undefined) fail('AXONIQ-2101', `${first.host} is not in a cluster`)
     if (this.#cluster === cluster) return
-    if (this.#cluster !== undefined) fail('AXONIQ-2306', `${this.node} is in a cluster already`)
-    if (cluster.nodes.has(this.node)) fail('AXONIQ-2500', `There is a node ${this.node} already`)
+    if (this.#cluster !== undefined) fail('AXONIQ-2306', `${this.node} is already in a cluster`)
+    if (cluster.nodes.has(this.node)) fail('AXONIQ-2500', `Node ${this.node} already exists`)
     const groups =
       contexts === 'all' ? [...cluster.groups.keys()] : contexts.map(name => groupOf(cluster, name))
     this.#enter(cluster)
@@ -115,8 +115,7 @@ export class MemoryAdministration implements Administration {
 
   async createGroup(name: string, roles: readonly NodeAndRole[]): Promise<void> {
     checkName(name)
-    if (this.#inCluster().groups.has(name))
-      fail('AXONIQ-1305', `There is a replication group ${name} already`)
+    if (this.#inCluster().groups.has(name)) fail('AXONIQ-1305', `Replication group ${name} already exists`)
     this.#addGroup(name, roles)
     this.#changed()
   }
@@ -153,7 +152,7 @@ export class MemoryAdministration implements Administration {
     const { contexts, groups } = this.#inCluster()
     checkName(context)
     checkName(group)
-    if (contexts.has(context)) fail('AXONIQ-1304', `There is a context ${context} already`)
+    if (contexts.has(context)) fail('AXONIQ-1304', `Context ${context} already exists`)
     if (!groups.has(group)) this.#addGroup(group, roles ?? this.#group('_admin').roles)
     else this.#checkNodes(roles ?? [])
     contexts.set(context, { group, metaData })
@@ -219,7 +218,7 @@ export class MemoryAdministration implements Administration {
     })
   }
 
-  /** Every node has applied everything, unless `follow` says otherwise. */
+  /** Reports every node as fully caught up, unless `follow` has set a lag. */
   replicas(): readonly ReplicaStatus[] {
     return this.contexts()
       .filter(({ roles }) => roles.some(({ node }) => node === this.node))
@@ -239,7 +238,7 @@ export class MemoryAdministration implements Administration {
       }))
   }
 
-  /** Sets how far a node is behind in the groups that this one leads. */
+  /** Sets how far a node lags behind in the groups that this node leads. */
   follow(node: string, status: Partial<FollowerStatus>): void {
     this.#lags.set(node, status)
   }
@@ -282,7 +281,7 @@ export class MemoryAdministration implements Administration {
     return next
   }
 
-  /** Disconnects a node, or connects it again. */
+  /** Disconnects or reconnects a node. */
   connect(node: string, connected: boolean): void {
     const { nodes } = this.#inCluster()
     nodes.set(node, { ...nodes.get(node)!, connected })
@@ -329,7 +328,8 @@ export class MemoryAdministration implements Administration {
 
   #inCluster(): Cluster {
     return (
-      this.#cluster ?? fail('AXONIQ-1400', `${this.node} is in no cluster: POST /v1/context/init makes one`)
+      this.#cluster ??
+      fail('AXONIQ-1400', `${this.node} is not in a cluster. Create one with POST /v1/context/init`)
     )
   }
 

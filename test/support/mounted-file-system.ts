@@ -1,6 +1,6 @@
 import type { FileSystem } from '../../src/storage/index.js'
 
-/** `root`, with another volume at `directory`. That volume gets the whole paths. */
+/** Returns `root` with another volume mounted at `directory`. That volume receives full paths, not relative ones. */
 export function mounted(root: FileSystem, directory: string, volume: FileSystem): FileSystem {
   const of = (path: string) => (path.startsWith(directory) ? volume : root)
   return {

@@ -2,8 +2,8 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import type { Socket } from 'node:net'
 
 /**
- * Kills the process group of a detached child when this process ends. Exit handlers do not run after SIGKILL, so a shell waits for the
- * end of a pipe instead.
+ * Kills the process group of a detached child when this process exits. Exit handlers do not run after SIGKILL, so a shell waits for EOF on
+ * a pipe instead.
  */
 export function endWithThisProcess(child: ChildProcess): void {
   if (child.pid === undefined || process.platform === 'win32') return
@@ -14,7 +14,7 @@ export function endWithThisProcess(child: ChildProcess): void {
   const pipe = guard.stdin as Socket
   guard.unref()
   pipe.unref()
-  // A guard that is gone does not have to be dismissed.
+  // A guard that has already exited does not need to be dismissed.
   pipe.on('error', () => {})
   child.once('exit', () => pipe.end('\n'))
 }

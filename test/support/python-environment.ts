@@ -3,15 +3,15 @@ import { run } from './client-checks.js'
 import { buildOnce } from './fixture-build.js'
 import { repository } from './repository.js'
 
-/** Folder of the Python programs. */
+/** The directory of the Python test programs. */
 export const pythonPrograms = join(repository, 'test', 'compat', 'python')
 
-/** Installs the Python clients. Resolves with the path of an interpreter that has them. */
+/** Installs the Python clients in a virtual environment, and resolves with the path of its interpreter. */
 export function pythonWithClients(): Promise<string> {
   return pythonFor(pythonPrograms)
 }
 
-/** The same for the `requirements.txt` in another folder of programs. */
+/** Installs the `requirements.txt` of a directory in a virtual environment, and resolves with the path of its interpreter. */
 export async function pythonFor(programs: string): Promise<string> {
   const directory = join(programs, 'target')
   const python = join(directory, 'bin', 'python')

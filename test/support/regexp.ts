@@ -1,4 +1,4 @@
-/** A pattern that matches exactly this text. Paths need it: that of the clone can contain any character. */
+/** Escapes text for use in a regular expression. Paths need this, because the path of the checkout can contain any character. */
 export function escapeRegExp(text: string): string {
   return text.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')
 }

@@ -2,7 +2,9 @@ import { isDeepStrictEqual } from 'node:util'
 import { until } from './cluster-processes.js'
 import type { EventClient } from './event-client.js'
 
-/** Asks until the answer equals `wanted`, or matches it if that is a pattern. Rejects with the last answer or error. */
+/**
+ * Polls until the result equals `expected`, or matches it if it is a regular expression. On timeout, rejects with the last result or error.
+ */
 export async function becomes(what: string, ask: () => unknown, wanted: unknown): Promise<void> {
   let last: unknown
   await until(what, async () => {
@@ -14,11 +16,14 @@ export async function becomes(what: string, ask: () => unknown, wanted: unknown)
     }
     return wanted instanceof RegExp ? wanted.test(String(last)) : isDeepStrictEqual(last, wanted)
   }).catch(({ message }: Error) => {
-    throw new Error(`${message}. The last answer: ${JSON.stringify(last)}`)
+    throw new Error(`${message}. Last result: ${JSON.stringify(last)}`)
   })
 }
 
-/** Repeats an append that an election fails. For the only writer of an aggregate: a conflict then means that an earlier try was stored. */
+/**
+ * Appends events, retrying if an election makes the append fail. The caller must be the aggregate's only writer, so that a conflict means
+ * that an earlier attempt was stored.
+ */
 export function appendOnce(client: EventClient, ...events: Parameters<EventClient['append']>): Promise<void> {
   const [aggregate, first, count] = events
   let mayBeStored = false

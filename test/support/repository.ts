@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
-/** The repository's top folder: compiled tests run from below `dist`. */
+/** The root directory of the repository. It has to be searched for, because compiled tests run from under `dist`. */
 export const repository =
   findRepository(dirname(fileURLToPath(import.meta.url))) ?? findRepository(process.cwd())!
 

@@ -6,24 +6,24 @@ import { endWithThisProcess } from './process-guard.js'
 import { shippedServer } from './shipped-server.js'
 
 export interface ServerProcessOptions {
-  /** Working directory; a new temporary one when absent, removed by `remove`. */
+  /** The working directory, by default a new temporary one. `remove` deletes it. */
   readonly directory?: string
   /** Passed as `--name=value` arguments, in addition to free ports. */
   readonly properties?: Readonly<Record<string, string>>
   readonly env?: Readonly<Record<string, string>>
-  /** A command that runs the server, for example strace. */
+  /** A command that wraps the server, for example strace. */
   readonly prefix?: readonly string[]
   readonly standalone?: boolean
-  /** Starts without arguments, so that only files and the environment configure the server. */
+  /** Whether to start without arguments, so that only files and the environment configure the server. */
   readonly withoutArguments?: boolean
   readonly startDeadlineMs?: number
-  /** Another Node executable than the one that runs the test. */
+  /** The Node.js executable to use, by default the one that runs the test. */
   readonly node?: string
-  /** Another bundled checkout of the product. */
+  /** The path of another checkout to run, which must already be bundled. */
   readonly checkout?: string
 }
 
-/** Without the settings of the tests, which a server would report as unknown properties. */
+/** This process's environment without the test settings, which a server would report as unknown properties. */
 export const inheritedEnvironment = Object.fromEntries(
   Object.entries(process.env).filter(([name]) => !/^MYELIN_(TEST_|FUZZ_|REQUIRE_|RAFT_TESTDATA)/.test(name))
 )
@@ -34,7 +34,7 @@ process.once('exit', () => {
   for (const server of running) server.killNow()
 })
 
-/** The server as its users run it: the executable, in a directory of its own, on free ports. */
+/** A real server process, started from the shipped executable in its own directory and on free ports. */
 export class ServerProcess {
   output = ''
   grpcPort = 0
@@ -67,7 +67,7 @@ export class ServerProcess {
     return server
   }
 
-  /** Starts without waiting: for starts that are meant to fail. */
+  /** Starts a server without waiting for it to be ready. Use it for starts that are expected to fail. */
   static launch(options: ServerProcessOptions = {}): ServerProcess {
     const directory = options.directory ?? mkdtempSync(join(tmpdir(), 'myelin-server-'))
     const properties: Record<string, string> = {
@@ -92,7 +92,7 @@ export class ServerProcess {
       cwd: directory,
       env: { ...inheritedEnvironment, ...options.env },
       stdio: ['ignore', 'pipe', 'pipe'],
-      // A process group of its own, so that a prefix command such as strace ends together with the server.
+      // Uses a separate process group, so that a wrapper such as strace is stopped together with the server.
       detached: true
     })
     endWithThisProcess(child)
@@ -114,13 +114,14 @@ export class ServerProcess {
   async waitFor(pattern: RegExp, deadlineMs: number): Promise<void> {
     const endMs = Date.now() + deadlineMs
     while (!pattern.test(this.output)) {
-      if (this.exitCode !== null) throw new Error(`the server ended with ${this.exitCode}:\n${this.output}`)
-      if (Date.now() > endMs) throw new Error(`no ${pattern} within ${deadlineMs} ms:\n${this.output}`)
+      if (this.exitCode !== null) throw new Error(`the server exited with ${this.exitCode}:\n${this.output}`)
+      if (Date.now() > endMs)
+        throw new Error(`the server did not print ${pattern} within ${deadlineMs} ms:\n${this.output}`)
       await new Promise(resolve => setTimeout(resolve, 10))
     }
   }
 
-  /** Ends the process and waits until it is gone. */
+  /** Signals the process and resolves with its exit code. Sends SIGKILL if it has not exited after `deadlineMs`. */
   async stop(signal: NodeJS.Signals = 'SIGTERM', deadlineMs = 15_000): Promise<number | null> {
     this.#signal(signal)
     const timer = setTimeout(() => this.#signal('SIGKILL'), deadlineMs)

@@ -4,7 +4,7 @@ import { repository } from './repository.js'
 
 let isCurrent = false
 
-/** The executable of the server, as people run it. It starts the bundle, so that is first made again if a source has changed. */
+/** Returns the path of the shipped executable. It runs the bundle, so the first call rebuilds that if a source file has changed. */
 export function shippedServer(): string {
   if (!isCurrent) execFileSync(process.execPath, [join(repository, 'scripts', 'bundle.mjs')])
   isCurrent = true

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { EventClient } from './event-client.js'
 
-/** Mounts a small disk. Undefined when this user may not mount one. */
+/** Mounts a small tmpfs and returns its path, or undefined if this user is not allowed to mount one. */
 export function mountSmallDisk(megabytes: number): string | undefined {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-disk-'))
   const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${megabytes}m`, 'tmpfs', directory])
@@ -18,7 +18,7 @@ export function unmount(disk: string): void {
   rmSync(disk, { recursive: true, force: true })
 }
 
-/** Appends, beginning with transaction `from`, until one is refused. */
+/** Appends transactions, numbered from `from`, until one is rejected. */
 export async function fillDisk(
   client: EventClient,
   from: number

@@ -28,13 +28,13 @@ export function streamProperties(changes: Partial<InitializationProperties> = {}
   }
 }
 
-/** The client's side of OpenStream. It asks for events when it gets a segment, and does all else only when told. */
+/** The client side of OpenStream. It requests events when it is assigned a segment, and does everything else only on demand. */
 export class StreamClient {
   readonly events: StreamedEvent[] = []
   readonly segments = new Set<number>()
-  /** Segments that were taken away, and that it has not let go of yet. */
+  /** Segments that the server has revoked and the client has not released yet. */
   readonly closed: number[] = []
-  /** `OK`, or the message of the error. */
+  /** `OK` or the error message, once the call has ended. */
   outcome: string | undefined
   permits = 10_000
   readonly #lastTokens = new Map<number, number>()
@@ -96,7 +96,7 @@ export class StreamClient {
   }
 }
 
-/** The segments of the first stream of the context `default`; none while the node cannot tell. */
+/** Returns the segments of the first stream in the `default` context, or none while the node cannot report them. */
 export async function listedSegments(url: string): Promise<StreamStatus['segments']> {
   const response = await fetch(`${url}/v1/persistent-streams`)
   return response.ok ? (((await response.json()) as StreamStatus[])[0]?.segments ?? []) : []

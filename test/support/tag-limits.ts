@@ -1,4 +1,4 @@
-/** The default limits of DCB contexts, for tests that build an event store without properties. */
+/** The default limits of DCB contexts, for tests that create an event store without properties. */
 export const TAG_LIMITS = {
   eventTagsMax: 1000,
   transactionTagsMax: 200_000,

@@ -24,7 +24,7 @@ export interface Replacement {
   readonly event: Buffer
 }
 
-/** Transforms the events of a context over the real port of a server. */
+/** A gRPC client that transforms the events of a context on a running server. */
 export class TransformationClient {
   readonly #client: Client
   readonly #metadata = new Metadata()
@@ -49,7 +49,7 @@ export class TransformationClient {
     return first && decodeMessage(Transformation, first)
   }
 
-  /** Resolves with the number of acknowledgements. */
+  /** Sends replacement events, and resolves with the number of acknowledgements. */
   async replace(id: string, replacements: Iterable<Replacement>): Promise<number> {
     const idField = wrapMessage(1, encodeMessage(TransformationId, { id }))
     function* requests() {
@@ -69,7 +69,7 @@ export class TransformationClient {
     ])
   }
 
-  /** Sends the requests as fast as the server takes them, and resolves with all answers. */
+  /** Sends the requests as fast as the server accepts them, and resolves with all responses. */
   call(
     method: string,
     requests: Iterable<Buffer> = [Buffer.alloc(0)],
@@ -86,7 +86,7 @@ export class TransformationClient {
     )
   }
 
-  /** Gives `visit` the first `count` messages of ListEvents, each an encoded `EventWithToken`. */
+  /** Calls `visit` with each of the first `count` messages of ListEvents, which are encoded `EventWithToken`s. */
   read(count: number, visit: (message: Buffer, token: number) => void): Promise<void> {
     const call = this.#open('EventStore/ListEvents')
     call.write(encodeInt64Fields([0, count]))

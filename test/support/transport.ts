@@ -1,5 +1,7 @@
 import type { TransportName } from '../../plugins/grpc/grpc-server.js'
 
-/** The gRPC transport in tests: our own, unless this variable is `grpc-js`. Server processes read the variable, too. */
+/**
+ * The gRPC transport that tests use: the built-in one, unless MYELIN_GRPC_TRANSPORT is `grpc-js`. Server processes read the variable too.
+ */
 export const testTransport: TransportName =
   process.env.MYELIN_GRPC_TRANSPORT === 'grpc-js' ? 'grpc-js' : 'own'

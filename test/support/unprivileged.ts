@@ -6,17 +6,17 @@ import type { Test } from 'tap'
 const NOBODY = 65_534
 const IS_ROOT = process.geteuid?.() === 0
 
-/** A temporary directory for `unprivileged`. It is removed after the test, which must first restore the permissions of directories in it. */
+/** Creates a temporary directory for `unprivileged`. It is removed after the test, which must first restore any permissions it changed. */
 export function unprivilegedDirectory(t: Test): string {
-  // Both the clone and TMPDIR may be below a directory that only root can enter.
+  // Both the checkout and TMPDIR may be under a directory that only root can enter.
   const directory = mkdtempSync(join(IS_ROOT ? '/tmp' : tmpdir(), 'myelin-unprivileged-'))
   t.teardown(() => rmSync(directory, { recursive: true }))
   return directory
 }
 
 /**
- * Runs an action as an ordinary user who owns everything in an `unprivilegedDirectory`, because file permissions do not apply to root.
- * The action cannot rely on reading other files, such as modules that are not loaded yet.
+ * Runs an action as an unprivileged user who owns everything in an `unprivilegedDirectory`, because file permissions do not apply to root.
+ * The action may be unable to read other files, including modules that are not loaded yet.
  */
 export async function unprivileged<T>(directory: string, action: () => T | Promise<T>): Promise<T> {
   if (!IS_ROOT) return action()
