@@ -16,7 +16,7 @@ class UnreadableStore extends MemoryKeyValueStore {
   }
 }
 
-// An open batch keeps the engine from being reopened, which is the last step of an erasure.
+// An open batch prevents the engine from being reopened, which is the last step of an erasure.
 t.test('a read error leaves no batch open', async t => {
   const store = new UnreadableStore()
   await store.open()

@@ -17,7 +17,7 @@ interface BookmarkNeeds {
   readonly aggregates: { highestSequence(aggregateId: string): Promise<number> }
 }
 
-/** A feature that the product does not have: it remembers how far an aggregate has been read, and counts the bookmarks ever set. */
+/** A test-only feature that records how far each aggregate has been read, and counts the bookmarks ever set. */
 const bookmarkFeature = defineFeature({
   name: 'bookmarks',
   entryKinds: BookmarkEntry,
@@ -64,7 +64,7 @@ t.test('the keys and the saved value of an added feature survive a restart', asy
   t.same(await leader.store.feature(bookmarkFeature).content(), EXPECTED)
   await leader.close()
 
-  // With an empty log, everything has to come from the checkpoint.
+  // With an empty log, all state must come from the checkpoint.
   const restarted = await Member.open({ ...options, known: 0 })
   t.equal(restarted.sequencer.position.index, history.lastIndex)
   t.same(await restarted.store.feature(bookmarkFeature).content(), EXPECTED)
@@ -102,7 +102,7 @@ t.test('deleting a context deletes the keys of an added feature', async t => {
   await leader.close()
 })
 
-t.test('a list of features is rejected if it is ambiguous or incomplete', async t => {
+t.test('rejects a feature list that is ambiguous or incomplete', async t => {
   const builtIn = builtInFeatures({ tags: TAG_LIMITS, checkSnapshotSequence: true })
   const adding = (changes: Partial<typeof bookmarkFeature>) => () =>
     new FeatureSet([...builtIn, wire({ ...bookmarkFeature, ...changes }, { aggregates: aggregateFeature })])
@@ -115,8 +115,8 @@ t.test('a list of features is rejected if it is ambiguous or incomplete', async 
     () => new FeatureSet(features),
     /aggregates is a dependency of another feature, but is not in the feature list/
   )
-  // @ts-expect-error The API of snapshots has no `highestSequence`.
+  // @ts-expect-error The snapshot API has no `highestSequence`.
   wire(bookmarkFeature, { aggregates: snapshotFeature })
-  // @ts-expect-error A need is left open.
+  // @ts-expect-error A dependency is missing.
   wire(bookmarkFeature, {})
 })

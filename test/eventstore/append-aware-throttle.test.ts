@@ -2,7 +2,7 @@ import t from 'tap'
 import { appendAwareThrottle } from '../../src/eventstore/core/append/append-aware-throttle.js'
 import { ManualClock } from '../../src/kernel/index.js'
 
-t.test('long work pauses only while events are appended, and never for long', async t => {
+t.test('throttles long-running work only while events are being appended, and never for long', async t => {
   const clock = new ManualClock()
   let lastToken = 5
   const throttle = appendAwareThrottle({ options: { clock }, lastToken: () => lastToken })
@@ -16,8 +16,8 @@ t.test('long work pauses only while events are appended, and never for long', as
   }
   t.equal(pauseMsAfter(2, 0), 0)
   t.equal(pauseMsAfter(2, 1), 8)
-  t.equal(pauseMsAfter(0.125, 0), 0, 'short steps are collected')
+  t.equal(pauseMsAfter(0.125, 0), 0, 'short steps accumulate')
   t.equal(pauseMsAfter(0.125, 0), 1)
   t.equal(pauseMsAfter(5000, 1), 20)
-  t.equal(pauseMsAfter(200, 0), 0, 'the appends have ended')
+  t.equal(pauseMsAfter(200, 0), 0, 'the appends have stopped')
 })

@@ -7,7 +7,7 @@ import { NodeFileSystem } from '../../src/storage/index.js'
 const SEGMENT = '00000000000000000000.events'
 
 t.test(
-  'the events of a context are in the directory of its name, unless that is used for something else',
+  "stores a context's events in a directory named after it, unless that path has another use",
   async t => {
     const directory = t.testdir({
       state: { db: {}, 'store.json': '{}' },
@@ -32,7 +32,7 @@ t.test(
       later: 'context.later',
       upper: 'context.upper',
       outer: 'context.outer',
-      // Earlier versions could leave events in a directory that is also used for something else.
+      // Earlier versions could leave events in a directory that also has another use.
       older: 'older'
     }
     for (const [name, place] of Object.entries(expected))
@@ -40,7 +40,7 @@ t.test(
   }
 )
 
-t.test('a context keeps its directory when the other use of its name ends or begins', async t => {
+t.test('a context keeps its directory when another use of its name starts or stops', async t => {
   const directory = t.testdir({ state: { 'store.json': '{}' } })
   const options = { fs: new NodeFileSystem(), directory, suffix: '.events' }
   const place = await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state')

@@ -9,10 +9,10 @@ const SEEDS = process.env.CI_FULL === '1' ? 2000 : 150
 const LIVES = 4
 const AGGREGATES = 3
 
-/** Sequence numbers that were confirmed to clients, and those that are still unanswered. */
+/** Tracks the sequence numbers that were acknowledged to clients, and those with an unknown outcome. */
 class Ledger {
   readonly confirmed = new Map<string, number>()
-  /** Sequence numbers that were sent and never answered, per aggregate. */
+  /** Sequence numbers that were sent but never acknowledged, per aggregate. */
   readonly unanswered = new Map<string, number>()
 
   next(aggregateId: string): number {
@@ -20,12 +20,12 @@ class Ledger {
   }
 }
 
-for (const profile of ['append', 'small segments', 'checkpoints', 'parts'] as const) {
+for (const profile of ['append', 'small segments', 'checkpoints', 'extents'] as const) {
   t.test(
-    `power cuts at random operations lose no confirmed event: ${profile}`,
+    `power cuts at random operations lose no acknowledged event: ${profile}`,
     { timeout: 600_000 },
     async t => {
-      const seeds = profile === 'parts' ? SEEDS / 3 : SEEDS
+      const seeds = profile === 'extents' ? SEEDS / 3 : SEEDS
       for (let seed = 1; seed <= seeds; seed++) {
         try {
           await runLives(seed, profile)
@@ -34,7 +34,7 @@ for (const profile of ['append', 'small segments', 'checkpoints', 'parts'] as co
           return
         }
       }
-      t.pass(`${seeds} seeds, ${LIVES} lives each`)
+      t.pass(`${seeds} seeds, ${LIVES} runs each`)
     }
   )
 }
@@ -50,7 +50,7 @@ async function runLives(seed: number, profile: string): Promise<void> {
     journalFileBytes: 96 * 1024,
     event: {
       segmentBytesMax: profile === 'small segments' ? 3000 : 100_000,
-      ...(profile === 'parts' && { segmentBytesMax: 600_000, extentBytes: 30_000, tailBytesMax: 1000 })
+      ...(profile === 'extents' && { segmentBytesMax: 600_000, extentBytes: 30_000, tailBytesMax: 1000 })
     }
   }
   for (let life = 0; life < LIVES; life++) {
@@ -71,7 +71,7 @@ async function runLives(seed: number, profile: string): Promise<void> {
   await node.eventStore.close()
 }
 
-/** Several clients append at the same time, each to its own aggregate, until the disk fails. */
+/** Runs several concurrent clients, each appending to its own aggregate, until the disk fails. */
 async function work(
   node: StoreFixture,
   ledger: Ledger,
@@ -90,7 +90,7 @@ async function work(
         await node.store.feature(aggregateFeature).append(events)
       } catch (error) {
         if (error instanceof ServerError && error.code === 'AXONIQ-2000') {
-          throw new ContradictionError(`a free sequence number was refused: ${error.message}`)
+          throw new ContradictionError(`an unused sequence number was rejected: ${error.message}`)
         }
         return
       }
@@ -102,12 +102,12 @@ async function work(
   await Promise.all(clients)
 }
 
-/** Maximum length of an event's text. The events of `parts` are so long that a start can skip complete parts. */
-const textLengths: Readonly<Record<string, number>> = { append: 2000, parts: 8000 }
+/** Maximum length of an event's text. In the `extents` profile, events are long enough for startup to skip complete extents. */
+const textLengths: Readonly<Record<string, number>> = { append: 2000, extents: 8000 }
 
 class ContradictionError extends Error {}
 
-/** Checks that every confirmed event is stored once and in order, and every unanswered transaction completely or not at all. */
+/** Checks that every acknowledged event is stored once and in order, and that every unacknowledged transaction is atomic. */
 async function verify(node: StoreFixture, ledger: Ledger): Promise<void> {
   const stream = await node.readStream()
   if (stream.length !== node.store.lastToken() + 1) throw new ContradictionError('tokens have gaps')
@@ -124,11 +124,11 @@ async function verify(node: StoreFixture, ledger: Ledger): Promise<void> {
     const stored = seen.get(id) ?? -1
     const unanswered = ledger.unanswered.get(id) ?? confirmed
     if (stored !== confirmed && stored !== unanswered) {
-      throw new ContradictionError(`${id}: ${confirmed} confirmed, ${unanswered} sent, ${stored} stored`)
+      throw new ContradictionError(`${id}: ${confirmed} acknowledged, ${unanswered} sent, ${stored} stored`)
     }
     const aggregate = await node.readAggregate(id)
     if (aggregate.length !== stored + 1)
-      throw new ContradictionError(`${id}: ${aggregate.length} of ${stored + 1} by index`)
+      throw new ContradictionError(`${id}: the index returns ${aggregate.length} of ${stored + 1} events`)
     ledger.confirmed.set(id, stored)
     ledger.unanswered.delete(id)
   }

@@ -30,7 +30,7 @@ async function open(options: MemberOptions): Promise<Member> {
   return member
 }
 
-/** Resolves with the number of log entries. Without a token, it deletes all events. */
+/** Deletes the events before a token (by default, all of them), and returns the number of log entries used. */
 async function deleteBefore(store: ContextStore, token?: number): Promise<number> {
   const retention = store.feature(retentionFeature)
   const before = token ?? (await retention.sealSegment())
@@ -47,7 +47,7 @@ async function numbers(store: ContextStore, aggregateId: string, more = {}): Pro
   return found
 }
 
-t.test('a seal ends the active segment on every replica, unless it is empty', async t => {
+t.test('sealing closes the active segment on every replica, unless it is empty', async t => {
   const history = new GroupHistory()
   const { store } = await open(dcbDisk(history))
   const follower = await open(dcbDisk(history, { segmentBytesMax: 1024 * 1024 }))
@@ -77,13 +77,13 @@ for (const kind of ['classic', 'DCB', 'converted before', 'converted between', '
     const snapshots = store.feature(snapshotFeature)
     const convert = (when: string) => kind === `converted ${when}` && eventStore.convertContext(store.options)
     await convert('before')
-    // Sequence numbers equal tokens, so that they are the same in all kinds.
+    // Sequence numbers equal tokens here, so that they are the same in every kind of context.
     await aggregates.append([event('cut', 0), event('cut', 1)])
     await convert('between')
     await aggregates.append([2, 3, 4, 5].map(n => event('cut', n)))
     await aggregates.append([event('whole', 0)])
     await snapshots.append(event('cut', 2))
-    // Within a transaction and a segment, as between two steps of a deletion.
+    // Stop in the middle of a transaction and a segment, as happens between two deletion steps.
     await deleteBefore(store, 4)
     await convert('afterwards')
     for (const more of [{}, { initialSequence: 3 }, { maxSequence: 1 }, { allowSnapshots: true }])
@@ -111,7 +111,7 @@ for (const kind of ['classic', 'DCB', 'converted before', 'converted between', '
     t.equal((await numbers(store, 'new')).length, 1)
   })
 
-t.test('an aggregate keeps its type when the events that stated it are deleted', async t => {
+t.test('an aggregate keeps its type when the events that declared it are deleted', async t => {
   const { store } = await open(dcbDisk())
   const aggregates = store.feature(aggregateFeature)
   await aggregates.append([event('stated', 0)])
@@ -128,10 +128,10 @@ t.test('an aggregate keeps its type when the events that stated it are deleted',
   const shown: number[] = []
   for await (const found of aggregates.eventsWithTokens('unstated', 0))
     shown.push(...found.map(({ token }) => token))
-  t.same(shown, [5], 'people who browse see what is left')
+  t.same(shown, [5], 'browsing shows the remaining events')
 })
 
-t.test('no source and no condition misses a deleted event, on any replica', async t => {
+t.test('reads and conditions never miss a deleted event, on any replica', async t => {
   const random = new SeededRandom(1)
   const history = new GroupHistory()
   const options = dcbDisk(history)
@@ -205,14 +205,14 @@ t.test('no source and no condition misses a deleted event, on any replica', asyn
   )
 })
 
-t.test('a stream begins at the first remaining event, also with a large number of tombstones', async t => {
+t.test('a stream starts at the first remaining event, even with many tombstones', async t => {
   const { store } = await open(dcbDisk())
   for (let n = 0; n < 10; n++)
     await append(
       store,
       Array.from({ length: 500 }, (_, i) => tagged('old', 'all=1', `n=${n * 500 + i}`))
     )
-  t.equal(await deleteBefore(store), 3, 'each entry has a bounded number of them')
+  t.equal(await deleteBefore(store), 3, 'each entry holds a bounded number of tombstones')
   await append(store, [tagged('new', 'all=1')])
   for (const n of [0, 2045, 2046, 2047, 4999]) await t.rejects(source(store, withTag(`n=${n}`)), DELETED)
   const { reads } = store.feature(dcbFeature)
@@ -224,7 +224,7 @@ t.test('a stream begins at the first remaining event, also with a large number o
   await stream.return(undefined)
 })
 
-t.test('a source fails if events that it has yet to deliver are deleted', async t => {
+t.test('Source fails if events that it has not delivered yet are deleted', async t => {
   const { store } = await open(dcbDisk())
   for (let n = 0; n < 3; n++)
     await append(
@@ -240,20 +240,17 @@ t.test('a source fails if events that it has yet to deliver are deleted', async 
   }, DELETED)
 })
 
-t.test(
-  'a condition is broken by an event that is stored and deleted between its check and its entry',
-  async t => {
-    const { store, sequencer } = await open(dcbDisk())
-    const propose = sequencer.propose.bind(sequencer)
-    sequencer.propose = async (group, entry) => {
-      sequencer.propose = propose
-      await append(store, [tagged('first', 'seat=1')])
-      await deleteBefore(store)
-      return propose(group, entry)
-    }
-    t.equal(await append(store, [tagged('second', 'seat=1')], withTag('seat=1')), 'conflict')
+t.test('an event that is stored and deleted between the check and apply violates the condition', async t => {
+  const { store, sequencer } = await open(dcbDisk())
+  const propose = sequencer.propose.bind(sequencer)
+  sequencer.propose = async (group, entry) => {
+    sequencer.propose = propose
+    await append(store, [tagged('first', 'seat=1')])
+    await deleteBefore(store)
+    return propose(group, entry)
   }
-)
+  t.equal(await append(store, [tagged('second', 'seat=1')], withTag('seat=1')), 'conflict')
+})
 
 t.test('a deletion has no effect if its events have changed since their tombstones were derived', async t => {
   const { store } = await open(dcbDisk())
@@ -289,7 +286,7 @@ t.test('a context can ignore deleted events, and then leaves no tombstones', asy
 })
 
 t.test(
-  'a deletion by release 0.3.0 is applied as there, and saves nothing that it does not know',
+  'a deletion entry from release 0.3.0 has the same effect as in that release, and saves no newer fields',
   async t => {
     const { store } = await Member.open(dcbDisk())
     await append(store, [tagged('0', 'n=0'), tagged('1', 'n=0')])

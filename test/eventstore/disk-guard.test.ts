@@ -4,7 +4,7 @@ import { ManualClock, silentLogger } from '../../src/kernel/index.js'
 import type { FileSystem } from '../../src/storage/index.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 
-t.test('a disk that does not answer is asked once, and again when it has answered', async t => {
+t.test('does not poll an unresponsive disk again until it has responded', async t => {
   const clock = new ManualClock()
   const answers: ((freeBytes: number) => void)[] = []
   const fs = {
@@ -17,7 +17,7 @@ t.test('a disk that does not answer is asked once, and again when it has answere
   for (let second = 0; second < 10; second++) clock.advance(1000)
   t.equal(answers.length, 2)
   answers[1]!(50)
-  await eventually(() => guard.refusal !== undefined, 'the answer counts')
+  await eventually(() => guard.refusal !== undefined, 'the response takes effect')
   t.match(guard.refusal, /50 bytes free/)
   clock.advance(1000)
   t.equal(answers.length, 3)

@@ -8,7 +8,7 @@ import { Event } from '../../src/wire/generated/event.js'
 import { decodeMessage } from '../../src/wire/index.js'
 import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.js'
 
-/** A separate disk for a test. It keeps its data between a stop and the next start. */
+/** Returns a fresh disk that keeps its data across restarts. */
 function disk(t: { teardown(task: () => void): void }): StoreFixtureOptions {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-store-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
@@ -30,7 +30,7 @@ t.test('appended events are read in order, by aggregate and as a stream', async 
   await node.eventStore.close()
 })
 
-t.test('a wrong sequence number is refused and changes nothing', async t => {
+t.test('rejects a wrong sequence number and changes nothing', async t => {
   const node = await StoreFixture.open(disk(t))
   await node.store.feature(aggregateFeature).append([event('a', 0)])
   for (const wrong of [
@@ -47,7 +47,7 @@ t.test('a wrong sequence number is refused and changes nothing', async t => {
   await node.eventStore.close()
 })
 
-t.test('of two transactions with the same sequence number exactly one is stored', async t => {
+t.test('stores exactly one of two transactions with the same sequence number', async t => {
   const node = await StoreFixture.open(disk(t))
   const results = await Promise.allSettled(
     Array.from({ length: 20 }, () => node.store.feature(aggregateFeature).append([event('a', 0)]))
@@ -60,14 +60,14 @@ t.test('of two transactions with the same sequence number exactly one is stored'
   await node.eventStore.close()
 })
 
-t.test('events without aggregate type are stored unchecked', async t => {
+t.test('stores events without an aggregate type without a sequence check', async t => {
   const node = await StoreFixture.open(disk(t))
   await node.store.feature(aggregateFeature).append([event('', 7), event('', 7)])
   t.equal((await node.readStream()).length, 2)
   await node.eventStore.close()
 })
 
-t.test('a transaction over the limits is refused with its code', async t => {
+t.test('rejects a transaction that exceeds the limits with the appropriate error code', async t => {
   const limits = { eventsMax: 3, transactionBytesMax: 1000 }
   const node = await StoreFixture.open({ ...disk(t), event: { limits } })
   await t.rejects(node.store.feature(aggregateFeature).append([0, 1, 2, 3].map(i => event('a', i))), {
@@ -80,7 +80,7 @@ t.test('a transaction over the limits is refused with its code', async t => {
   await node.eventStore.close()
 })
 
-t.test('after a stop all data is stored, and the next start replays nothing', async t => {
+t.test('a clean shutdown persists all data, so the next startup replays nothing', async t => {
   const options = disk(t)
   const first = await StoreFixture.open(options)
   for (let i = 0; i < 50; i++)
@@ -88,7 +88,7 @@ t.test('after a stop all data is stored, and the next start replays nothing', as
   await first.store.feature(snapshotFeature).append(event('a', 20))
   await first.eventStore.close()
   const second = await StoreFixture.open(options)
-  t.ok(second.journal.stats.liveBytes < 512, 'only what the start itself has logged')
+  t.ok(second.journal.stats.liveBytes < 512, 'only the entries written during startup remain')
   t.equal(second.store.lastToken(), 99)
   t.equal((await second.readAggregate('a')).length, 50)
   t.equal((await second.readAggregate('a', true)).length, 30)
@@ -97,74 +97,86 @@ t.test('after a stop all data is stored, and the next start replays nothing', as
   await second.eventStore.close()
 })
 
-t.test('many small segments are read as one, from memory, from the store, and after a restart', async t => {
-  const options = { ...disk(t), event: { segmentBytesMax: 2000 } }
-  const first = await StoreFixture.open(options)
-  for (let i = 0; i < 300; i++) {
-    await first.store
-      .feature(aggregateFeature)
-      .append([event('a', i, 1000 + i), event(`b-${i % 10}`, Math.floor(i / 10), 1000 + i)])
-    if (i % 100 === 50) await first.eventStore.checkpointer.run()
+t.test(
+  'many small segments read as one sequence, from memory, from the store, and after a restart',
+  async t => {
+    const options = { ...disk(t), event: { segmentBytesMax: 2000 } }
+    const first = await StoreFixture.open(options)
+    for (let i = 0; i < 300; i++) {
+      await first.store
+        .feature(aggregateFeature)
+        .append([event('a', i, 1000 + i), event(`b-${i % 10}`, Math.floor(i / 10), 1000 + i)])
+      if (i % 100 === 50) await first.eventStore.checkpointer.run()
+    }
+    await check(first)
+    await first.eventStore.close()
+    const second = await StoreFixture.open(options)
+    await check(second)
+    await second.eventStore.close()
+
+    async function check(node: StoreFixture): Promise<void> {
+      t.ok(node.store.state.segments.sealed().length > 10, 'there are many segments')
+      t.equal((await node.readStream()).length, 600)
+      t.same(
+        texts(await node.readAggregate('a')),
+        Array.from({ length: 300 }, (_, i) => `a/${i}`)
+      )
+      t.same(
+        texts(await node.readAggregate('b-3', false, 5, 20)),
+        Array.from({ length: 16 }, (_, i) => `b-3/${5 + i}`)
+      )
+      t.equal(await node.store.tokenAt(1000), 0)
+      t.equal(await node.store.tokenAt(1123), 246)
+      t.equal(await node.store.tokenAt(9999), 600)
+      t.equal(await node.store.feature(aggregateFeature).highestSequence('b-0'), 29)
+      await t.rejects(node.store.feature(aggregateFeature).append([event('b-0', 29)]), {
+        code: 'AXONIQ-2000'
+      })
+    }
   }
-  await check(first)
-  await first.eventStore.close()
-  const second = await StoreFixture.open(options)
-  await check(second)
-  await second.eventStore.close()
+)
 
-  async function check(node: StoreFixture): Promise<void> {
-    t.ok(node.store.state.segments.sealed().length > 10, 'there are many segments')
-    t.equal((await node.readStream()).length, 600)
+t.test(
+  'a read starts with the newest eligible snapshot, and a snapshot replaces one with the same sequence number',
+  async t => {
+    const options = disk(t)
+    const node = await StoreFixture.open(options)
+    await node.store.feature(aggregateFeature).append(Array.from({ length: 10 }, (_, i) => event('a', i)))
+    await t.rejects(node.store.feature(snapshotFeature).append(event('a', 10)), { code: 'AXONIQ-2000' })
+    await t.rejects(node.store.feature(snapshotFeature).append(event('unknown', 0)), { code: 'AXONIQ-2000' })
+    await node.store.feature(snapshotFeature).append(event('a', 7))
+    await node.eventStore.checkpointer.run()
+    await node.store.feature(snapshotFeature).append(event('a', 3))
+    await node.store.feature(snapshotFeature).append(event('a', 7, 1000, 'second'))
+    const [snapshot, ...rest] = (await node.readAggregate('a', true)).map(decoded)
+    t.match(snapshot, { snapshot: true, aggregateSequenceNumber: 7 })
+    t.equal(Buffer.from(snapshot!.payload!.data).toString(), 'second')
     t.same(
-      texts(await node.readAggregate('a')),
-      Array.from({ length: 300 }, (_, i) => `a/${i}`)
+      rest.map(each => each.aggregateSequenceNumber),
+      [8, 9]
     )
     t.same(
-      texts(await node.readAggregate('b-3', false, 5, 20)),
-      Array.from({ length: 16 }, (_, i) => `b-3/${5 + i}`)
+      (await node.readAggregate('a', true, 0, 5)).map(each => decoded(each).aggregateSequenceNumber),
+      [3, 4, 5]
     )
-    t.equal(await node.store.tokenAt(1000), 0)
-    t.equal(await node.store.tokenAt(1123), 246)
-    t.equal(await node.store.tokenAt(9999), 600)
-    t.equal(await node.store.feature(aggregateFeature).highestSequence('b-0'), 29)
-    await t.rejects(node.store.feature(aggregateFeature).append([event('b-0', 29)]), { code: 'AXONIQ-2000' })
+    t.same(
+      (await node.readAggregate('a', true, 2)).length,
+      8,
+      'snapshots are ignored unless the read starts at 0'
+    )
+    const sequences = async (from: number, to: number, limit: number) =>
+      (await node.store.feature(snapshotFeature).list('a', from, to, limit)).map(
+        each => decoded(each).aggregateSequenceNumber
+      )
+    t.same(await sequences(0, Number.MAX_SAFE_INTEGER, 0), [7, 3])
+    t.same(await sequences(0, 6, 0), [3])
+    t.same(await sequences(0, Number.MAX_SAFE_INTEGER, 1), [7])
+    t.same(await sequences(4, -1, 0), [])
+    await node.eventStore.close()
   }
-})
+)
 
-t.test('snapshots: the newest allowed one comes first, equal numbers replace each other', async t => {
-  const options = disk(t)
-  const node = await StoreFixture.open(options)
-  await node.store.feature(aggregateFeature).append(Array.from({ length: 10 }, (_, i) => event('a', i)))
-  await t.rejects(node.store.feature(snapshotFeature).append(event('a', 10)), { code: 'AXONIQ-2000' })
-  await t.rejects(node.store.feature(snapshotFeature).append(event('unknown', 0)), { code: 'AXONIQ-2000' })
-  await node.store.feature(snapshotFeature).append(event('a', 7))
-  await node.eventStore.checkpointer.run()
-  await node.store.feature(snapshotFeature).append(event('a', 3))
-  await node.store.feature(snapshotFeature).append(event('a', 7, 1000, 'second'))
-  const [snapshot, ...rest] = (await node.readAggregate('a', true)).map(decoded)
-  t.match(snapshot, { snapshot: true, aggregateSequenceNumber: 7 })
-  t.equal(Buffer.from(snapshot!.payload!.data).toString(), 'second')
-  t.same(
-    rest.map(each => each.aggregateSequenceNumber),
-    [8, 9]
-  )
-  t.same(
-    (await node.readAggregate('a', true, 0, 5)).map(each => decoded(each).aggregateSequenceNumber),
-    [3, 4, 5]
-  )
-  t.same((await node.readAggregate('a', true, 2)).length, 8, 'ignored when the start is not 0')
-  const sequences = async (from: number, to: number, limit: number) =>
-    (await node.store.feature(snapshotFeature).list('a', from, to, limit)).map(
-      each => decoded(each).aggregateSequenceNumber
-    )
-  t.same(await sequences(0, Number.MAX_SAFE_INTEGER, 0), [7, 3])
-  t.same(await sequences(0, 6, 0), [3])
-  t.same(await sequences(0, Number.MAX_SAFE_INTEGER, 1), [7])
-  t.same(await sequences(4, -1, 0), [])
-  await node.eventStore.close()
-})
-
-t.test('a scheduled event is published once when it is due, with the time of its publication', async t => {
+t.test('a scheduled event is published once when it is due, stamped with its publication time', async t => {
   const options = disk(t)
   const node = await StoreFixture.open(options)
   const startMs = node.clock.now()
@@ -188,7 +200,7 @@ t.test('a scheduled event is published once when it is due, with the time of its
   await again.eventStore.close()
 })
 
-t.test('a scheduled event that can never be published is kept as failed and not tried again', async t => {
+t.test('a scheduled event that can never be published is marked as failed and not retried', async t => {
   const node = await StoreFixture.open(disk(t))
   await node.store.feature(aggregateFeature).append([event('a', 0)])
   const token = await node.store.feature(scheduleFeature).schedule(node.clock.now() + 1000, event('a', 0))
@@ -200,7 +212,7 @@ t.test('a scheduled event that can never be published is kept as failed and not 
 })
 
 t.test(
-  'contexts are separate, and one that is deleted and created again is empty, also after a restart',
+  'contexts are isolated, and a deleted and recreated context is empty, even after a restart',
   async t => {
     const options = disk(t)
     const node = await StoreFixture.open(options)
@@ -231,7 +243,7 @@ t.test(
   }
 )
 
-t.test('a context that is deleted ends its streams', async t => {
+t.test('deleting a context closes its streams', async t => {
   const node = await StoreFixture.open(disk(t))
   const ended: unknown[] = []
   node.store.track(0, { send: () => true, end: error => void ended.push(error) }).start(10)
@@ -240,7 +252,7 @@ t.test('a context that is deleted ends its streams', async t => {
   await node.eventStore.close()
 })
 
-t.test('a read fails when its context is removed meanwhile, instead of leaving events out', async t => {
+t.test('a read fails instead of omitting events if its context is removed while it runs', async t => {
   const node = await StoreFixture.open({ ...disk(t), event: { segmentBytesMax: 2000 } })
   const { store } = node
   for (let i = 0; i < 200; i++) await store.feature(aggregateFeature).append([event('a', i)])
@@ -257,7 +269,7 @@ t.test('a read fails when its context is removed meanwhile, instead of leaving e
   await node.eventStore.close()
 })
 
-t.test('appends are accepted while a checkpoint is written', async t => {
+t.test('accepts appends while a checkpoint is being written', async t => {
   const node = await StoreFixture.open({ ...disk(t), event: { segmentBytesMax: 20_000 } })
   const appends: Promise<unknown>[] = []
   for (let i = 0; i < 2000; i++)
@@ -273,7 +285,7 @@ t.test('appends are accepted while a checkpoint is written', async t => {
   await node.eventStore.close()
 })
 
-/** Lets timers fire, and waits until the work that they start is finished. */
+/** Advances the clock, and waits for the work that the timers start. */
 async function advance(node: StoreFixture, ms: number): Promise<void> {
   node.clock.advance(ms)
   for (let i = 0; i < 30; i++) {

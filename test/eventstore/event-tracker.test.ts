@@ -6,7 +6,7 @@ import type { EventRun } from '../../src/storage/index.js'
 import { Event, EventWithToken } from '../../src/wire/generated/event.js'
 import { decodeMessage, encodeMessage } from '../../src/wire/index.js'
 
-/** Events in memory, and the tokens that one tracker has sent. */
+/** Holds events in memory, and records the tokens that one tracker has sent. */
 class Fixture {
   readonly events: Buffer[] = []
   readonly tail = new TailNotifier(systemClock)
@@ -78,7 +78,7 @@ const tokens = (from: number, to: number) => Array.from({ length: to - from }, (
 
 for (const isAsync of [false, true]) {
   t.test(
-    `stored events come first, then new ones, without gap or repetition (${isAsync ? 'from disk' : 'from memory'})`,
+    `stored events come first, then new ones, without gaps or duplicates (${isAsync ? 'from disk' : 'from memory'})`,
     async t => {
       const fixture = new Fixture()
       fixture.isAsync = isAsync
@@ -119,7 +119,7 @@ t.test('a stream that starts after the last event waits until its first token ex
   t.same(fixture.sent, [5, 6])
 })
 
-t.test('skipped blacklisted events use no permit, and after a number of them one is sent', async t => {
+t.test('blacklisted events use no permit, and one is sent after a number of them were skipped', async t => {
   const fixture = new Fixture()
   fixture.append('ignored', 25)
   fixture.append('wanted')
@@ -131,7 +131,7 @@ t.test('skipped blacklisted events use no permit, and after a number of them one
   t.same(fixture.sent, [10, 21, 25])
 })
 
-t.test('a stream without permits is closed after the time limit, and not before', async t => {
+t.test('a stream without permits is closed after the timeout, and not before', async t => {
   const fixture = new Fixture()
   fixture.append('wanted', 5)
   const tracker = fixture.track(0)
@@ -148,21 +148,21 @@ t.test('a stream without permits is closed after the time limit, and not before'
   t.match(fixture.ended, [{ code: 'AXONIQ-0001' }])
 })
 
-t.test('a full transport stops the stream until it drains', async t => {
+t.test('backpressure pauses the stream until the transport drains', async t => {
   const fixture = new Fixture()
   fixture.accepts = false
   fixture.append('wanted', 2000)
   const tracker = fixture.track(0)
   tracker.start(10_000)
   await settle()
-  t.equal(fixture.sent.length, 1, 'a full transport gets no more messages')
+  t.equal(fixture.sent.length, 1, 'a full transport receives no more messages')
   fixture.accepts = true
   tracker.resume()
   await settle()
   t.same(fixture.sent, tokens(0, 2000))
 })
 
-t.test('a stopped tracker sends nothing more and waits for no event', async t => {
+t.test('a stopped tracker neither sends nor waits for events', async t => {
   const fixture = new Fixture()
   const tracker = fixture.track(0)
   tracker.start(10)
@@ -175,7 +175,7 @@ t.test('a stopped tracker sends nothing more and waits for no event', async t =>
   t.same(fixture.sent, [])
 })
 
-t.test('a tracker that is stopped before its planned round does not read events', async t => {
+t.test('a tracker that is stopped before its scheduled round reads no events', async t => {
   const fixture = new Fixture()
   const early = fixture.track(0)
   early.start(10)
@@ -193,7 +193,7 @@ t.test('a tracker that is stopped before its planned round does not read events'
   t.same(fixture.sent, [0])
 })
 
-t.test('excluded payload types use a bounded amount of memory, however long they are', async t => {
+t.test('excluded payload types use bounded memory, regardless of their length', async t => {
   const fixture = new Fixture()
   const types = Array.from({ length: 6 }, (_, i) => `${i}`.repeat(1024 * 1024))
   const tracker = fixture.track(0)
@@ -206,7 +206,7 @@ t.test('excluded payload types use a bounded amount of memory, however long they
   t.same(fixture.sent, [3, 4, 5])
 })
 
-t.test('a closed context ends the stream with OK', async t => {
+t.test('closing the context completes the stream with OK', async t => {
   const fixture = new Fixture()
   const tracker = fixture.track(0)
   tracker.start(10)
@@ -215,7 +215,7 @@ t.test('a closed context ends the stream with OK', async t => {
   t.same(fixture.ended, [undefined])
 })
 
-t.test('streams of large events send in turn, and leave the event loop free in between', async t => {
+t.test('streams send large events one at a time, yielding to the event loop in between', async t => {
   const rounds = new RoundQueue(systemClock)
   let order = ''
   const plan = (name: string) =>
@@ -231,7 +231,7 @@ t.test('streams of large events send in turn, and leave the event loop free in b
   }
 })
 
-t.test('streams share one copy of a large event, which is dropped when none of them waits', async t => {
+t.test('streams share one copy of a large event, which is freed once none of them needs it', async t => {
   const rounds = new RoundQueue(systemClock)
   const large = event('x'.repeat(300_000))
   const send = (token: number) =>

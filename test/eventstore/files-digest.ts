@@ -1,7 +1,7 @@
 import type { EventStore } from '../../src/eventstore/index.js'
 import { OfflineSegments, RECORD_HEADER_BYTES, type SegmentSummary } from '../../src/storage/index.js'
 
-/** Equal on two nodes whose event files are equal up to this token. A transaction must begin at the token, or the store end there. */
+/** Returns a digest of a node's event files up to a token, which must be the start of a transaction or the end of the store. */
 export async function filesDigest(
   eventStore: EventStore,
   context: string,

@@ -6,7 +6,7 @@ import { CheckpointChain, MemoryKeyValueStore, StorageFullError } from '../../sr
 import { eventually } from '../plugins/grpc/fixture.js'
 
 t.test(
-  'while the disk is full, checkpoints are tried at the usual interval, and one warning is logged',
+  'while the disk is full, checkpoints are retried at the usual interval and only one warning is logged',
   async t => {
     const clock = new ManualClock()
     const told: string[] = []
@@ -16,7 +16,7 @@ t.test(
     const checkpointer = new Checkpointer({
       store,
       chain: new CheckpointChain(Buffer.from([1])),
-      // So many log bytes that a checkpoint is due at every check.
+      // Enough log bytes that a checkpoint is due at every poll.
       sequencer: { replayBytes: 100, checkpointed() {} } as unknown as Sequencer,
       clock,
       log: { ...silentLogger, info: say, warn: say },
@@ -34,7 +34,7 @@ t.test(
         position: { index: 1, term: 1 },
         payload: {},
         async sync() {
-          if (isFull) throw new StorageFullError('no room')
+          if (isFull) throw new StorageFullError('no space left')
         },
         changes: () => [],
         done() {}
@@ -49,7 +49,7 @@ t.test(
       }
     }
     await pass(20_000)
-    t.equal(stats.failures, 4, 'the first try, and one every five seconds')
+    t.equal(stats.failures, 4, 'the first attempt, then one every five seconds')
     isFull = false
     await pass(5000)
     await eventually(() => stats.checkpoints > 0, 'a checkpoint is written after space was freed')
@@ -61,34 +61,43 @@ t.test(
   }
 )
 
-t.test('a long log that no checkpoint frees does not cause one early checkpoint after the other', async t => {
-  const clock = new ManualClock()
-  const store = new MemoryKeyValueStore()
-  await store.open()
-  const sequencer = { replayBytes: 100, checkpointed() {} }
-  const checkpointer = new Checkpointer({
-    store,
-    chain: new CheckpointChain(Buffer.from([1])),
-    sequencer: sequencer as unknown as Sequencer,
-    clock,
-    log: silentLogger,
-    intervalMs: 5000,
-    replayBytesMax: 10,
-    onFatal: error => t.error(error)
-  })
-  await checkpointer.restore()
-  const cut = { position: { index: 1, term: 1 }, payload: {}, async sync() {}, changes: () => [], done() {} }
-  checkpointer.add({ group: 1, cut: () => cut })
-  checkpointer.startTimer()
-  const checkpointsAfterOneSecond = async () => {
-    for (let i = 0; i < 4; i++) {
-      clock.advance(250)
-      await checkpointer.runExclusive(() => new Promise(resolve => setImmediate(resolve)))
+t.test(
+  'a long log that checkpoints cannot truncate does not trigger early checkpoints repeatedly',
+  async t => {
+    const clock = new ManualClock()
+    const store = new MemoryKeyValueStore()
+    await store.open()
+    const sequencer = { replayBytes: 100, checkpointed() {} }
+    const checkpointer = new Checkpointer({
+      store,
+      chain: new CheckpointChain(Buffer.from([1])),
+      sequencer: sequencer as unknown as Sequencer,
+      clock,
+      log: silentLogger,
+      intervalMs: 5000,
+      replayBytesMax: 10,
+      onFatal: error => t.error(error)
+    })
+    await checkpointer.restore()
+    const cut = {
+      position: { index: 1, term: 1 },
+      payload: {},
+      async sync() {},
+      changes: () => [],
+      done() {}
     }
-    return checkpointer.stats.checkpoints
+    checkpointer.add({ group: 1, cut: () => cut })
+    checkpointer.startTimer()
+    const checkpointsAfterOneSecond = async () => {
+      for (let i = 0; i < 4; i++) {
+        clock.advance(250)
+        await checkpointer.runExclusive(() => new Promise(resolve => setImmediate(resolve)))
+      }
+      return checkpointer.stats.checkpoints
+    }
+    t.equal(await checkpointsAfterOneSecond(), 1)
+    sequencer.replayBytes += 10
+    t.equal(await checkpointsAfterOneSecond(), 2, 'new entries still trigger one')
+    await checkpointer.stop()
   }
-  t.equal(await checkpointsAfterOneSecond(), 1)
-  sequencer.replayBytes += 10
-  t.equal(await checkpointsAfterOneSecond(), 2, 'new entries still do')
-  await checkpointer.stop()
-})
+)

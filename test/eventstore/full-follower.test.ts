@@ -8,7 +8,7 @@ import { disk, pair, sameContent } from './transfer-pair.js'
 
 const KIB = 1024
 
-t.test('a follower whose disk is full keeps a bounded part of the log in memory', async t => {
+t.test('a follower with a full disk keeps a bounded amount of the log in memory', async t => {
   const { history, leader } = await pair()
   const fs = new FaultyFileSystem({ seed: 2, spaceBytes: 20 * KIB })
   const bound = { unwrittenBytesMax: 10 * KIB }
@@ -17,12 +17,15 @@ t.test('a follower whose disk is full keeps a bounded part of the log in memory'
     await leader.store.feature(aggregateFeature).append([event('a', i, 1000, 'x'.repeat(KIB))])
   const following = follower.sequencer.follow(history.lastIndex)
   const unwritten = () => follower.store.state.segments.stats.unwrittenBytes
-  await eventually(() => unwritten() > 2 * bound.unwrittenBytesMax, 'it applies entries up to the bound')
+  await eventually(
+    () => unwritten() > 2 * bound.unwrittenBytesMax,
+    'the follower applies entries up to the limit'
+  )
   for (let i = 0; i < 10; i++) {
     follower.clock.advance(1000)
     await new Promise(resolve => setImmediate(resolve))
   }
-  t.ok(unwritten() < 23 * KIB, 'one entry above twice the bound')
+  t.ok(unwritten() < 23 * KIB, 'at most one entry beyond twice the limit')
   t.ok(follower.sequencer.position.index < history.lastIndex)
 
   fs.spaceBytes = 1024 * KIB

@@ -8,7 +8,7 @@ import { SCHEMA } from './transfer-fixture.js'
 
 const CONTEXTS = 40
 
-t.test('an idle context has no timer, and does not read the state store', async t => {
+t.test('an idle context has no timer and does not read the state store', async t => {
   const store = new MemoryKeyValueStore()
   const { clock, cluster, contexts, eventStore } = StoreFixture.unopened({
     fs: newDisk().attach(),
@@ -31,7 +31,7 @@ t.test('an idle context has no timer, and does not read the state store', async 
   await pass(3)
   await contexts.createContext({ context: 'tagged', dcbContext: true })
   await pass(30)
-  // The scrub reads the store once for the whole node.
+  // Stop the scrubber, which reads the store on behalf of the whole node.
   await eventStore.integrity.scrubber.stop()
   const iterations = t.capture(store, 'iterate', store.iterate)
   await pass(70)
@@ -39,22 +39,25 @@ t.test('an idle context has no timer, and does not read the state store', async 
   t.equal(iterations().length, 0)
 })
 
-t.test('many key spaces are purged with few searches, and those between them keep their keys', async t => {
-  const store = new MemoryKeyValueStore()
-  await store.open()
-  const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => contextBucket(SCHEMA.keyKinds[1]!, keySpace))
-  const batch = store.batch()
-  for (const key of keys) batch.put(key, key)
-  await batch.write({ sync: false })
-  const iterations = t.capture(store, 'iterate', store.iterate)
-  await purgeKeySpaces(
-    store,
-    SCHEMA.keyKinds,
-    Array.from({ length: 1000 }, (_, i) => 2000 - 2 * i)
-  )
-  t.ok(iterations().length <= SCHEMA.keyKinds.length + 2 * keys.length)
-  t.same(
-    (await store.getMany(keys)).flatMap(key => key?.readUInt32BE(1) ?? []),
-    [3, 1999, 2001]
-  )
-})
+t.test(
+  'purges many key spaces with few range scans, and leaves the key spaces in between intact',
+  async t => {
+    const store = new MemoryKeyValueStore()
+    await store.open()
+    const keys = [2, 3, 4, 1999, 2000, 2001].map(keySpace => contextBucket(SCHEMA.keyKinds[1]!, keySpace))
+    const batch = store.batch()
+    for (const key of keys) batch.put(key, key)
+    await batch.write({ sync: false })
+    const iterations = t.capture(store, 'iterate', store.iterate)
+    await purgeKeySpaces(
+      store,
+      SCHEMA.keyKinds,
+      Array.from({ length: 1000 }, (_, i) => 2000 - 2 * i)
+    )
+    t.ok(iterations().length <= SCHEMA.keyKinds.length + 2 * keys.length)
+    t.same(
+      (await store.getMany(keys)).flatMap(key => key?.readUInt32BE(1) ?? []),
+      [3, 1999, 2001]
+    )
+  }
+)

@@ -10,7 +10,7 @@ import { eventually } from '../plugins/grpc/fixture.js'
 
 const ids = (prefix: string, count: number) => Array.from({ length: count }, (_, i) => `${prefix}-${i}`)
 
-/** An index whose aggregates are only in the store. */
+/** Creates an index whose aggregates exist only in the state store. */
 async function context(indexMemory: IndexMemory, stored: readonly string[]) {
   const store = new MemoryKeyValueStore()
   await store.open()
@@ -37,18 +37,21 @@ async function context(indexMemory: IndexMemory, stored: readonly string[]) {
 
 const ready = ({ stats }: IndexMemory) => eventually(() => stats.filtersReady === 1, 'the filter is complete')
 
-t.test('a Bloom filter has every added id and few others, in at most 4 bytes for each', async t => {
-  const filter = new BloomFilter()
-  const all = ids('order', 100_000)
-  const added = all.slice(0, 70_000)
-  for (const id of added) filter.add(id, Number.POSITIVE_INFINITY)
-  t.ok(added.every(id => filter.mayContain(id)))
-  t.ok(all.slice(70_000).filter(id => filter.mayContain(id)).length < 300)
-  t.ok(filter.bytes <= 4 * added.length)
-})
+t.test(
+  'a Bloom filter contains every added id and few false positives, using at most 4 bytes per id',
+  async t => {
+    const filter = new BloomFilter()
+    const all = ids('order', 100_000)
+    const added = all.slice(0, 70_000)
+    for (const id of added) filter.add(id, Number.POSITIVE_INFINITY)
+    t.ok(added.every(id => filter.mayContain(id)))
+    t.ok(all.slice(70_000).filter(id => filter.mayContain(id)).length < 300)
+    t.ok(filter.bytes <= 4 * added.length)
+  }
+)
 
 t.test(
-  'a filter is built only when new aggregates come, and then answers for nearly all of them',
+  'the filter is built only when new aggregates arrive, and then rules out nearly all of them',
   async t => {
     const memory = new IndexMemory()
     const stored = ['', ...ids('old', 1700)]
@@ -63,7 +66,7 @@ t.test(
   }
 )
 
-t.test('a checkpoint at any step of the build hides no aggregate from the filter', async t => {
+t.test('a checkpoint at any step of the build does not hide an aggregate from the filter', async t => {
   const [before, during, stored] = [ids('a', 600), ids('b', 20), ids('c', 1100)]
   const all = [...before, ...during, ...stored]
   for (let steps = 0; steps < 16; steps++) {
@@ -80,25 +83,28 @@ t.test('a checkpoint at any step of the build hides no aggregate from the filter
   }
 })
 
-t.test('a filter that outgrows the shared memory is dropped with a warning, and the others stay', async t => {
-  const memory = new IndexMemory({ missesBeforeFilter: 1, filterBytesMax: 3072 })
-  const small = await context(memory, ids('a', 10))
-  await small.index.load(['new'])
-  await ready(memory)
-  const large = await context(memory, ids('b', 1200))
-  await large.index.load(['new'])
-  await eventually(() => large.warnings.length > 0, 'the warning')
-  t.match(large.warnings, [/raise myelin.event.aggregate-filter-size/])
-  t.equal(large.takenForNew(ids('b', 1200)), 0)
-  t.match(memory.stats, { filterBytes: 1024, filtersReady: 1 })
-  small.add(ids('c', 2000))
-  await small.checkpoint()
-  t.equal(small.takenForNew(ids('c', 2000)), 0, 'a complete filter is dropped too')
-  t.equal(small.warnings.length, 1)
-  t.match(memory.stats, { filterBytes: 0, filtersReady: 0 })
-})
+t.test(
+  'a filter that outgrows the shared memory budget is dropped with a warning, and the others remain',
+  async t => {
+    const memory = new IndexMemory({ missesBeforeFilter: 1, filterBytesMax: 3072 })
+    const small = await context(memory, ids('a', 10))
+    await small.index.load(['new'])
+    await ready(memory)
+    const large = await context(memory, ids('b', 1200))
+    await large.index.load(['new'])
+    await eventually(() => large.warnings.length > 0, 'the warning is logged')
+    t.match(large.warnings, [/raise myelin.event.aggregate-filter-size/])
+    t.equal(large.takenForNew(ids('b', 1200)), 0)
+    t.match(memory.stats, { filterBytes: 1024, filtersReady: 1 })
+    small.add(ids('c', 2000))
+    await small.checkpoint()
+    t.equal(small.takenForNew(ids('c', 2000)), 0, 'a complete filter is dropped too')
+    t.equal(small.warnings.length, 1)
+    t.match(memory.stats, { filterBytes: 0, filtersReady: 0 })
+  }
+)
 
-t.test('a filter never answers when its build failed or its context was closed', async t => {
+t.test('a filter is never used if its build failed or its context was closed', async t => {
   for (const closed of ['store', 'index'] as const) {
     const memory = new IndexMemory({ missesBeforeFilter: 1 })
     const built = await context(memory, ids('a', 2000))
@@ -113,7 +119,7 @@ t.test('a filter never answers when its build failed or its context was closed',
   }
 })
 
-t.test('the cache keeps within its bytes, and keeps an aggregate that is read all the time', async t => {
+t.test('the cache stays within its size limit and retains a frequently read aggregate', async t => {
   const memory = new IndexMemory({ cacheBytesMax: 10_000 })
   const { index } = await context(memory, ['busy', ...ids('a', 200), ...new Array(2000).fill('long')])
   let bytesMax = 0
@@ -126,7 +132,7 @@ t.test('the cache keeps within its bytes, and keeps an aggregate that is read al
   t.match(memory.stats, { cacheHits: 202, cacheMisses: 204 })
 })
 
-t.test('contexts with the same aggregate id do not get the runs of each other', async t => {
+t.test('contexts with the same aggregate id do not share cached runs', async t => {
   const memory = new IndexMemory()
   const one = await context(memory, ['a'])
   const other = await context(memory, ['b', 'a'])
@@ -134,7 +140,7 @@ t.test('contexts with the same aggregate id do not get the runs of each other', 
   t.match(await other.index.runs('a', 0), [{ positions: [1] }])
 })
 
-t.test('the cached sequence numbers of all contexts are bounded together', async t => {
+t.test('the cached sequence numbers of all contexts share one limit', async t => {
   const memory = new IndexMemory({ cachedAggregatesMax: 12 })
   const stored = ids('order', 8)
   const [{ index: idle }, { index: busy }] = [await context(memory, stored), await context(memory, stored)]
@@ -143,7 +149,7 @@ t.test('the cached sequence numbers of all contexts are bounded together', async
   await busy.load(stored)
   t.equal(memory.aggregateCacheBudget.used, 8)
   t.same([idle.highestSequence('order-1'), busy.highestSequence('order-1')], [undefined, 0])
-  t.equal(idle.highestSequence('order-0'), 0, 'what the next entry needs stays')
+  t.equal(idle.highestSequence('order-0'), 0, 'the values that the next entry needs are retained')
   busy.close()
   t.equal(memory.aggregateCacheBudget.used, 0)
 })

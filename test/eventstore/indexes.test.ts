@@ -22,7 +22,7 @@ import { MemoryKeyValueStore } from '../../src/storage/index.js'
 
 const CONTEXT = { name: 'default', keySpace: 1, indexMemory: new IndexMemory(), log: silentLogger }
 
-t.test('a run is the same after encoding and decoding', t => {
+t.test('a run survives an encoding round trip', t => {
   const run = fc.record({
     firstSequence: fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
     gaps: fc.array(fc.integer({ min: 0, max: 2 ** 31 }), { minLength: 1, maxLength: 50 })
@@ -37,26 +37,23 @@ t.test('a run is the same after encoding and decoding', t => {
   t.end()
 })
 
-t.test(
-  'keys sort like the numbers in them, and the keys of one aggregate never include those of another',
-  t => {
-    fc.assert(
-      fc.property(
-        fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
-        fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
-        (a, b) => {
-          t.equal(Math.sign(Buffer.compare(encodeOrdered(a), encodeOrdered(b))), Math.sign(a - b))
-        }
-      )
+t.test("keys sort numerically, and one aggregate's key range never includes another's", t => {
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+      fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER }),
+      (a, b) => {
+        t.equal(Math.sign(Buffer.compare(encodeOrdered(a), encodeOrdered(b))), Math.sign(a - b))
+      }
     )
-    const short = aggregateBucket(KeyKind.aggregateRun, 1, 'a')
-    const long = aggregateBucket(KeyKind.aggregateRun, 1, 'ab')
-    t.not(long.subarray(0, short.length).compare(short), 0)
-    t.end()
-  }
-)
+  )
+  const short = aggregateBucket(KeyKind.aggregateRun, 1, 'a')
+  const long = aggregateBucket(KeyKind.aggregateRun, 1, 'ab')
+  t.not(long.subarray(0, short.length).compare(short), 0)
+  t.end()
+})
 
-t.test('the first event that reaches an instant is found, even if timestamps go backwards', t => {
+t.test('finds the first event at or after an instant, even if timestamps go backwards', t => {
   const timestamps = fc.array(fc.integer({ min: -50, max: 50 }), { minLength: 1, maxLength: 300 })
   fc.assert(
     fc.property(
@@ -69,7 +66,7 @@ t.test('the first event that reaches an instant is found, even if timestamps go 
         const expected = times.findIndex(time => time >= instant)
         if (expected < 0) t.equal(start, undefined)
         else {
-          t.ok(start !== undefined && start <= expected, `${start} is not behind ${expected}`)
+          t.ok(start !== undefined && start <= expected, `${start} is not after ${expected}`)
           t.equal(times.slice(start).findIndex(time => time >= instant) + start!, expected)
         }
       }
@@ -88,64 +85,58 @@ function segmented(times: readonly number[], cuts: ReadonlySet<number>) {
   return { index: new TimeIndex(sealed), inMemory: segments.slice(-1) }
 }
 
-t.test(
-  'an aggregate is found in memory, in segments that wait for a checkpoint, and in the store',
-  async t => {
-    const store = new MemoryKeyValueStore()
-    await store.open()
-    const index = new AggregateIndex(
-      { ...CONTEXT, store, cachedAggregatesMax: 10 },
-      new ExtentIndex(0, NO_TIMESTAMP),
-      false
-    )
-    t.equal(index.highestSequence('a'), -1)
-    index.add('a', 0, 1, 100)
-    index.add('a', 1, 1, 200)
-    index.roll(2)
-    index.add('b', 0, 1, 100)
-    t.equal(index.highestSequence('a'), 1)
-    await writePending(index, store)
-    t.equal(index.highestSequence('a'), undefined, 'has to be loaded')
-    await index.load(['a', 'c'])
-    t.equal(index.highestSequence('a'), 1)
-    t.equal(index.highestSequence('c'), -1)
-    t.equal(index.highestSequence('b'), 0)
-    index.add('a', 2, 1, 300)
-    t.equal(index.highestSequence('a'), 2)
-    t.same(
-      (await index.runs('a', 0)).map(run => [run.extent, run.firstSequence, run.positions]),
-      [
-        [0, 0, [100, 200]],
-        [2, 2, [300]]
-      ]
-    )
-    t.same((await index.runs('a', 2)).length, 1, 'older segments are not read when they are not needed')
-  }
-)
+t.test('finds an aggregate in memory, in segments awaiting a checkpoint, and in the store', async t => {
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const index = new AggregateIndex(
+    { ...CONTEXT, store, cachedAggregatesMax: 10 },
+    new ExtentIndex(0, NO_TIMESTAMP),
+    false
+  )
+  t.equal(index.highestSequence('a'), -1)
+  index.add('a', 0, 1, 100)
+  index.add('a', 1, 1, 200)
+  index.roll(2)
+  index.add('b', 0, 1, 100)
+  t.equal(index.highestSequence('a'), 1)
+  await writePending(index, store)
+  t.equal(index.highestSequence('a'), undefined, 'must be loaded first')
+  await index.load(['a', 'c'])
+  t.equal(index.highestSequence('a'), 1)
+  t.equal(index.highestSequence('c'), -1)
+  t.equal(index.highestSequence('b'), 0)
+  index.add('a', 2, 1, 300)
+  t.equal(index.highestSequence('a'), 2)
+  t.same(
+    (await index.runs('a', 0)).map(run => [run.extent, run.firstSequence, run.positions]),
+    [
+      [0, 0, [100, 200]],
+      [2, 2, [300]]
+    ]
+  )
+  t.same((await index.runs('a', 2)).length, 1, 'older segments are read only when needed')
+})
 
-t.test(
-  'a loaded sequence number is dropped when the aggregate gets new events, so that it is never used later',
-  async t => {
-    const store = new MemoryKeyValueStore()
-    await store.open()
-    const index = new AggregateIndex(
-      { ...CONTEXT, store, cachedAggregatesMax: 10 },
-      new ExtentIndex(0, NO_TIMESTAMP),
-      false
-    )
-    index.add('a', 0, 1, 0)
-    index.roll(1)
-    await writePending(index, store)
-    await index.load(['a'])
-    index.add('a', 1, 1, 0)
-    index.roll(2)
-    await writePending(index, store)
-    await index.load(['a'])
-    t.equal(index.highestSequence('a'), 1)
-  }
-)
+t.test('a loaded sequence number is invalidated when the aggregate receives new events', async t => {
+  const store = new MemoryKeyValueStore()
+  await store.open()
+  const index = new AggregateIndex(
+    { ...CONTEXT, store, cachedAggregatesMax: 10 },
+    new ExtentIndex(0, NO_TIMESTAMP),
+    false
+  )
+  index.add('a', 0, 1, 0)
+  index.roll(1)
+  await writePending(index, store)
+  await index.load(['a'])
+  index.add('a', 1, 1, 0)
+  index.roll(2)
+  await writePending(index, store)
+  await index.load(['a'])
+  t.equal(index.highestSequence('a'), 1)
+})
 
-t.test('a load reads again when a checkpoint ends meanwhile', async t => {
+t.test('a load is retried if a checkpoint completes while it runs', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
@@ -169,7 +160,7 @@ t.test('a load reads again when a checkpoint ends meanwhile', async t => {
   t.equal(index.highestSequence('a'), 0)
 })
 
-t.test('the number of aggregates kept in memory from the store is bounded', async t => {
+t.test('the number of aggregates cached from the store is bounded', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const index = new AggregateIndex(
@@ -182,14 +173,14 @@ t.test('the number of aggregates kept in memory from the store is bounded', asyn
   t.equal(
     ids.filter(id => index.highestSequence(id) === -1).length,
     30,
-    'kept until the apply that needs them'
+    'pinned until the entry that needs them is applied'
   )
   index.trim()
   t.equal(ids.filter(id => index.highestSequence(id) === -1).length, 10)
 })
 
 t.test(
-  'sequence numbers that an entry needs stay until it is applied, whatever is loaded meanwhile',
+  'the sequence numbers that an entry needs stay cached until it is applied, regardless of other loads',
   async t => {
     const store = new MemoryKeyValueStore()
     await store.open()
@@ -206,14 +197,14 @@ t.test(
     const getMany = store.getMany.bind(store)
     store.getMany = async keys => {
       store.getMany = getMany
-      await ask('while it is loaded')
+      await ask('while it is loading')
       return getMany(keys)
     }
     await index.prepare(['a', 'b'])
     await ask('afterwards')
     t.same([index.highestSequence('a'), index.highestSequence('b')], [-1, -1])
     index.add('a', 0, 1, 0)
-    t.equal(index.highestSequence('b'), undefined, 'old values are dropped')
+    t.equal(index.highestSequence('b'), undefined, 'old values are evicted')
   }
 )
 

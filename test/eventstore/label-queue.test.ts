@@ -1,7 +1,7 @@
 import t from 'tap'
 import { LabelQueue } from '../../src/eventstore/core/removal/label-queue.js'
 
-t.test('tasks run one at a time, except for that of a replica that is being closed', async t => {
+t.test("runs tasks one at a time, except that a closing replica's task starts immediately", async t => {
   const queue = new LabelQueue()
   const begun: number[] = []
   const ends = new Map<number, () => void>()

@@ -15,7 +15,7 @@ const SEEDS = process.env.CI_FULL === '1' ? 200 : 4
 const SIZES = { segmentBytesMax: 2048, extentBytes: 512, tailBytesMax: 256 }
 const NAMES = ['order-', 'größe-', '\u{1F600}', '\u0000', '\uFFFD']
 
-/** Answers late, with the data as of the call, so that appends and checkpoints happen during a search. */
+/** Responds late, with the data as of the call, so that appends and checkpoints happen during a lookup. */
 class SlowStore extends CrashingKeyValueStore {
   override iterate(range: KeyRange) {
     const entries = super.iterate(range)
@@ -28,7 +28,7 @@ class SlowStore extends CrashingKeyValueStore {
   }
 }
 
-/** A member with cache and filter, and a plain map of what it must answer. */
+/** A member with a cache and a filter, plus a reference map of the results that it must return. */
 class Trial {
   readonly #history = new GroupHistory()
   readonly #store = new SlowStore()
@@ -74,7 +74,7 @@ class Trial {
     await this.open()
   }
 
-  /** The sender has neither cache nor filter, and stores aggregates that the receiver's filter has never seen. */
+  /** Receives state from a sender that has no cache or filter, and holds aggregates that the receiver's filter has never seen. */
   async receiveState(): Promise<void> {
     const event = { ...SIZES, index: { cacheBytesMax: 0, filterBytesMax: 0 } }
     const sender = await Member.open(disk(this.#history, { known: this.#history.lastIndex, event }))
@@ -83,7 +83,7 @@ class Trial {
     await sender.close()
   }
 
-  /** Appends, while reads and checkpoints run. */
+  /** Appends events concurrently with reads and checkpoints. */
   async work(): Promise<void> {
     const running: Promise<void>[] = []
     for (let i = 0; i < 60; i++) {
@@ -137,7 +137,7 @@ class Trial {
 
 for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as const) {
   t.test(
-    `no aggregate is taken for new, and no read lacks an event: ${incident}`,
+    `no existing aggregate is mistaken for a new one, and no read misses an event: ${incident}`,
     { timeout: 600_000 },
     async t => {
       for (let seed = 1; seed <= SEEDS; seed++) {
@@ -153,33 +153,36 @@ for (const incident of ['restart', 'crash', 'loseIndexes', 'receiveState'] as co
         const { cacheHits, filterBytes } = trial.member.eventStore.indexMemory.stats
         t.ok(
           cacheHits > 0 && filterBytes === 0,
-          `seed ${seed}: the cache was used, and all filters are freed`
+          `seed ${seed}: the cache was used, and all filters were freed`
         )
       }
     }
   )
 }
 
-t.test('old events are read with blocking calls only if the same ones were read within a minute', async t => {
-  const options = disk(new GroupHistory(), { event: { ...SIZES, extentBytes: 4096 } })
-  const writer = await Member.open(options)
-  await writer.store.feature(aggregateFeature).append([event('a', 0), event('a', 1), event('a', 2)])
-  for (let i = 0; i < 100; i++) await writer.store.feature(aggregateFeature).append([event('b', i)])
-  await writer.close()
-  const member = await Member.open({ ...options, known: options.history.lastIndex })
-  t.teardown(() => member.close())
-  const { files } = member.eventStore.cache
-  const blockingReads = t.capture(files, 'readNow', files.readNow)
-  const blocks = async (initialSequence: number, maxSequence: number) => {
-    const request = { aggregateId: 'a', initialSequence, maxSequence, allowSnapshots: false }
-    for await (const events of member.store.feature(aggregateFeature).events(request))
-      t.equal(events.length, maxSequence - initialSequence + 1)
-    return blockingReads().length > 0
+t.test(
+  'uses blocking reads for old events only if the same events were read within the last minute',
+  async t => {
+    const options = disk(new GroupHistory(), { event: { ...SIZES, extentBytes: 4096 } })
+    const writer = await Member.open(options)
+    await writer.store.feature(aggregateFeature).append([event('a', 0), event('a', 1), event('a', 2)])
+    for (let i = 0; i < 100; i++) await writer.store.feature(aggregateFeature).append([event('b', i)])
+    await writer.close()
+    const member = await Member.open({ ...options, known: options.history.lastIndex })
+    t.teardown(() => member.close())
+    const { files } = member.eventStore.cache
+    const blockingReads = t.capture(files, 'readNow', files.readNow)
+    const blocks = async (initialSequence: number, maxSequence: number) => {
+      const request = { aggregateId: 'a', initialSequence, maxSequence, allowSnapshots: false }
+      for await (const events of member.store.feature(aggregateFeature).events(request))
+        t.equal(events.length, maxSequence - initialSequence + 1)
+      return blockingReads().length > 0
+    }
+    t.notOk(await blocks(0, 1), 'the first read')
+    t.ok(await blocks(0, 1), 'the same events')
+    t.notOk(await blocks(1, 2), 'a later event')
+    t.notOk(await blocks(0, 2), 'an earlier event')
+    member.clock.advance(60_001)
+    t.notOk(await blocks(0, 2), 'after a minute')
   }
-  t.notOk(await blocks(0, 1), 'the first read')
-  t.ok(await blocks(0, 1), 'the same events')
-  t.notOk(await blocks(1, 2), 'a later event')
-  t.notOk(await blocks(0, 2), 'an earlier event')
-  member.clock.advance(60_001)
-  t.notOk(await blocks(0, 2), 'after a minute')
-})
+)

@@ -14,7 +14,7 @@ import {
   withoutSecrets
 } from './transformations/transformation-fixture.js'
 
-t.test('a state transfer does not make a file from before an erasure valid again', async t => {
+t.test('a state transfer does not revalidate a file from before an erasure', async t => {
   const history = new GroupHistory()
   const leader = await openMember(disk(history))
   const follower = await openMember({ ...disk(history), isLeader: false })

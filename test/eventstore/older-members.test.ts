@@ -21,7 +21,7 @@ const FEATURES: { name: string; version: number; use(member: Member): Promise<un
 ]
 
 for (const { name, version, use } of FEATURES)
-  t.test(`${name} are refused with the reason until all members can apply them`, async t => {
+  t.test(`${name} are rejected with an explanation until all members support them`, async t => {
     const member = await Member.open(disk(new GroupHistory()))
     member.machine.useFeatureVersion!(version - 1)
     let isAnswered = false

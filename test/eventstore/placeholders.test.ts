@@ -15,7 +15,7 @@ import { event } from './store-fixture.js'
 const FIRST = { firstToken: 1000, position: 48, storedAtMs: 1_700_000_000_000, currentPositionOf: Number }
 
 t.test(
-  'placeholders fill their place exactly, and those of aggregates are where the index has them',
+  'placeholders fill the gap exactly, and those of aggregates are at their indexed positions',
   async t => {
     for (let seed = 1; seed <= 500; seed++) {
       const random = new SeededRandom(seed)
@@ -45,7 +45,7 @@ t.test(
   }
 )
 
-t.test('a placeholder is recognised however short it is, and a deleted event is none', async t => {
+t.test('recognizes a placeholder of any length, and does not mistake a deleted event for one', async t => {
   const found = (events: Buffer) => findPlaceholderTokens({ firstToken: FIRST.firstToken, events })
   const ofAggregate = [{ aggregateId: 'a', sequenceNumber: 1, position: 48 }]
   for (const [identities, isDcb] of [

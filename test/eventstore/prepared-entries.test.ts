@@ -7,7 +7,7 @@ import { pair } from './transfer-pair.js'
 
 const SEGMENT = 'x'.repeat(8 * 1024)
 
-t.test('a scheduled event is published even if a checkpoint ends between prepare and apply', async t => {
+t.test('a scheduled event is published even if a checkpoint completes between prepare and apply', async t => {
   const { history, leader, options } = await pair()
   const follower = await Member.open({ ...options, isLeader: false })
   await leader.store.feature(scheduleFeature).schedule(leader.clock.now() + 1000, event('a', 0))
@@ -22,7 +22,7 @@ t.test('a scheduled event is published even if a checkpoint ends between prepare
 })
 
 t.test(
-  'a transaction is applied even if a checkpoint drops its index from memory between prepare and apply',
+  'a transaction is applied even if a checkpoint evicts its index between prepare and apply',
   async t => {
     const { history, leader, options } = await pair()
     const follower = await Member.open({ ...options, isLeader: false })
@@ -39,7 +39,7 @@ t.test(
   }
 )
 
-/** Prepares the newest entry, then runs the task, and only then applies the entry. */
+/** Prepares the newest entry, runs the task, and then applies the entry. */
 async function applyAfter(
   member: Member,
   history: GroupHistory,

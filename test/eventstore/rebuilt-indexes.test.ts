@@ -9,7 +9,7 @@ import { event, StoreFixture, type StoreFixtureOptions } from './store-fixture.j
 const AGGREGATES = 400
 const BATCH_BYTES_MAX = 16 * 1024
 
-/** Refuses large batches, because engines limit the size of a batch. */
+/** Rejects large batches, as real storage engines do. */
 class BoundedStore extends MemoryKeyValueStore {
   override batch(): KeyValueBatch {
     const batch = super.batch()
@@ -24,7 +24,7 @@ class BoundedStore extends MemoryKeyValueStore {
   }
 }
 
-t.test('indexes of a lost state are built again, however many events there are', async t => {
+t.test('rebuilds the indexes of a lost state, regardless of the number of events', async t => {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-rebuilt-'))
   t.teardown(() => rmSync(directory, { recursive: true, force: true }))
   const failures: unknown[] = []

@@ -10,7 +10,7 @@ import { Member } from './transfer-fixture.js'
 
 let identities = 0
 
-/** A killed node leaves its files open. The operating system would close them; in this test they are closed at the end. */
+/** A killed node leaves its files open. The operating system would close them; here they are closed when the test ends. */
 class FilesOfKilledNodes extends NodeFileSystem {
   readonly #opened: OpenFile[] = []
 
@@ -46,13 +46,13 @@ const append = async (node: StoreFixture, from: number, to: number, text = '') =
     await node.store.feature(aggregateFeature).append([event('a', i, 1000, text)])
 }
 
-/** Simulates a killed process: everything that it wrote stays, but nothing is closed properly. */
+/** Simulates a killed process: everything that it wrote persists, but nothing is closed cleanly. */
 async function kill(node: StoreFixture): Promise<void> {
   await node.store.state.flush()
   node.store.closeStreams()
 }
 
-/** A killed node: `before` events are in a checkpoint, and `behind` later ones only in journal and event files. */
+/** Creates a killed node with `before` events in a checkpoint, and `behind` later events only in the journal and event files. */
 async function killed(t: Test, before = 3, behind = 2, text = ''): Promise<ReturnType<typeof newNode>> {
   const options = newNode(t)
   const node = await StoreFixture.open(options)
@@ -77,7 +77,7 @@ function contentOf(directory: string): Record<string, string> {
   return Object.fromEntries(names.map(name => [name, readFileSync(join(directory, name), 'latin1')]))
 }
 
-/** Checks that all events are stored once and in order, and that the next one can be appended, also after one more start. */
+/** Checks that all events are stored once and in order and that another can be appended, both now and after a restart. */
 async function holds(t: Test, options: StoreFixtureOptions, count: number): Promise<void> {
   for (const expected of [count, count + 1]) {
     const node = await StoreFixture.open(options)
@@ -99,26 +99,29 @@ async function refuses(t: Test, options: StoreFixtureOptions, words: RegExp): Pr
   }
 }
 
-t.test('a lost journal loses no event that is in the files', async t => {
+t.test('losing the journal loses no event that is in the event files', async t => {
   const options = await killed(t)
   lose(journalOf(options))
   await holds(t, options, 5)
 })
 
-t.test('a lost journal loses no event in several segments, the first of which is partly indexed', async t => {
-  const small = { segmentBytesMax: 12_000, extentBytes: 2000, tailBytesMax: 1000 }
-  const options = { ...newNode(t), event: small }
-  const node = await StoreFixture.open(options)
-  await append(node, 0, 8, 'x'.repeat(1000))
-  await node.eventStore.checkpointer.run()
-  await append(node, 8, 40, 'x'.repeat(1000))
-  await kill(node)
-  t.ok(readdirSync(eventsOf(options)).length > 3)
-  lose(journalOf(options))
-  await holds(t, options, 40)
-})
+t.test(
+  'losing the journal loses no event across several segments, the first of which is partly indexed',
+  async t => {
+    const small = { segmentBytesMax: 12_000, extentBytes: 2000, tailBytesMax: 1000 }
+    const options = { ...newNode(t), event: small }
+    const node = await StoreFixture.open(options)
+    await append(node, 0, 8, 'x'.repeat(1000))
+    await node.eventStore.checkpointer.run()
+    await append(node, 8, 40, 'x'.repeat(1000))
+    await kill(node)
+    t.ok(readdirSync(eventsOf(options)).length > 3)
+    lose(journalOf(options))
+    await holds(t, options, 40)
+  }
+)
 
-t.test('an older copy of the journal gets the missing entries from the event files', async t => {
+t.test('an outdated journal recovers its missing entries from the event files', async t => {
   const options = newNode(t)
   const node = await StoreFixture.open(options)
   await append(node, 0, 3)
@@ -132,7 +135,7 @@ t.test('an older copy of the journal gets the missing entries from the event fil
   await holds(t, options, 9)
 })
 
-t.test('the journal of another node is refused, and nothing changes', async t => {
+t.test("rejects another node's journal and changes nothing", async t => {
   const [options, other] = [await killed(t), await killed(t, 1, 9)]
   const own = join(options.directory, 'own')
   cpSync(journalOf(options), own, { recursive: true })
@@ -147,7 +150,7 @@ t.test('the journal of another node is refused, and nothing changes', async t =>
   await holds(t, options, 5)
 })
 
-t.test('event files that are gone, older or from another node are refused', async t => {
+t.test('rejects event files that are missing, outdated or from another node', async t => {
   const gone = await killed(t)
   for (const name of readdirSync(eventsOf(gone))) rmSync(join(eventsOf(gone), name))
   await refuses(t, gone, /is missing or empty.*If its volume is not mounted/)
@@ -169,7 +172,7 @@ t.test('event files that are gone, older or from another node are refused', asyn
   await refuses(t, options, /is corrupt|do not match the journal/)
 })
 
-t.test('a state store that is missing for one start does no harm', async t => {
+t.test('a state store that is missing for one startup does no harm', async t => {
   const options = newNode(t)
   for (let life = 0; life < 3; life++) {
     const node = await StoreFixture.open({ ...options, journalFileBytes: 16 * 1024 })
@@ -183,7 +186,7 @@ t.test('a state store that is missing for one start does no harm', async t => {
 })
 
 t.test(
-  'events without state and journal are refused at every start, and accepted with take-over-unknown',
+  'event files without state or journal are rejected at every startup, unless take-over-unknown is set',
   async t => {
     const options = await killed(t, 6, 3, 'x'.repeat(1000))
     lose(journalOf(options))
@@ -205,7 +208,7 @@ t.test('a classic context does not take over the events of a DCB context', async
   await refuses(t, { ...options, event: { takeOverUnknown: true } }, /events of a DCB context.* with --dcb/)
 })
 
-t.test('when a refused context is deleted, the event files stay', async t => {
+t.test('deleting a context that refuses to serve leaves its event files in place', async t => {
   const options = await killed(t)
   lose(journalOf(options))
   const before = contentOf(eventsOf(options))
@@ -219,7 +222,7 @@ t.test('when a refused context is deleted, the event files stay', async t => {
 })
 
 t.test(
-  'without the journal, valid events behind damage are not cut off, and the context is refused',
+  'without the journal, valid events after a corruption are not truncated, and the context refuses to serve',
   async t => {
     const options = await killed(t, 1, 5)
     const [name] = readdirSync(eventsOf(options))
@@ -235,7 +238,7 @@ t.test(
   }
 )
 
-t.test('the same damage is repaired from the journal', async t => {
+t.test('with the journal, the same corruption is repaired', async t => {
   const options = await killed(t, 1, 5)
   const file = join(eventsOf(options), readdirSync(eventsOf(options))[0]!)
   const bytes = readFileSync(file)
@@ -245,37 +248,34 @@ t.test('the same damage is repaired from the journal', async t => {
 })
 
 for (const isCopy of [false, true]) {
-  t.test(
-    `an event that was published is not published again: journal ${isCopy ? 'older' : 'lost'}`,
-    async t => {
-      const options = newNode(t)
-      const node = await StoreFixture.open(options)
-      // The same event twice, as from a client that did not receive the first answer.
-      const later = event('', 0, 5, 'later')
-      const tokens = [
-        await node.store.feature(scheduleFeature).schedule(0, later),
-        await node.store.feature(scheduleFeature).schedule(0, later)
-      ]
-      await node.eventStore.checkpointer.run()
-      await append(node, 0, 1)
-      const copy = join(options.directory, 'copy')
-      cpSync(journalOf(options), copy, { recursive: true })
-      for (const token of tokens) await node.store.feature(scheduleFeature).fire(token)
-      await append(node, 1, 2)
-      await kill(node)
-      if (isCopy) exchange(journalOf(options), copy)
-      else lose(journalOf(options))
-      const again = await StoreFixture.open(options)
-      t.equal((await again.readStream()).length, 4)
-      t.equal(again.store.feature(scheduleFeature).count, 0)
-      for (const token of tokens) t.equal(await again.store.feature(scheduleFeature).fire(token), undefined)
-      t.equal((await again.readStream()).length, 4)
-      await again.eventStore.close()
-    }
-  )
+  t.test(`a scheduled event is not published twice: journal ${isCopy ? 'older' : 'lost'}`, async t => {
+    const options = newNode(t)
+    const node = await StoreFixture.open(options)
+    // Schedule the same event twice, like a client that lost the first response.
+    const later = event('', 0, 5, 'later')
+    const tokens = [
+      await node.store.feature(scheduleFeature).schedule(0, later),
+      await node.store.feature(scheduleFeature).schedule(0, later)
+    ]
+    await node.eventStore.checkpointer.run()
+    await append(node, 0, 1)
+    const copy = join(options.directory, 'copy')
+    cpSync(journalOf(options), copy, { recursive: true })
+    for (const token of tokens) await node.store.feature(scheduleFeature).fire(token)
+    await append(node, 1, 2)
+    await kill(node)
+    if (isCopy) exchange(journalOf(options), copy)
+    else lose(journalOf(options))
+    const again = await StoreFixture.open(options)
+    t.equal((await again.readStream()).length, 4)
+    t.equal(again.store.feature(scheduleFeature).count, 0)
+    for (const token of tokens) t.equal(await again.store.feature(scheduleFeature).fire(token), undefined)
+    t.equal((await again.readStream()).length, 4)
+    await again.eventStore.close()
+  })
 }
 
-t.test('a context whose oldest event file is gone opens, and refuses reads of these events', async t => {
+t.test('a context opens without its oldest event file, and rejects reads of those events', async t => {
   const options = { ...newNode(t), event: { segmentBytesMax: 3000 } }
   const node = await StoreFixture.open(options)
   await append(node, 0, 9, 'x'.repeat(1000))
@@ -288,20 +288,17 @@ t.test('a context whose oldest event file is gone opens, and refuses reads of th
   await again.eventStore.close()
 })
 
-t.test(
-  'an older state store continues with the events in the files after the journal was removed',
-  async t => {
-    const options = newNode(t)
-    const node = await StoreFixture.open(options)
-    await append(node, 0, 2, 'x'.repeat(1000))
-    await node.eventStore.checkpointer.run()
-    const store = await copyOf(options.store)
-    await append(node, 2, 12, 'x'.repeat(1000))
-    await node.eventStore.close()
-    lose(journalOf(options))
-    await holds(t, { ...options, store }, 12)
-  }
-)
+t.test('an outdated state store catches up from the event files after the journal was removed', async t => {
+  const options = newNode(t)
+  const node = await StoreFixture.open(options)
+  await append(node, 0, 2, 'x'.repeat(1000))
+  await node.eventStore.checkpointer.run()
+  const store = await copyOf(options.store)
+  await append(node, 2, 12, 'x'.repeat(1000))
+  await node.eventStore.close()
+  lose(journalOf(options))
+  await holds(t, { ...options, store }, 12)
+})
 
 async function copyOf(store: MemoryKeyValueStore): Promise<MemoryKeyValueStore> {
   const copy = new MemoryKeyValueStore()
@@ -313,7 +310,7 @@ async function copyOf(store: MemoryKeyValueStore): Promise<MemoryKeyValueStore> 
   return copy
 }
 
-t.test('a lost journal does not make a converted context forget where its classic events end', async t => {
+t.test('a converted context still knows where its classic events end after losing the journal', async t => {
   const options = await killed(t)
   const node = await StoreFixture.open(options)
   await node.eventStore.convertContext(node.store.options)

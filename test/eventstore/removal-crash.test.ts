@@ -6,7 +6,7 @@ import { event, StoreFixture } from './store-fixture.js'
 const OPERATIONS = 25
 const EVENTS = 40
 
-t.test('a removal that was interrupted by a power cut is finished at the next start', async t => {
+t.test('a removal interrupted by a power cut is completed at the next startup', async t => {
   for (let operations = 1; operations <= OPERATIONS; operations++) {
     const fs = new FaultyFileSystem({ seed: operations })
     const store = new CrashingKeyValueStore()
@@ -30,12 +30,12 @@ t.test('a removal that was interrupted by a power cut is finished at the next st
     t.same([...next.eventStore.corruptContexts], [], `cut after ${operations} operations`)
     t.same(await next.readStream(), [], 'the events are gone')
     await next.store.feature(aggregateFeature).append([event('b', 0)])
-    t.same(await fs.attach().list('/data/events/default'), [], 'and so are their files')
+    t.same(await fs.attach().list('/data/events/default'), [], 'their files are gone')
     await next.eventStore.close()
   }
 })
 
-t.test('a power cut does not bring back the files of a context that was removed', async t => {
+t.test('a power cut does not bring back the files of a removed context', async t => {
   for (let seed = 1; seed <= 10; seed++) {
     const fs = new FaultyFileSystem({ seed })
     const node = await StoreFixture.open({

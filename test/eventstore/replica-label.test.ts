@@ -5,7 +5,7 @@ import { FaultyFileSystem } from '../../src/storage/testing.js'
 
 const label = { cluster: 'one', contextId: 1, name: 'orders', directory: 'orders', member: 1 }
 
-t.test('a replica keeps its label if the next one cannot be written', async t => {
+t.test('a replica keeps its old label if the new one cannot be written', async t => {
   const fs = new FaultyFileSystem({ seed: 1 })
   const location = { fs, directory: '/events/orders' }
   await writeLabel(location, label)
@@ -20,5 +20,5 @@ t.test('a replica keeps its label if the next one cannot be written', async t =>
   t.same(await readLabel(location), { ...label, member: 2 })
   await failToWrite(3)
   await removeLabel(location)
-  t.notOk(await fs.exists(location.directory), 'no unfinished file is left')
+  t.notOk(await fs.exists(location.directory), 'no temporary file is left behind')
 })

@@ -15,37 +15,40 @@ class BusyStore extends MemoryKeyValueStore {
   }
 }
 
-t.test('an engine that cannot be reopened does not keep later contexts in the journal', async t => {
-  const clock = new ManualClock()
-  const store = new BusyStore()
-  await store.open()
-  const counts = { journalErasures: 0, checkpoints: 0 }
-  const beginErasure = async () => {
-    counts.journalErasures++
-    return async () => true
-  }
-  const eraser = new ResidueEraser({
-    schema: SCHEMA,
-    store,
-    sequencer: { beginErasure } as Sequencer,
-    checkpointer: { releaseLog: async () => void counts.checkpoints++ } as Checkpointer,
-    isCopying: () => false,
-    clock,
-    log: silentLogger
-  })
-  const passOneMinute = async () => {
-    for (let step = 0; step < 120; step++) {
-      clock.advance(500)
-      await nextTurn()
+t.test(
+  'an engine that cannot be reopened does not delay erasing later contexts from the journal',
+  async t => {
+    const clock = new ManualClock()
+    const store = new BusyStore()
+    await store.open()
+    const counts = { journalErasures: 0, checkpoints: 0 }
+    const beginErasure = async () => {
+      counts.journalErasures++
+      return async () => true
     }
-  }
-  for (const [contextId, name] of ['orders', 'seats'].entries()) {
-    await eraser.eraseAfter(contextId + 1, name, async () => {})
+    const eraser = new ResidueEraser({
+      schema: SCHEMA,
+      store,
+      sequencer: { beginErasure } as Sequencer,
+      checkpointer: { releaseLog: async () => void counts.checkpoints++ } as Checkpointer,
+      isCopying: () => false,
+      clock,
+      log: silentLogger
+    })
+    const passOneMinute = async () => {
+      for (let step = 0; step < 120; step++) {
+        clock.advance(500)
+        await nextTurn()
+      }
+    }
+    for (const [contextId, name] of ['orders', 'seats'].entries()) {
+      await eraser.eraseAfter(contextId + 1, name, async () => {})
+      await passOneMinute()
+    }
+    t.same(counts, { journalErasures: 2, checkpoints: 2 })
+    t.match(eraser.overdue, [{ context: 'orders', reason: /cannot be reopened/ }, { context: 'seats' }])
+    store.isBusy = false
     await passOneMinute()
+    t.equal(eraser.pendingCount, 0)
   }
-  t.same(counts, { journalErasures: 2, checkpoints: 2 })
-  t.match(eraser.overdue, [{ context: 'orders', reason: /cannot be reopened/ }, { context: 'seats' }])
-  store.isBusy = false
-  await passOneMinute()
-  t.equal(eraser.pendingCount, 0)
-})
+)

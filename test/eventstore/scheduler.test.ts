@@ -21,21 +21,18 @@ t.test('a due event is published by the current leader, even if another node sch
   t.equal(history.lastIndex, lastIndex, 'a follower publishes nothing')
   follower.machine.leaderChanged!(true)
   follower.clock.advance(0)
-  await eventually(
-    () => follower.store.lastToken() === 0,
-    'the event that is already due is published at once'
-  )
+  await eventually(() => follower.store.lastToken() === 0, 'the overdue event is published immediately')
   follower.clock.advance(3000)
   await eventually(() => follower.store.lastToken() === 1, 'the next event is published when it is due')
   follower.machine.leaderChanged!(false)
   follower.clock.advance(10_000)
   await new Promise(resolve => setImmediate(resolve))
-  t.equal(follower.store.lastToken(), 1, 'the node publishes nothing after it lost the leadership')
+  t.equal(follower.store.lastToken(), 1, 'the node publishes nothing after losing leadership')
   await follower.close()
 })
 
 t.test(
-  'many events that are due together are published once each, in their order, and share syncs',
+  'events that are due at the same time are published once each, in order, with shared fsyncs',
   async t => {
     const node = await StoreFixture.open(disk(new GroupHistory()))
     const count = 1000
@@ -54,7 +51,7 @@ t.test(
       Array.from({ length: count }, (_, i) => `a-${i}`)
     )
     const syncs = node.journal.stats.syncs - before
-    t.ok(syncs < count / 4, `${syncs} syncs for ${count} events`)
+    t.ok(syncs < count / 4, `${syncs} fsyncs for ${count} events`)
     await node.eventStore.close()
   }
 )

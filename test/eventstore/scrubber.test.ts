@@ -8,7 +8,7 @@ import { event, StoreFixture } from './store-fixture.js'
 const MIB = 1024 * 1024
 const SEGMENTS = 8
 
-/** A node with one event of about 1 MiB in each segment. */
+/** Creates a node with one event of about 1 MiB in each segment. */
 async function filled(scrub = { intervalMs: 3_600_000, bytesPerSecondMax: 8 * MIB }) {
   const fs = new FaultyFileSystem({ seed: 1 })
   const options = {
@@ -24,11 +24,12 @@ async function filled(scrub = { intervalMs: 3_600_000, bytesPerSecondMax: 8 * MI
   return { node, options }
 }
 
-/** Lets time pass until the condition holds, and returns how much that took. */
+/** Advances the clock until the condition holds, and returns the elapsed time. */
 async function passUntil(clock: ManualClock, condition: () => boolean): Promise<number> {
   const beganMs = clock.monotonicMs()
   while (!condition()) {
-    if (clock.monotonicMs() - beganMs > 120_000) throw new Error(`not within two minutes: ${condition}`)
+    if (clock.monotonicMs() - beganMs > 120_000)
+      throw new Error(`condition not met within two minutes: ${condition}`)
     clock.advance(20)
     await new Promise(resolve => setImmediate(resolve))
   }
@@ -37,7 +38,7 @@ async function passUntil(clock: ManualClock, condition: () => boolean): Promise<
 
 const scrubberOf = ({ eventStore }: { eventStore: EventStore }) => eventStore.integrity.scrubber
 
-t.test('a pass goes on where the last process has left it', async t => {
+t.test('a pass resumes where the previous process stopped', async t => {
   const { node, options } = await filled()
   await passUntil(node.clock, () => scrubberOf(node).progress.bytesDone > 5.5 * MIB)
   await node.eventStore.close()
@@ -45,11 +46,11 @@ t.test('a pass goes on where the last process has left it', async t => {
   await passUntil(again.clock, () => scrubberOf(again).stats.passes === 1)
   t.ok(scrubberOf(again).stats.bytes < 5 * MIB, `${scrubberOf(again).stats.bytes} bytes`)
   await passUntil(again.clock, () => scrubberOf(again).stats.passes === 2)
-  t.ok(scrubberOf(again).stats.bytes > 10 * MIB, 'the next one reads everything')
+  t.ok(scrubberOf(again).stats.bytes > 10 * MIB, 'the next pass reads everything')
   await again.eventStore.close()
 })
 
-t.test('a pass keeps to its rate, and one that takes too long is overdue', async t => {
+t.test('a pass respects its rate limit, and is reported as overdue if it takes too long', async t => {
   const { node } = await filled({ intervalMs: 1000, bytesPerSecondMax: MIB / 2 })
   const scrubber = scrubberOf(node)
   await passUntil(node.clock, () => scrubber.progress.state === 'background')
@@ -61,7 +62,7 @@ t.test('a pass keeps to its rate, and one that takes too long is overdue', async
   await node.eventStore.close()
 })
 
-t.test('a state store that cannot be read is reported until a pass succeeds', async t => {
+t.test('an unreadable state store is reported until a pass succeeds', async t => {
   const { node, options } = await filled()
   const scrubber = scrubberOf(node)
   const { restore } = t.capture(options.store, 'iterate', () => {

@@ -3,7 +3,7 @@ import type { TransactionScan } from '../../src/eventstore/core/append/transacti
 import type { AggregateIndex } from '../../src/eventstore/core/index/aggregate-index.js'
 import { SequenceCheck } from '../../src/eventstore/features/aggregates/sequence-check.js'
 
-t.test('a node that is behind applies all committed entries before it refuses a sequence number', async t => {
+t.test('a lagging node applies all committed entries before rejecting a sequence number', async t => {
   const highest = new Map([['order', 7]])
   let barriers = 0
   const check = new SequenceCheck({
@@ -30,7 +30,7 @@ t.test('consecutive sequence numbers are reserved without waiting', t => {
   t.end()
 })
 
-t.test('when the node cannot catch up, the client gets this error, not a conflict', async t => {
+t.test('if the node cannot catch up, the client receives that error instead of a conflict', async t => {
   const check = new SequenceCheck({
     index: () => indexOf(new Map([['order', 7]])),
     caughtUp: () => Promise.reject(new Error('no leader'))

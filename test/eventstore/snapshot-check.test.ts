@@ -12,7 +12,7 @@ const NEWEST = Number.MAX_SAFE_INTEGER
 const member = (history: GroupHistory, checkSnapshotSequence: boolean, more: Partial<MemberOptions> = {}) =>
   Member.open(disk(history, { event: { checkSnapshotSequence }, ...more }))
 
-t.test('members with different settings make the same decision about a snapshot', async t => {
+t.test('members with different settings reach the same decision about a snapshot', async t => {
   for (const isChecked of [true, false]) {
     const history = new GroupHistory()
     const leader = await member(history, isChecked)
@@ -29,7 +29,7 @@ t.test('members with different settings make the same decision about a snapshot'
   }
 })
 
-t.test('until all members know the entry without check, each member uses its own setting', async t => {
+t.test('each member uses its own setting until all of them support unchecked entries', async t => {
   const history = new GroupHistory()
   const leader = await member(history, false)
   await leader.store.feature(aggregateFeature).append([event('a', 0)])

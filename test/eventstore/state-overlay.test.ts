@@ -27,7 +27,7 @@ t.test('a read prefers values in memory to those in the store', async t => {
   t.equal(await overlay.get(bucket, bytes('a')), undefined)
 })
 
-t.test('the store changes only at a checkpoint, and then has all changes', async t => {
+t.test('the store changes only at a checkpoint, which writes all pending changes', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const overlay = new StateOverlay(store)
@@ -40,7 +40,7 @@ t.test('the store changes only at a checkpoint, and then has all changes', async
   t.equal(overlay.bytes, 0)
 })
 
-t.test('changes made while a checkpoint is written belong to the next one', async t => {
+t.test('changes made while a checkpoint is being written belong to the next one', async t => {
   const store = new MemoryKeyValueStore()
   await store.open()
   const overlay = new StateOverlay(store)
@@ -55,59 +55,52 @@ t.test('changes made while a checkpoint is written belong to the next one', asyn
   t.same(await overlay.get(bucket, bytes('a')), bytes('2'))
 })
 
-t.test(
-  'after any mix of changes, checkpoints and failed checkpoints, reads give the same as a plain map',
-  async t => {
-    const step = fc.oneof(
-      fc.record({
-        kind: fc.constant('put' as const),
-        key: fc.integer({ min: 0, max: 20 }),
-        value: fc.string()
-      }),
-      fc.record({ kind: fc.constant('delete' as const), key: fc.integer({ min: 0, max: 20 }) }),
-      fc.record({ kind: fc.constantFrom('checkpoint' as const, 'freeze' as const) })
-    )
-    const range = fc.record({
-      gte: fc.integer({ min: 0, max: 20 }),
-      lt: fc.integer({ min: 0, max: 21 }),
-      reverse: fc.boolean(),
-      limit: fc.integer({ min: 1, max: 25 })
-    })
-    await fc.assert(
-      fc.asyncProperty(
-        fc.array(step, { maxLength: 60 }),
-        range,
-        async (steps, { gte, lt, reverse, limit }) => {
-          const store = new MemoryKeyValueStore()
-          await store.open()
-          const overlay = new StateOverlay(store)
-          const model = new Map<number, string>()
-          for (const each of steps) {
-            if (each.kind === 'put') {
-              overlay.put(bucket, Buffer.from([each.key]), bytes(each.value))
-              model.set(each.key, each.value)
-            } else if (each.kind === 'delete') {
-              overlay.delete(bucket, Buffer.from([each.key]))
-              model.delete(each.key)
-            } else if (each.kind === 'freeze') overlay.freeze()
-            else await checkpoint(overlay, store)
-          }
-          const items = await overlay.range(bucket, {
-            gte: Buffer.from([gte]),
-            lt: Buffer.from([lt]),
-            reverse,
-            limit
-          })
-          const expected = [...model]
-            .filter(([key]) => key >= gte && key < lt)
-            .sort(([a], [b]) => (reverse ? b - a : a - b))
-          t.same(
-            items.map(({ suffix, value }) => [suffix[0], value.toString()]),
-            expected.slice(0, limit)
-          )
-        }
-      ),
-      { numRuns: 200 }
-    )
-  }
-)
+t.test('reads match a plain map after any mix of changes, checkpoints and failed checkpoints', async t => {
+  const step = fc.oneof(
+    fc.record({
+      kind: fc.constant('put' as const),
+      key: fc.integer({ min: 0, max: 20 }),
+      value: fc.string()
+    }),
+    fc.record({ kind: fc.constant('delete' as const), key: fc.integer({ min: 0, max: 20 }) }),
+    fc.record({ kind: fc.constantFrom('checkpoint' as const, 'freeze' as const) })
+  )
+  const range = fc.record({
+    gte: fc.integer({ min: 0, max: 20 }),
+    lt: fc.integer({ min: 0, max: 21 }),
+    reverse: fc.boolean(),
+    limit: fc.integer({ min: 1, max: 25 })
+  })
+  await fc.assert(
+    fc.asyncProperty(fc.array(step, { maxLength: 60 }), range, async (steps, { gte, lt, reverse, limit }) => {
+      const store = new MemoryKeyValueStore()
+      await store.open()
+      const overlay = new StateOverlay(store)
+      const model = new Map<number, string>()
+      for (const each of steps) {
+        if (each.kind === 'put') {
+          overlay.put(bucket, Buffer.from([each.key]), bytes(each.value))
+          model.set(each.key, each.value)
+        } else if (each.kind === 'delete') {
+          overlay.delete(bucket, Buffer.from([each.key]))
+          model.delete(each.key)
+        } else if (each.kind === 'freeze') overlay.freeze()
+        else await checkpoint(overlay, store)
+      }
+      const items = await overlay.range(bucket, {
+        gte: Buffer.from([gte]),
+        lt: Buffer.from([lt]),
+        reverse,
+        limit
+      })
+      const expected = [...model]
+        .filter(([key]) => key >= gte && key < lt)
+        .sort(([a], [b]) => (reverse ? b - a : a - b))
+      t.same(
+        items.map(({ suffix, value }) => [suffix[0], value.toString()]),
+        expected.slice(0, limit)
+      )
+    }),
+    { numRuns: 200 }
+  )
+})

@@ -21,11 +21,11 @@ export interface StoreFixtureOptions {
   readonly event?: Partial<EventStoreOptions>
   readonly journalFileBytes?: number
   readonly onFatal?: (error: unknown) => void
-  /** Chooses the identity of a new journal; absent: the journal has none. */
+  /** Generates the identity of a new journal. If omitted, the journal has no identity. */
   readonly newIdentity?: () => number
 }
 
-/** Journal, consensus with one voter, event store and contexts, connected as in the server, on the disk that a test provides. */
+/** A journal, single-voter consensus, event store and contexts, wired as in the server, on a disk that the test provides. */
 export class StoreFixture {
   readonly clock = new ManualClock()
   readonly eventStore: EventStore
@@ -94,12 +94,12 @@ export class StoreFixture {
     this.contexts = administration
   }
 
-  /** For starts that are meant to fail. */
+  /** Creates a fixture without starting it, for tests that expect startup to fail. */
   static unopened(options: StoreFixtureOptions): StoreFixture {
     return new StoreFixture(options)
   }
 
-  /** Starts, and initialises a node that is new. */
+  /** Starts the node, and initializes it if it is new. */
   static async open(options: StoreFixtureOptions): Promise<StoreFixture> {
     const fixture = new StoreFixture(options)
     await fixture.cluster.open()
@@ -129,7 +129,7 @@ export class StoreFixture {
     return read
   }
 
-  /** All events from a token on, read as a tracker does. */
+  /** Reads all events from a token on, as a tracker would. */
   async readStream(fromToken = 0): Promise<Buffer[]> {
     const read: Buffer[] = []
     const cursor = this.store.state.segments.cursor(fromToken)

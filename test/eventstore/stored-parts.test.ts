@@ -8,7 +8,7 @@ import { event, StoreFixture } from './store-fixture.js'
 const AGGREGATES = 7
 const EVENTS = 40
 
-/** A stopped node with two full segments, and a third one that has some complete parts. */
+/** Creates a stopped node with two full segments, and a third that has some complete extents. */
 async function stopped() {
   const fs = new FaultyFileSystem({ seed: 1 })
   const options = {
@@ -39,7 +39,7 @@ async function check(t: Test, node: StoreFixture): Promise<void> {
   } as never)
 }
 
-/** `change` gives the new value of each key of these kinds; undefined removes it. */
+/** Rewrites each key of these kinds with the value that `change` returns, or removes the key if that is undefined. */
 async function tamper(
   store: MemoryKeyValueStore,
   kinds: readonly number[],
@@ -68,16 +68,22 @@ const cases: Record<
 > = {
   unchanged: [[segmentPart], value => value],
   lost: [[segmentPart], () => undefined],
-  'with a wrong bit': [
+  'with a flipped bit': [
     [segmentPart],
     value => Buffer.concat([value.subarray(0, -1), Buffer.of(value.at(-1)! ^ 4)])
   ],
-  'of other records': [[segmentPart], value => encodeExtent({ ...decodeExtent(value)!, recordsCrc: 12345 })],
-  'lost with all other indexes': [[aggregateRun, highestSequence, partMarker, segmentPart], () => undefined]
+  'describing other records': [
+    [segmentPart],
+    value => encodeExtent({ ...decodeExtent(value)!, recordsCrc: 12345 })
+  ],
+  'lost along with all other indexes': [
+    [aggregateRun, highestSequence, partMarker, segmentPart],
+    () => undefined
+  ]
 }
 
 for (const [label, [kinds, change]] of Object.entries(cases)) {
-  t.test(`stored parts ${label}: every event is found, also after restarts`, async t => {
+  t.test(`finds every event across restarts, with stored extents ${label}`, async t => {
     const options = await stopped()
     t.ok((await tamper(options.store, kinds, change)) > 5)
     for (let life = 0; life < 3; life++) {

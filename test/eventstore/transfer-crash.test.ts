@@ -7,10 +7,10 @@ import { filesDigest } from './files-digest.js'
 import { AGGREGATES, contentOf, GroupHistory, Member, move, SCHEMA, work } from './transfer-fixture.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 20 : 2
-/** Number of starts that are interrupted by a power cut, before one can finish. */
+/** Number of startups that are interrupted by a power cut before one is allowed to finish. */
 const LIVES = 3
 
-/** Disk and key-value store of a member, which crash together. */
+/** The disk and key-value store of a member, which crash together. */
 class Machine {
   readonly fs: FaultyFileSystem
   readonly store = new CrashingKeyValueStore()
@@ -20,8 +20,8 @@ class Machine {
   }
 
   /**
-   * Disk and store for one process. Each write of the store also makes one disk operation before it and one after it, so that a power cut
-   * can hit on both sides.
+   * Returns the disk and store for one process. Each store write is surrounded by two disk operations, so that a power cut can hit either
+   * side.
    */
   attach(): { fs: FileSystem; store: KeyValueStore } {
     const fs = this.fs.attach()
@@ -54,9 +54,9 @@ class Machine {
 interface Scene {
   readonly history: GroupHistory
   readonly leader: Member
-  /** Last log index of the receiver. */
+  /** The receiver's last log index. */
   readonly known: number
-  /** Content of the leader's checkpoint; its log has a few more entries. */
+  /** The content of the leader's checkpoint. Its log has a few more entries. */
   readonly target: unknown
   readonly targetToken: number
 }
@@ -102,8 +102,8 @@ for (const known of [0, 40]) {
           seen[outcome]++
         }
       }
-      t.ok(seen.old > 20, `${seen.old} starts with the old state`)
-      t.ok(seen.new > 3, `${seen.new} starts with the new state`)
+      t.ok(seen.old > 20, `${seen.old} startups with the old state`)
+      t.ok(seen.new > 3, `${seen.new} startups with the new state`)
       await scene.leader.close()
     }
   )
@@ -122,11 +122,11 @@ t.test('an installed state survives a power cut after later log entries', async 
     const what = `seed ${seed}`
     if ((await verify(scene, restarted, machine, undefined)) === 'old') t.fail(what)
   }
-  t.pass('every start has the new state')
+  t.pass('every startup has the new state')
   await scene.leader.close()
 })
 
-/** Stops a transfer at its n-th disk operation, then interrupts several starts, and checks the state after the last start. */
+/** Cuts the power at the transfer's n-th disk operation, interrupts several startups, and checks the state after the last one. */
 async function cutAt(scene: Scene, at: number, seed: number): Promise<'old' | 'new' | 'through'> {
   const random = new SeededRandom(seed)
   const machine = new Machine(seed)
@@ -151,7 +151,7 @@ async function cutAt(scene: Scene, at: number, seed: number): Promise<'old' | 'n
   return isThrough ? 'through' : outcome
 }
 
-/** Applies later log entries and takes a checkpoint, which no longer says that the state came from a peer. */
+/** Applies later log entries and takes a checkpoint, which no longer records that the state came from a peer. */
 async function goOn({ history }: Scene, receiver: Member): Promise<void> {
   await receiver.sequencer.follow(history.lastIndex)
   await receiver.checkpoint()
@@ -165,10 +165,10 @@ async function verify(
 ): Promise<'old' | 'new'> {
   const words = `seed ${machine.seed}`
   const leftovers = machine.fs.paths.filter(path => path.includes('/incoming-'))
-  if (leftovers.length > 0) throw new Error(`${words}: ${leftovers} are left`)
+  if (leftovers.length > 0) throw new Error(`${words}: leftover files ${leftovers}`)
   for (let i = 0; i < 10; i++) await new Promise(resolve => setImmediate(resolve))
   if (await hasKeys(machine.store, otherKeySpace(restarted.store.state.keySpace)))
-    throw new Error(`${words}: keys of the other state are left`)
+    throw new Error(`${words}: keys of the other state remain`)
   const { leader, history, target, targetToken } = scene
   const content = await contentOf(restarted, AGGREGATES)
   const final = await contentOf(leader, AGGREGATES)
@@ -180,7 +180,7 @@ async function verify(
     throw new Error(`${words}: the files differ`)
   await restarted.sequencer.follow(history.lastIndex)
   if (!isDeepStrictEqual(await contentOf(restarted, AGGREGATES), final))
-    throw new Error(`${words}: the next transfer and the log give another state`)
+    throw new Error(`${words}: the next transfer and the log produce a different state`)
   await restarted.close()
   return isNew ? 'new' : 'old'
 }

@@ -21,7 +21,7 @@ import { event } from './store-fixture.js'
 
 export const GROUP = 7
 const FEATURE_OPTIONS = { tags: TAG_LIMITS, checkSnapshotSequence: true }
-/** Describes the data of the built-in features. */
+/** The schema of the built-in features. */
 export const SCHEMA: StateSchema = new FeatureSet(builtInFeatures(FEATURE_OPTIONS))
 const DEFINITION = { name: 'default', contextId: 3, group: GROUP, directory: 'default' }
 export const AGGREGATES = Array.from({ length: 12 }, (_, i) => `aggregate-${i}`)
@@ -31,7 +31,7 @@ const MEMBERSHIP = {
   members: []
 }
 
-/** The committed entries of a group. They stay when members stop or crash. */
+/** The committed entries of a group. They survive when members stop or crash. */
 export class GroupHistory {
   readonly entries: CommittedEntry[] = []
 
@@ -46,7 +46,7 @@ export class GroupHistory {
   }
 }
 
-/** Applies the entries of the history in order. A proposal is committed at once. */
+/** Applies the entries of the history in order. Proposals commit immediately. */
 class HistorySequencer implements Sequencer {
   readonly replayBytes = 0
   position: GroupPosition = { index: 0, term: 0 }
@@ -74,14 +74,14 @@ class HistorySequencer implements Sequencer {
     return this.follow(this.history.add(data).index)
   }
 
-  /** Resolves with the result of the last entry. */
+  /** Applies the entries up to `index`, and returns the result of the last one. */
   follow(index: number): Promise<unknown> {
     const following = this.#turn.then(() => this.#apply(index))
     this.#turn = following.catch(() => {})
     return following
   }
 
-  /** Nothing is applied while the task runs. */
+  /** Runs a task while no entries are applied. */
   pause(task: () => Promise<void>): Promise<void> {
     const paused = this.#turn.then(task)
     this.#turn = paused.catch(() => {})
@@ -115,13 +115,13 @@ export interface MemberOptions {
   readonly store: KeyValueStore
   readonly directory: string
   readonly history: GroupHistory
-  /** Last index in this member's own log at a start. */
+  /** The last index in this member's own log at startup. */
   readonly known?: number
-  /** Default: true. */
+  /** Whether the member is the leader. Defaults to true. */
   readonly isLeader?: boolean
   readonly dcb?: boolean
   readonly event?: Partial<EventStoreOptions>
-  /** Added after the built-in ones. */
+  /** Features to add after the built-in ones. */
   readonly features?: readonly WiredFeature[]
   readonly onFatal?: (error: unknown) => void
 }
@@ -206,7 +206,7 @@ export class BrokenOff extends Error {
   override readonly name = 'BrokenOff'
 }
 
-/** Transfers the newest state from one member to another. With `breakAt`, the stream breaks after so many pieces. */
+/** Transfers the newest state from one member to another. With `breakAt`, the stream is interrupted after that many chunks. */
 export async function move(
   from: Member,
   to: Member,
@@ -230,7 +230,7 @@ export async function receive(
   try {
     const have = await sink.begin(source.manifest)
     for await (const piece of source.chunks(have)) {
-      if (moved.pieces === options.breakAt) throw new BrokenOff('the stream broke')
+      if (moved.pieces === options.breakAt) throw new BrokenOff('the stream was interrupted')
       await options.onPiece?.(moved.pieces)
       await sink.write(piece)
       moved.pieces++
@@ -249,7 +249,7 @@ export async function receive(
   }
 }
 
-/** Appends events and some snapshots, schedules some events, and cancels some of these. Then it moves a persistent stream. */
+/** Runs a mixed workload: appends events and snapshots, schedules and cancels events, and advances a persistent stream. */
 export async function work({ store, clock }: Member, rounds: number, seed = 1): Promise<void> {
   const random = new SeededRandom(seed)
   for (let round = 0; round < rounds; round++) {
@@ -283,7 +283,7 @@ async function useStream(store: ContextStore, id: string, segments: number): Pro
   await streams.propose({ kind: 'update', id, name: '', segments })
 }
 
-/** Everything that clients can see of a context. */
+/** Returns all of a context's content that is visible to clients. */
 export async function contentOf({ store }: Member, aggregateIds: readonly string[]): Promise<unknown> {
   const aggregates: Record<string, unknown> = {}
   for (const id of aggregateIds) {

@@ -6,7 +6,7 @@ import { event } from './store-fixture.js'
 import { GroupHistory, Member, move, work } from './transfer-fixture.js'
 import { disk, pair } from './transfer-pair.js'
 
-/** The first attempt may fail because the receiver builds on its own bytes, which then do not fit. */
+/** Transfers the state, with a retry: the first attempt may fail because the receiver reuses its own bytes, which do not match. */
 async function transfer(from: Member, to: Member): Promise<void> {
   await from.checkpoint()
   await move(from, to).catch((error: unknown) => {
@@ -27,7 +27,7 @@ for (const [later, segmentBytesMax] of [
   [80, 3000]
 ] as const) {
   t.test(
-    `a state with ${later} other events does not replace 10 own ones (segments of ${segmentBytesMax})`,
+    `a forked state with ${later} events does not replace 10 local events (segment size ${segmentBytesMax})`,
     async t => {
       const leader = await Member.open(disk(new GroupHistory()))
       const witness = await Member.open(disk(new GroupHistory(), { event: { segmentBytesMax } }))
@@ -46,7 +46,7 @@ for (const [later, segmentBytesMax] of [
   )
 }
 
-t.test('a state without events does not replace own ones', async t => {
+t.test('a state without events does not replace local events', async t => {
   const leader = await Member.open(disk(new GroupHistory()))
   const witness = await Member.open(disk(new GroupHistory()))
   await append(witness, 'paid', 1)
@@ -59,7 +59,7 @@ t.test('a state without events does not replace own ones', async t => {
 })
 
 t.test(
-  'members with other segment sizes and key spaces have the same state digest after each entry',
+  'members with different segment sizes and key spaces have the same state digest after each entry',
   async t => {
     const { history, leader, options } = await pair()
     await work(leader, 20)
@@ -79,7 +79,7 @@ t.test(
         digests[i]!.push(machine.stateDigest!())
       }
     t.strictSame(digests[1], digests[0])
-    t.ok(new Set(digests[0]).size > 110, 'entries that only change keys have digests of their own')
+    t.ok(new Set(digests[0]).size > 110, 'entries that only change keys still change the digest')
     for (const member of [leader, ...followers]) await member.close()
   }
 )

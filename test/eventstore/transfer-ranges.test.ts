@@ -15,34 +15,38 @@ import { SCHEMA } from './transfer-fixture.js'
 const SEEDS = process.env.CI_FULL === '1' ? 300 : 25
 const FROM = 3
 const TO = 0x8000_0003
-/** Neighbouring key spaces, which a transfer must not change. */
+/** Adjacent key spaces, which a transfer must not change. */
 const NEIGHBOURS = [2, 4, 0x8000_0002, 0x8000_0004]
 
-t.test('after any interrupted transfers, a complete one gives exactly the keys of the peer', async t => {
-  let kept = 0
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const random = new SeededRandom(seed)
-    const [source, target] = [await openStore(), await openStore()]
-    for (const space of NEIGHBOURS) await change(target, space, random, 3)
-    const neighbours = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
-    const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
-    await change(target, TO, random, 20)
-    await change(source, FROM, random, 200)
-    for (let attempt = random.below(5); attempt >= 0; attempt--) {
-      const breakAt = attempt === 0 ? Number.POSITIVE_INFINITY : random.below(12)
-      kept += await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, breakAt)
-      if (attempt > 0 && random.chance(0.7)) await change(source, FROM, random, 1 + random.below(30))
+t.test(
+  "a complete transfer yields exactly the peer's keys, after any number of interrupted ones",
+  async t => {
+    let kept = 0
+    for (let seed = 1; seed <= SEEDS; seed++) {
+      const random = new SeededRandom(seed)
+      const [source, target] = [await openStore(), await openStore()]
+      for (const space of NEIGHBOURS) await change(target, space, random, 3)
+      const neighbours = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
+      const staging = new StateStaging(target, SCHEMA.keyKinds, TO)
+      await change(target, TO, random, 20)
+      await change(source, FROM, random, 200)
+      for (let attempt = random.below(5); attempt >= 0; attempt--) {
+        const breakAt = attempt === 0 ? Number.POSITIVE_INFINITY : random.below(12)
+        kept += await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, breakAt)
+        if (attempt > 0 && random.chance(0.7)) await change(source, FROM, random, 1 + random.below(30))
+      }
+      if (!staging.complete) t.fail(`seed ${seed}: incomplete`)
+      const [want, got] = [await dump(source, FROM), await dump(target, TO)]
+      if (want !== got) return t.fail(`seed ${seed}: the keys differ from the peer's`)
+      const after = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
+      if (after.join() !== neighbours.join())
+        return t.fail(`seed ${seed}: an adjacent key space was modified`)
     }
-    if (!staging.complete) t.fail(`seed ${seed}: not complete`)
-    const [want, got] = [await dump(source, FROM), await dump(target, TO)]
-    if (want !== got) return t.fail(`seed ${seed}: other keys than the peer has`)
-    const after = await Promise.all(NEIGHBOURS.map(space => dump(target, space)))
-    if (after.join() !== neighbours.join()) return t.fail(`seed ${seed}: a neighbour was touched`)
+    t.ok(kept > SEEDS, `${kept} ranges were not resent`)
   }
-  t.ok(kept > SEEDS, `${kept} ranges were not sent again`)
-})
+)
 
-/** Returns how many ranges the receiver could keep. */
+/** Returns the number of ranges that the receiver could reuse. */
 async function transfer(walk: KeySpaceScan, staging: StateStaging, breakAt: number): Promise<number> {
   let pieces = 0
   let kept = 0
@@ -50,9 +54,9 @@ async function transfer(walk: KeySpaceScan, staging: StateStaging, breakAt: numb
   for await (const piece of walk.chunks(have.ranges)) {
     if (pieces++ === breakAt) break
     const bytes = encodeChunk(piece)
-    if (bytes.length > CHUNK_BYTES_MAX) throw new Error(`a piece of ${bytes.length} bytes`)
+    if (bytes.length > CHUNK_BYTES_MAX) throw new Error(`oversized chunk of ${bytes.length} bytes`)
     const decoded = decodeChunk(bytes)
-    if (decoded.kind !== 'range') throw new Error('a range is expected')
+    if (decoded.kind !== 'range') throw new Error('expected a range')
     if (decoded.isUnchanged) kept++
     await staging.write(decoded)
   }
@@ -94,7 +98,7 @@ async function openStore(): Promise<MemoryKeyValueStore> {
   return store
 }
 
-t.test('a walk shows the keys as they were at its beginning, and none after it was closed', async t => {
+t.test('a walk sees a snapshot of the keys from when it started, and nothing after it is closed', async t => {
   const store = await openStore()
   const random = new SeededRandom(1)
   await change(store, FROM, random, 100)
@@ -106,7 +110,7 @@ t.test('a walk shows the keys as they were at its beginning, and none after it w
   await transfer(walk, staging, Number.POSITIVE_INFINITY)
   t.equal(await dump(target, TO), before)
   await t.rejects(async () => {
-    for await (const _ of walk.chunks([])) t.fail('a piece of a walk that was closed')
+    for await (const _ of walk.chunks([])) t.fail('received a chunk from a closed walk')
   })
 })
 
@@ -129,7 +133,7 @@ t.test('an iterator is closed only after its read has finished', async t => {
         return result
       },
       return: async () => {
-        if (reading) throw new Error('ended while it reads')
+        if (reading) throw new Error('closed during a read')
         open.delete(inner)
         return { done: true, value: undefined }
       }
@@ -145,7 +149,7 @@ t.test('an iterator is closed only after its read has finished', async t => {
   await t.rejects(walking)
 })
 
-t.test('the number of ranges in an answer is bounded, and so is their size', async t => {
+t.test('the number and size of the ranges in a response are bounded', async t => {
   const ranges: KeyRangeDigest[] = Array.from({ length: 10_000 }, (_, i) => ({
     start: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 1]), i),
     end: absoluteKey(Buffer.from([SCHEMA.keyKinds[0]!, 2]), i),

@@ -5,7 +5,7 @@ import { Gate } from '../cluster/memory/gate.js'
 import { AGGREGATES, contentOf, Member, move, receive, work } from './transfer-fixture.js'
 import { disk, pair, sameContent } from './transfer-pair.js'
 
-t.test('pieces that come twice change nothing; pieces that do not follow are refused', async t => {
+t.test('ignores duplicate chunks and rejects out-of-order ones', async t => {
   const { leader, options } = await pair()
   await work(leader, 60)
   const joined = await Member.open(options)
@@ -35,7 +35,7 @@ t.test('pieces that come twice change nothing; pieces that do not follow are ref
   await joined.close()
 })
 
-t.test('a changed piece is detected before anything is installed', async t => {
+t.test('detects a modified chunk before anything is installed', async t => {
   const { leader, options } = await pair()
   await work(leader, 60)
   const joined = await Member.open(options)
@@ -55,12 +55,12 @@ t.test('a changed piece is detected before anything is installed', async t => {
   source.release()
   t.equal(joined.store.lastToken(), -1)
   await move(leader, joined)
-  await sameContent(t, leader, joined, 'after an unchanged transfer')
+  await sameContent(t, leader, joined, 'after an unmodified transfer')
   await leader.close()
   await joined.close()
 })
 
-t.test('entries that the state contains are not applied again', async t => {
+t.test('entries that the state already includes are not applied again', async t => {
   const { history, leader, options } = await pair()
   await work(leader, 50)
   const joined = await Member.open(options)
@@ -91,7 +91,7 @@ t.test('no checkpoint is taken until the sequencer knows the position of the new
 })
 
 t.test(
-  'while a state is being installed, other transfers are refused, and the install is not disturbed',
+  'rejects other transfers while a state is being installed, without disturbing the install',
   async t => {
     const { leader, options } = await pair()
     await work(leader, 60)
@@ -125,7 +125,7 @@ t.test(
   }
 )
 
-t.test('a transfer fails with a clear message when a segment of the sender is lost meanwhile', async t => {
+t.test('a transfer fails with a clear error if the sender loses a segment while it runs', async t => {
   const { leader, options } = await pair()
   await work(leader, 200)
   const joined = await Member.open(options)
@@ -142,16 +142,16 @@ t.test('a transfer fails with a clear message when a segment of the sender is lo
   await joined.close()
 })
 
-t.test('a source contains the requested log index, or is refused when that does not exist', async t => {
+t.test('a source includes the requested log index, or is rejected if that index does not exist', async t => {
   const { history, leader } = await pair()
   await t.rejects(leader.transfer.openSource(), { code: 'AXONIQ-7000' })
   await work(leader, 10)
   const oldest = await leader.transfer.openSource()
   const { index } = oldest.position
-  t.equal(index, history.lastIndex, 'without a checkpoint one is taken')
+  t.equal(index, history.lastIndex, 'a checkpoint is taken if there is none')
   await work(leader, 10)
   const second = await leader.transfer.openSource()
-  t.equal(second.position.index, index, 'the newest checkpoint is good enough')
+  t.equal(second.position.index, index, 'the newest checkpoint is recent enough')
   const third = await leader.transfer.openSource(index + 1)
   t.equal(third.position.index, history.lastIndex)
   await t.rejects(leader.transfer.openSource(history.lastIndex + 1), { code: 'AXONIQ-7000' })
@@ -170,7 +170,7 @@ t.test('a source contains the requested log index, or is refused when that does 
 })
 
 t.test(
-  'only one state is received at a time, and an unsuitable one is refused before anything is sent',
+  'receives only one state at a time, and rejects an unsuitable one before anything is sent',
   async t => {
     const { history, leader } = await pair()
     await work(leader, 50)
@@ -192,7 +192,7 @@ t.test(
 )
 
 t.test(
-  'when the disk fills up during a transfer, the old state stays, and a later transfer succeeds',
+  'if the disk fills up during a transfer, the old state remains and a later transfer succeeds',
   async t => {
     const { history, leader, options } = await pair()
     await work(leader, 200)
@@ -218,7 +218,7 @@ t.test(
   }
 )
 
-t.test('the data of an interrupted transfer is removed after ten minutes, and at a restart', async t => {
+t.test('the data of an interrupted transfer is removed after ten minutes or at a restart', async t => {
   const { leader, options } = await pair()
   await work(leader, 200)
   const fs = options.fs as FaultyFileSystem
@@ -228,7 +228,7 @@ t.test('the data of an interrupted transfer is removed after ten minutes, and at
   t.ok(incoming().length > 0)
   joined.clock.advance(9 * 60_000)
   await new Promise(resolve => setImmediate(resolve))
-  t.ok(incoming().length > 0, 'kept for the next attempt')
+  t.ok(incoming().length > 0, 'retained for the next attempt')
   joined.clock.advance(2 * 60_000)
   while (incoming().length > 0) await new Promise(resolve => setImmediate(resolve))
   await t.rejects(move(leader, joined, { breakAt: 5 }), { name: 'BrokenOff' })
@@ -236,12 +236,12 @@ t.test('the data of an interrupted transfer is removed after ten minutes, and at
   joined = await Member.open(options)
   t.same(incoming(), [])
   await move(leader, joined)
-  await sameContent(t, leader, joined, 'after all')
+  await sameContent(t, leader, joined, 'at the end')
   await leader.close()
   await joined.close()
 })
 
-t.test('a context that is deleted, or a store that stops, ends its transfers', async t => {
+t.test('deleting a context or stopping the store aborts its transfers', async t => {
   const { history, leader, options } = await pair()
   await work(leader, 100)
   const joined = await Member.open(options)
@@ -258,7 +258,7 @@ t.test('a context that is deleted, or a store that stops, ends its transfers', a
   await leader.close()
 })
 
-t.test('a piece that is being written while its context is deleted leaves no file', async t => {
+t.test('a chunk that is being written while its context is deleted leaves no file behind', async t => {
   const { leader, options } = await pair()
   await work(leader, 100)
   const joined = await Member.open(options)
@@ -273,7 +273,7 @@ t.test('a piece that is being written while its context is deleted leaves no fil
   await nextTurn()
   fs.open = open
   const deleting = joined.deleteContext()
-  // Enough for a deletion that does not wait for the write.
+  // Long enough for a deletion that wrongly does not wait for the write.
   for (let turn = 0; turn < 100; turn++) await nextTurn()
   slowDisk.open()
   await Promise.all([writing, deleting])

@@ -25,7 +25,7 @@ import {
 const EVENTS = 200_000
 const EVENTS_PER_TRANSACTION = 200
 
-/** Sends the newest checkpoint of one member to another over a stream, as two consensus drivers do. */
+/** Streams the newest checkpoint from one member to another, as two consensus drivers would. */
 async function stream(
   from: Member,
   to: Member,
@@ -70,7 +70,7 @@ async function onDisk(t: Test, history: GroupHistory): Promise<MemberOptions> {
   return { fs, store, directory: join(directory, 'events'), history, event }
 }
 
-t.test('a stream of state that breaks at any frame leaves the old state or the new one', async t => {
+t.test('a state transfer interrupted at any frame leaves either the old state or the new one', async t => {
   const history = new GroupHistory()
   const leader = await Member.open(inMemory(history))
   await work(leader, 80)
@@ -83,7 +83,7 @@ t.test('a stream of state that breaks at any frame leaves the old state or the n
     const { sent, received } = await stream(leader, joined, { breakAt })
     if (received.ok) break
     t.equal(sent.ok, false)
-    t.same(await contentOf(joined, AGGREGATES), empty, `broken at frame ${breakAt}`)
+    t.same(await contentOf(joined, AGGREGATES), empty, `interrupted at frame ${breakAt}`)
   }
   if (joined.store.lastToken() < 0) t.match(await stream(leader, joined), { sent: { ok: true } })
   t.same(await contentOf(joined, AGGREGATES), target)
@@ -91,7 +91,7 @@ t.test('a stream of state that breaks at any frame leaves the old state or the n
   await joined.close()
 })
 
-t.test('200,000 events arrive completely on disk over a stream that breaks several times', async t => {
+t.test('transfers 200,000 events to disk over a stream that is interrupted several times', async t => {
   const history = new GroupHistory()
   const leader = await Member.open(await onDisk(t, history))
   const ids = Array.from({ length: 500 }, (_, i) => `order-${i}`)
@@ -130,7 +130,7 @@ t.test('200,000 events arrive completely on disk over a stream that breaks sever
   await appending
   bytes += pair.bytes
   const stored = leader.store.state.segments.stats.bytes
-  t.ok(bytes < stored * 1.5, `${bytes} bytes went over for ${stored} stored ones`)
+  t.ok(bytes < stored * 1.5, `${bytes} bytes were sent for ${stored} bytes stored`)
 
   await joined.sequencer.follow(history.lastIndex)
   t.equal(joined.store.lastToken(), EVENTS + 10_000 - 1)
@@ -141,7 +141,7 @@ t.test('200,000 events arrive completely on disk over a stream that breaks sever
   const names = await options.fs.list(join(options.directory, 'default'))
   t.ok(
     names.every(name => name.endsWith('.events')),
-    'nothing of the transfer is left'
+    'the transfer leaves nothing behind'
   )
   await leader.close()
   await restarted.close()

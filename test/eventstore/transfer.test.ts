@@ -6,7 +6,7 @@ import { AGGREGATES, BrokenOff, contentOf, Member, move, work } from './transfer
 import { disk, pair, sameContent } from './transfer-pair.js'
 
 t.test(
-  'a node without data gets the same content, applies later log entries, and keeps all after a restart',
+  'an empty node receives the same content, applies later log entries, and keeps everything across a restart',
   async t => {
     const { history, leader, options } = await pair()
     await work(leader, 300)
@@ -15,20 +15,20 @@ t.test(
     await sameContent(t, leader, joined, 'after the install')
     await work(leader, 50, 2)
     await joined.sequencer.follow(history.lastIndex)
-    await sameContent(t, leader, joined, 'after the log')
+    await sameContent(t, leader, joined, 'after applying the log')
     await joined.close()
     const restarted = await Member.open({ ...options, known: history.lastIndex })
     await sameContent(t, leader, restarted, 'after a restart')
     await work(leader, 100, 3)
     await restarted.sequencer.follow(history.lastIndex)
     await restarted.checkpoint()
-    await sameContent(t, leader, restarted, 'after more of the log')
+    await sameContent(t, leader, restarted, 'after applying more of the log')
     await leader.close()
     await restarted.close()
   }
 )
 
-t.test('a restarted node begins at the position of the received state, with its membership', async t => {
+t.test('a restarted node resumes at the position and membership of the received state', async t => {
   const { leader, options } = await pair()
   await work(leader, 40)
   const joined = await Member.open(options)
@@ -42,7 +42,7 @@ t.test('a restarted node begins at the position of the received state, with its 
   await leader.close()
 })
 
-t.test('a node that is behind gets only the missing data', async t => {
+t.test('a lagging node receives only the missing data', async t => {
   const { history, leader, options } = await pair()
   await work(leader, 400)
   const behind = await Member.open(options)
@@ -54,19 +54,19 @@ t.test('a node that is behind gets only the missing data', async t => {
   const whole = leader.store.state.segments.stats.bytes
   t.ok(
     whole - had > 8 * 1024 && had > 100 * 1024,
-    'the node already has many bytes, and some segments are new'
+    'the node already has much of the data, and some segments are new'
   )
   const state = 60 * 1024
-  t.ok(bytes < whole - had + state, `${bytes} bytes were sent for ${whole - had} new ones and the keys`)
+  t.ok(bytes < whole - had + state, `${bytes} bytes were sent for ${whole - had} new bytes plus the keys`)
   await sameContent(t, leader, behind, 'after the install')
   await work(leader, 20, 3)
   await behind.sequencer.follow(history.lastIndex)
-  await sameContent(t, leader, behind, 'after the log')
+  await sameContent(t, leader, behind, 'after applying the log')
   await leader.close()
   await behind.close()
 })
 
-t.test('segments that have another size or are damaged are replaced by those of the peer', async t => {
+t.test("segments that are corrupt or have a different size are replaced with the peer's", async t => {
   const { history, leader, options } = await pair()
   await work(leader, 200)
   const other = await Member.open({ ...options, event: { segmentBytesMax: 5000 } })
@@ -74,7 +74,7 @@ t.test('segments that have another size or are damaged are replaced by those of 
   await other.checkpoint()
   await work(leader, 30, 2)
   await move(leader, other)
-  await sameContent(t, leader, other, 'after segments of another size')
+  await sameContent(t, leader, other, 'after replacing segments of a different size')
   await other.close()
 
   const own = await Member.open({ ...options, known: history.lastIndex })
@@ -83,21 +83,17 @@ t.test('segments that have another size or are damaged are replaced by those of 
   const fs = options.fs as FaultyFileSystem
   const active = fs.paths.filter(path => path.endsWith('.events')).at(-1)!
   fs.flipBit(active, 100, 3)
-  await t.rejects(
-    move(leader, own),
-    { message: /is corrupt/ },
-    'data that was copied from an own file is checked'
-  )
+  await t.rejects(move(leader, own), { message: /is corrupt/ }, 'data reused from a local file is verified')
   await move(leader, own)
   await work(leader, 5, 4)
   await own.sequencer.follow(history.lastIndex)
-  await sameContent(t, leader, own, 'after damage')
+  await sameContent(t, leader, own, 'after corruption')
   await leader.close()
   await own.close()
 })
 
 t.test(
-  'after a stream breaks at any piece, the old state stays, and the next stream sends only the rest',
+  'a transfer interrupted at any chunk leaves the old state, and the next one sends only the remainder',
   async t => {
     const { history, leader, options } = await pair()
     await work(leader, 150)
@@ -110,9 +106,9 @@ t.test(
     let previous = Number.POSITIVE_INFINITY
     for (let breakAt = 0; ; breakAt++) {
       const pieces = await piecesLeft(leader, behind)
-      t.ok(pieces <= previous, `${pieces} pieces are left after ${previous}`)
+      t.ok(pieces <= previous, `${pieces} chunks remain, down from ${previous}`)
       previous = pieces
-      // Each attempt delivers one piece before the stream breaks.
+      // Each attempt delivers one chunk before the stream is interrupted.
       const result = await move(leader, behind, { breakAt: 1 }).catch((error: unknown) => error)
       if (!(result instanceof BrokenOff)) throw result
       t.same(await contentOf(behind, AGGREGATES), before, 'the old state is unchanged')
@@ -125,7 +121,7 @@ t.test(
   }
 )
 
-/** Bytes that a transfer would send now. */
+/** Returns the number of bytes that a transfer would send now. */
 async function piecesLeft(from: Member, to: Member): Promise<number> {
   const source = await from.transfer.openSource()
   const sink = await to.transfer.openSink()
@@ -154,14 +150,14 @@ t.test(
     }
     await move(leader, joined, { onPiece: disturb })
     await joined.sequencer.follow(history.lastIndex)
-    await sameContent(t, leader, joined, 'after all')
+    await sameContent(t, leader, joined, 'at the end')
     await leader.close()
     await joined.close()
   }
 )
 
 t.test(
-  'during an install, streams continue at their token, and running reads get a complete answer',
+  'during an install, streams continue from their token and running reads return complete results',
   async t => {
     const { history, leader, options } = await pair()
     for (let i = 0; i < 400; i++)
@@ -201,7 +197,7 @@ t.test(
   }
 )
 
-t.test('a stream that waits for new events gets those of a newly installed state', async t => {
+t.test('a stream that is waiting for events receives those of a newly installed state', async t => {
   const { leader, options } = await pair()
   await work(leader, 20)
   const joined = await Member.open(options)

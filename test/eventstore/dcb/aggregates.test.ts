@@ -47,7 +47,7 @@ async function numbers(store: ContextStore, aggregateId: string, more = {}): Pro
   return (await read(store, aggregateId, more)).map(found => found.aggregateSequenceNumber)
 }
 
-t.test('both kinds of clients read the events of the other, and meet their conflicts', async t => {
+t.test("classic and DCB clients read and conflict with each other's events", async t => {
   const { store } = await Member.open(dcbDisk())
   const aggregates = store.feature(aggregateFeature)
   const snapshots = store.feature(snapshotFeature)
@@ -58,8 +58,16 @@ t.test('both kinds of clients read the events of the other, and meet their confl
   await t.rejects(aggregates.append([event('b', 1), event('a', 4)]), /4 for aggregate a, expected 5/)
   t.equal(dcb.appends.conflicts.lastToken, 4)
   await t.rejects(aggregates.append([event('a', 7)]), CONFLICT, 'a number beyond the head')
-  await t.rejects(aggregates.append([ofType('Invoice', event('a', 0))]), CONFLICT, 'the identifier is taken')
-  await t.rejects(aggregates.append([ofType('Renamed', event('a', 4))]), CONFLICT, 'the former type counts')
+  await t.rejects(
+    aggregates.append([ofType('Invoice', event('a', 0))]),
+    CONFLICT,
+    'the identifier is already in use'
+  )
+  await t.rejects(
+    aggregates.append([ofType('Renamed', event('a', 4))]),
+    CONFLICT,
+    'the previous type still applies'
+  )
   await aggregates.append([event('b', 1), event('a', 5)])
 
   t.same(await source(store, order('a')), ['a/0', 'a/1', 'new', 'a/5'])
@@ -78,21 +86,24 @@ t.test('both kinds of clients read the events of the other, and meet their confl
     tags.map(tag => tagText(decodeMessage(Tag, tag))),
     ['Order=b', 'Order=a']
   )
-  t.same(await numbers(store, 'a'), [1, 3, 6, 7], 'changed tags count')
+  t.same(await numbers(store, 'a'), [1, 3, 6, 7], 'tag changes are taken into account')
   t.has((await read(store, 'a'))[2], { aggregateIdentifier: 'a', messageIdentifier: 'b/1' })
 })
 
-t.test('an aggregate may begin with number 1, and only one of two that race is stored', async t => {
-  const { store } = await Member.open(dcbDisk())
-  for (const id of ['a', 'b']) {
-    const both = await Promise.allSettled(
-      [0, 1].map(() => store.feature(aggregateFeature).append([event(id, 1)]))
-    )
-    t.has(both, [{ status: 'fulfilled' }, { reason: CONFLICT }])
+t.test(
+  'an aggregate may start at sequence number 1, and only one of two racing appends is stored',
+  async t => {
+    const { store } = await Member.open(dcbDisk())
+    for (const id of ['a', 'b']) {
+      const both = await Promise.allSettled(
+        [0, 1].map(() => store.feature(aggregateFeature).append([event(id, 1)]))
+      )
+      t.has(both, [{ status: 'fulfilled' }, { reason: CONFLICT }])
+    }
   }
-})
+)
 
-t.test('an entity that only DCB clients have written is found by its identifier alone', async t => {
+t.test('finds an entity written only by DCB clients by its identifier alone', async t => {
   const { store } = await Member.open(dcbDisk())
   const ids = Array.from({ length: 400 }, (_, i) => (i === 7 ? 'x'.repeat(300) : `${i}`))
   await append(
@@ -141,7 +152,7 @@ t.test('events are translated in both directions', async t => {
 })
 
 t.test(
-  'a conversion keeps events, numbers, snapshots and schedules, also in a transfer and a restart',
+  'conversion preserves events, sequence numbers, snapshots and schedules, including across a transfer and a restart',
   async t => {
     const history = new GroupHistory()
     const leader = await Member.open(classicDisk(history))
@@ -159,14 +170,14 @@ t.test(
 
     const head = store.lastToken() + 1
     await t.rejects(aggregates.append([event('a', 2)]), /expected 3/)
-    t.equal(await aggregates.append([event('a', 3)]), head + 1, 'a version from before is still good')
+    t.equal(
+      await aggregates.append([event('a', 3)]),
+      head + 1,
+      'a sequence number from before the conversion is still valid'
+    )
     await t.rejects(aggregates.append([event('a', 3)]), CONFLICT)
     await store.propose(encodeAppendEntry(store.header(AggregateEntry.append), [event('a', 3)]))
-    t.equal(
-      store.lastToken(),
-      head,
-      'the append of a node that does not know of the conversion is not stored'
-    )
+    t.equal(store.lastToken(), head, 'an append from a node that is unaware of the conversion is not stored')
     await snapshots.append(event('a', 1))
     await schedules.fire(scheduled)
     await append(store, [tagged('new', 'Order=a', `Order=${AGGREGATES[0]}`)])
@@ -197,13 +208,13 @@ t.test('a large context stays classic until its events are indexed', async t => 
   t.same(await source(store, order('a', 14_999)), ['a/14999'])
 })
 
-t.test('writers of both kinds lose no update while their context is converted', async t => {
+t.test('classic and DCB writers lose no update while their context is converted', async t => {
   for (let seed = 1; seed <= 4; seed++) {
     const random = new SeededRandom(seed)
     const member = await Member.open(classicDisk())
     const { store } = member
     let confirmed = 0
-    // Each event has the number of its predecessors as its timestamp.
+    // Each event's timestamp is the number of events before it.
     const byAggregate = async (id: string) => {
       const events = await read(store, id)
       const next = (events.at(-1)?.aggregateSequenceNumber ?? -1) + 1

@@ -13,12 +13,12 @@ import { disk } from '../transfer-pair.js'
 
 export const PATIENT = { cancelled: false }
 
-/** An empty disk for a DCB context whose index writes a table after a few events. */
+/** Returns an empty disk for a DCB context whose index flushes an SSTable every few events. */
 export function dcbDisk(history = new GroupHistory(), event: MemberOptions['event'] = {}): MemberOptions {
   return disk(history, { dcb: true, event: { extentBytes: 2048, ...event } })
 }
 
-/** Resolves with the token of the first event. */
+/** Appends events and returns the token of the first one. */
 export function append(
   store: ContextStore,
   events: readonly PlainEvent[],
@@ -43,7 +43,7 @@ export async function commit(
   }
 }
 
-/** Identifiers of the selected events. */
+/** Returns the identifiers of the matching events. */
 export async function source(store: ContextStore, selection: PlainSelection): Promise<string[]> {
   const { reads } = store.feature(dcbFeature)
   const ids: string[] = []
@@ -60,8 +60,8 @@ export function idOf(stored: Buffer): string {
   return decodeMessage(Event, asDcbEvent(stored)).identifier
 }
 
-/** Waits until the index has nothing left that it can do. */
+/** Waits until the tag index is idle. */
 export async function settled(store: ContextStore) {
-  await until('the index of tags is idle', async () => !store.feature(dcbFeature).indexStats.isBusy)
+  await until('the tag index is idle', async () => !store.feature(dcbFeature).indexStats.isBusy)
   return store.feature(dcbFeature).indexStats
 }

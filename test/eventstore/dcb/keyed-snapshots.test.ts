@@ -4,7 +4,7 @@ import { SeededRandom } from '../../../src/storage/testing.js'
 import { Member, move } from '../transfer-fixture.js'
 import { dcbDisk } from './dcb-fixture.js'
 
-t.test('snapshots by key behave as a sorted map, through checkpoints and a transfer', async t => {
+t.test('keyed snapshots behave like a sorted map, across checkpoints and a transfer', async t => {
   const options = dcbDisk()
   const leader = await Member.open(options)
   const snapshots = leader.store.feature(keyedSnapshotFeature)
@@ -41,5 +41,5 @@ t.test('snapshots by key behave as a sorted map, through checkpoints and a trans
   const entries = options.history.entries.length
   await snapshots.add(key, { sequence: 2n ** 63n - 2n, snapshot }, true)
   t.equal(await list(leader), '9223372036854775806:1')
-  t.equal(options.history.entries.length - entries, 3, 'one entry deletes at most 1000')
+  t.equal(options.history.entries.length - entries, 3, 'one entry deletes at most 1,000 snapshots')
 })

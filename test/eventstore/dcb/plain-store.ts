@@ -10,11 +10,11 @@ import { AddTagsRequest, ConsistencyCondition, TaggedEvent } from '../../../src/
 import { decodeMessage } from '../../../src/wire/index.js'
 import { type PlainSelection, tagText, type Wanted } from '../../support/dcb-messages.js'
 
-/** What a DCB context must do, without an index and without the two steps: it scans all events for every question. */
+/** A reference model of a DCB context. It has no index and no two-phase check, and scans all events for every request. */
 export class PlainStore {
   readonly events: { readonly id: string; readonly name: string; readonly tags: Set<string> }[] = []
 
-  /** Tokens of the selected events. */
+  /** Returns the tokens of the matching events. */
   select({ from, criteria }: PlainSelection): number[] {
     return this.events.flatMap((event, token) => {
       const meets = ({ tags = [], names = [] }: Wanted) =>
@@ -23,7 +23,7 @@ export class PlainStore {
     })
   }
 
-  /** Applies a log entry. True when it has stored events. */
+  /** Applies a log entry. Returns whether it stored any events. */
   apply(entry: Buffer): boolean {
     const { kind } = decodeEntryHeader(entry)
     if (kind === DcbEntry.appendIf) return this.#append(entry)

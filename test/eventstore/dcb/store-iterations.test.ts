@@ -10,12 +10,12 @@ import { append, dcbDisk } from './dcb-fixture.js'
 const ITERATIONS_MAX = 200
 const UNTAGGED = { id: 'old', name: 'A', tags: [] }
 
-/** Like the store on disk, it takes time for an iteration, and refuses too many at once. */
+/** Like the on-disk store, this one iterates asynchronously and limits the number of open iterators. */
 class LimitedStore extends MemoryKeyValueStore {
   #open = 0
 
   override async *iterate(range: KeyRange) {
-    if (this.#open === ITERATIONS_MAX) throw new Error('too many iterations are open')
+    if (this.#open === ITERATIONS_MAX) throw new Error('too many iterators are open')
     const entries = super.iterate(range)
     this.#open++
     await new Promise(resolve => setImmediate(resolve))
@@ -29,7 +29,7 @@ function reserve({ store }: Member, seat: number) {
   return append(store, [{ id: `${seat}`, name: 'Reserved', tags }], { from: 0, criteria: [{ tags }] })
 }
 
-t.test('many checks among changed tags do not use up the iterations of the state store', async t => {
+t.test("many concurrent checks over changed tags do not exhaust the state store's iterators", async t => {
   const member = await Member.open({ ...dcbDisk(), store: new LimitedStore() })
   await append(member.store, [UNTAGGED])
   await member.store.feature(dcbFeature).tags.add(tagsRequest(0, ['seat=7']))
@@ -42,16 +42,19 @@ t.test('many checks among changed tags do not use up the iterations of the state
   )
 })
 
-t.test('neither do many readers of old aggregates in other contexts', async t => {
-  const node = { store: new LimitedStore(), indexMemory: new IndexMemory() }
-  await node.store.open()
-  const reads = Array.from({ length: ITERATIONS_MAX + 50 }, (_, keySpace) =>
-    new StoredIndex({ ...node, keySpace }).runs('order', 0, 1)
-  )
-  await t.resolves(Promise.all(reads))
-})
+t.test(
+  "many readers of old aggregates in other contexts do not exhaust the state store's iterators",
+  async t => {
+    const node = { store: new LimitedStore(), indexMemory: new IndexMemory() }
+    await node.store.open()
+    const reads = Array.from({ length: ITERATIONS_MAX + 50 }, (_, keySpace) =>
+      new StoredIndex({ ...node, keySpace }).runs('order', 0, 1)
+    )
+    await t.resolves(Promise.all(reads))
+  }
+)
 
-t.test('apply needs no iteration for an event that was stored and changed after the check', async t => {
+t.test('apply needs no iterator for an event that was stored and retagged after the check', async t => {
   for (const seat of [7, 8]) {
     const history = new GroupHistory()
     const [former, leader] = [await Member.open(dcbDisk(history)), await Member.open(dcbDisk(history))]

@@ -11,7 +11,7 @@ const LARGE = { extentBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
 const ODD = { from: 0, criteria: [{ tags: ['odd=1'] }] }
 const ownTag = (token: number) => `own=${String(token).padStart(150, '0')}`
 
-/** Each event has a long tag of its own, so that tables have several levels of blocks. */
+/** Gives each event a long unique tag, so that the SSTables have several levels of blocks. */
 async function fill(store: ContextStore, count: number): Promise<void> {
   for (let stored = 0; stored < count; stored += 100) {
     const tokens = Array.from({ length: 100 }, (_, i) => store.lastToken() + 1 + i)
@@ -35,16 +35,16 @@ async function findsAll(store: ContextStore): Promise<boolean> {
 }
 
 t.test(
-  'tables are merged, kept over a restart, built again after damage, and removed with their context',
+  'SSTables are compacted, survive a restart, are rebuilt after corruption, and are removed with their context',
   async t => {
     const options = dcbDisk(undefined, LARGE)
     const { fs } = options
     let member = await Member.open(options)
     await fill(member.store, 4000)
     const { tables } = await settled(member.store)
-    t.ok(tables >= 8, 'tables beyond the checkpoint are not merged')
+    t.ok(tables >= 8, 'tables beyond the checkpoint are not compacted')
     await member.checkpoint()
-    t.ok(await findsAll(member.store), 'during the merge')
+    t.ok(await findsAll(member.store), 'during the compaction')
     t.equal((await settled(member.store)).tables, tables - 7)
     t.ok(await findsAll(member.store))
     const names = await fs.list(TABLES)
@@ -54,9 +54,9 @@ t.test(
       await file.close()
     }
     const faults: [string, () => Promise<void>, tablesAtStart: number][] = [
-      ['no fault', async () => {}, names.length],
-      ['a damaged leaf', () => spoil(10 * 4096 + 100), names.length],
-      ['a damaged root', () => spoil(100), 0],
+      ['no corruption', async () => {}, names.length],
+      ['a corrupt leaf', () => spoil(10 * 4096 + 100), names.length],
+      ['a corrupt root', () => spoil(100), 0],
       ['a missing table', () => fs.remove(`${TABLES}/${names[0]}`), 0],
       [
         'an unfinished table',
@@ -69,7 +69,7 @@ t.test(
       await fault()
       member = await Member.open(options)
       t.equal(member.store.feature(dcbFeature).indexStats.tables, tablesAtStart, what)
-      t.ok(await findsAll(member.store), `${what}: every event is found at once`)
+      t.ok(await findsAll(member.store), `${what}: every event is found immediately`)
       t.match(await settled(member.store), { unindexedEvents: 0 })
       t.same(await fs.list(TABLES), names)
     }
@@ -78,7 +78,7 @@ t.test(
   }
 )
 
-t.test('a start deletes tables of events that its checkpoint does not have', async t => {
+t.test('startup deletes the tables for events beyond the checkpoint', async t => {
   const options = dcbDisk(undefined, LARGE)
   const crashed = await Member.open(options)
   await fill(crashed.store, 500)
@@ -92,7 +92,7 @@ t.test('a start deletes tables of events that its checkpoint does not have', asy
   t.ok(await findsAll(member.store))
 })
 
-t.test('while no table can be written, memory stays bounded and answers stay right', async t => {
+t.test('memory stays bounded and results stay correct while no table can be written', async t => {
   const options = dcbDisk(undefined, LARGE)
   const { fs } = options
   const rename = fs.rename.bind(fs)
@@ -110,31 +110,37 @@ t.test('while no table can be written, memory stays bounded and answers stay rig
   t.ok(await findsAll(store))
 })
 
-t.test('long checks take turns, let other appends pass, and end with their callers', async t => {
-  const { store } = await Member.open(dcbDisk(undefined, LARGE))
-  await fill(store, 2000)
-  await settled(store)
-  const turns = store.searchScheduler
-  const never = { tags: ['odd=0', 'odd=1'] }
-  const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
-    from: -1,
-    criteria: Array(300).fill(never)
-  })
-  const leaving = { cancelled: false }
-  const left = Promise.allSettled(Array.from({ length: 11 }, () => commit(store, [request], leaving)))
-  const staying = commit(store, [request])
-  await eventually(() => turns.waiting === 4, 'four checks wait')
-  t.equal(turns.running, 8)
-  t.equal(await append(store, [{ id: 'fast', name: 'A', ...never }], { ...ODD, from: 2000 }), 2000)
-  t.equal((await source(store, ODD)).length, 1001)
-  t.equal(turns.waiting, 4, 'a read with many matches has not waited for them')
-  leaving.cancelled = true
-  t.ok((await left).every(({ status }) => status === 'rejected'))
-  t.equal(await staying, 'conflict', 'an event that came during the check counts')
-  t.same([turns.running, turns.waiting, store.feature(dcbFeature).appends.conflicts.lastToken], [0, 0, 2000])
-})
+t.test(
+  'long checks share time slices, do not block other appends, and are cancelled with their callers',
+  async t => {
+    const { store } = await Member.open(dcbDisk(undefined, LARGE))
+    await fill(store, 2000)
+    await settled(store)
+    const turns = store.searchScheduler
+    const never = { tags: ['odd=0', 'odd=1'] }
+    const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
+      from: -1,
+      criteria: Array(300).fill(never)
+    })
+    const leaving = { cancelled: false }
+    const left = Promise.allSettled(Array.from({ length: 11 }, () => commit(store, [request], leaving)))
+    const staying = commit(store, [request])
+    await eventually(() => turns.waiting === 4, 'four checks are waiting')
+    t.equal(turns.running, 8)
+    t.equal(await append(store, [{ id: 'fast', name: 'A', ...never }], { ...ODD, from: 2000 }), 2000)
+    t.equal((await source(store, ODD)).length, 1001)
+    t.equal(turns.waiting, 4, 'a read with many matches did not wait for them')
+    leaving.cancelled = true
+    t.ok((await left).every(({ status }) => status === 'rejected'))
+    t.equal(await staying, 'conflict', 'an event appended during the check causes a conflict')
+    t.same(
+      [turns.running, turns.waiting, store.feature(dcbFeature).appends.conflicts.lastToken],
+      [0, 0, 2000]
+    )
+  }
+)
 
-t.test('a reader gets large events one at a time, each after an empty piece', async t => {
+t.test('a reader receives large events one at a time, each preceded by an empty batch', async t => {
   const { store } = await Member.open(dcbDisk(undefined, { extentBytes: 1 << 24, segmentBytesMax: 1 << 24 }))
   await append(store, Array(8).fill({ id: 'large', name: 'A', tags: ['odd=1'], payloadBytes: 600_000 }))
   const { reads } = store.feature(dcbFeature)

@@ -18,20 +18,20 @@ async function read(bytes: Buffer): Promise<TermBloomFilter> {
   return TermBloomFilter.read(file, 0, SEED)
 }
 
-t.test('a stored filter has every term of its table, and rules out nearly all others', async t => {
+t.test('a stored filter contains every term of its table and rules out nearly all others', async t => {
   const filter = await read(encoded(1000, termsFrom(0, 1000)))
   t.ok(termsFrom(0, 1000).every(term => filter.mayContain(term)))
   t.ok(termsFrom(1000, 1000).filter(term => filter.mayContain(term)).length < 10)
 })
 
-t.test('its memory is bounded, and with too many terms it rules out nothing', async t => {
+t.test('the filter has bounded memory, and rules out nothing if there are too many terms', async t => {
   t.equal(TermBloomFilter.forTerms(1e9).bytes, 1024 * 1024)
   const filter = await read(encoded(10, termsFrom(0, 21)))
   t.equal(filter.bytes, 0)
   t.ok(filter.mayContain('any'))
 })
 
-t.test('damage in any byte is found', async t => {
+t.test('detects corruption in any byte', async t => {
   const whole = encoded(4, termsFrom(0, 4))
   for (let at = 0; at < whole.length; at++) {
     const bytes = Buffer.from(whole)
@@ -40,6 +40,6 @@ t.test('damage in any byte is found', async t => {
   }
 })
 
-t.test('the stored bits stay the same, because tables outlive a release', async t => {
+t.test('the encoding is stable, because tables outlive a release', async t => {
   t.equal(encoded(4, termsFrom(0, 4)).toString('hex'), '86f64e1f0000000880da3f882ba0a80c')
 })

@@ -8,10 +8,10 @@ import { append, commit, dcbDisk, idOf, settled, source } from './dcb-fixture.js
 import { PlainStore } from './plain-store.js'
 
 const NAMES = ['A', 'B', 'C', '', 'N'.repeat(300)]
-/** With tags that differ only in where the key ends, in their last byte, or from a name. */
+/** Includes tags that differ only in where the key ends or in their last byte, and one that resembles a name. */
 const COMMON_TAGS = ['a=b', 'ab=', '=ab', '=', '=A', `k=${'v'.repeat(300)}1`, `k=${'v'.repeat(300)}2`]
 
-/** Random appends, conditions and changes of tags. A plain store follows the log. */
+/** Generates random appends, conditions and tag changes, and applies the resulting log to a reference model. */
 class Load {
   readonly plain = new PlainStore()
   readonly history = new GroupHistory()
@@ -24,7 +24,7 @@ class Load {
     this.#random = new SeededRandom(seed)
   }
 
-  /** Several calls at once, so that the leader's check misses what only `apply` can see. */
+  /** Runs several calls concurrently, so that some conflicts escape the leader's check and are caught only by `apply`. */
   async round({ store }: Member): Promise<void> {
     const { plain } = this
     const changes = this.#some(plain.events.length === 0 ? 0 : 2, () => {
@@ -47,11 +47,11 @@ class Load {
       if (!plain.apply(entry.data)) this.refusedInApply++
     }
     this.refusedInApply -= changes.length
-    if (unexplained.size > 0) throw new Error(`refused without a match: ${JSON.stringify([...unexplained])}`)
+    if (unexplained.size > 0) throw new Error(`rejected without a match: ${JSON.stringify([...unexplained])}`)
     for (const { id, verdict } of results) {
       const token = plain.events.findLastIndex(event => event.id === id)
       if (verdict !== (token < 0 ? 'conflict' : token))
-        throw new Error(`${id} got ${verdict}, a scan says ${token}`)
+        throw new Error(`${id} returned ${verdict}, but a scan finds ${token}`)
     }
   }
 
@@ -106,7 +106,7 @@ class Load {
 }
 
 for (let seed = 1; seed <= (process.env.CI_FULL ? 40 : 2); seed++) {
-  t.test(`verdicts and reads are those of a plain scan, on every member (seed ${seed})`, async t => {
+  t.test(`append results and reads match a full scan on every member (seed ${seed})`, async t => {
     const load = new Load(seed)
     const options = dcbDisk(load.history)
     let leader = await Member.open(options)
@@ -123,10 +123,10 @@ for (let seed = 1; seed <= (process.env.CI_FULL ? 40 : 2); seed++) {
       await leader.close()
       leader = await Member.open({ ...options, known: load.history.entries.length })
     }
-    // How many races a round has depends on how fast the checks are.
+    // The number of races per round depends on how fast the checks run.
     for (let round = 0; round < 500 && load.refusedInApply <= 10; round++) await load.round(leader)
     await load.compare(t, leader, 'after a restart')
-    t.ok(load.refusedInApply > 10, `apply has refused ${load.refusedInApply} appends`)
+    t.ok(load.refusedInApply > 10, `apply rejected ${load.refusedInApply} appends`)
   })
 }
 
@@ -134,7 +134,7 @@ const SEAT = { id: 'mine', name: 'Reserved', tags: ['seat=1'] }
 const SEAT_IS_FREE = { from: 0, criteria: [{ tags: ['seat=1'] }] }
 
 t.test(
-  'a tag that is added between the check and its entry breaks the condition, unless it is removed again',
+  'a tag added between the check and apply violates the condition, unless it is removed again',
   async t => {
     for (const isRemoved of [false, true]) {
       const history = new GroupHistory()
@@ -148,22 +148,22 @@ t.test(
   }
 )
 
-t.test('a repeated append is stored once, and answered as the first time', async t => {
+t.test('a retried append is stored once and returns the result of the first attempt', async t => {
   const { store } = await Member.open(dcbDisk())
   const request = appendRequest([SEAT, { ...SEAT, id: 'second' }], SEAT_IS_FREE)
   const repeat = (message: Buffer) => commit(store, [message, encodeRetryMarker(0)])
   t.same(
     await Promise.all([repeat(request), commit(store, [request])]),
     [0, 0],
-    'while the first is on its way'
+    'while the first attempt is in flight'
   )
-  t.equal(await repeat(request), 0, 'after the first was stored')
-  t.equal(await commit(store, [request]), 'conflict', 'a client that sends it twice is refused')
+  t.equal(await repeat(request), 0, 'after the first attempt was stored')
+  t.equal(await commit(store, [request]), 'conflict', 'a duplicate sent by the client is rejected')
   t.equal(await repeat(appendRequest([{ ...SEAT, id: 'other' }], SEAT_IS_FREE)), 'conflict')
   t.equal(
     await repeat(appendRequest([{ ...SEAT, id: 'lost' }], { ...SEAT_IS_FREE, from: 2 })),
     2,
-    'after the first was lost'
+    'after the first attempt was lost'
   )
   const unsafe = {
     'without a condition': appendRequest([SEAT]),
@@ -205,14 +205,14 @@ t.test('a stream delivers each match once while events arrive and a transfer rep
   t.same([reads.openStreams, follower.store.options.tail.size], [0, 0])
 })
 
-t.test('a stream beyond the head is named for as long as it is open', async t => {
+t.test('a stream positioned beyond the head is reported for as long as it is open', async t => {
   const { store } = await Member.open(dcbDisk())
   await append(store, [SEAT])
   const streams = [1, 2].map(from =>
     store.feature(dcbFeature).reads.stream({ from, criteria: [] }, new AbortController(), `from ${from}`)
   )
   for (const stream of streams) await stream.next()
-  await eventually(() => store.readersAhead.list().length > 0, 'the stream is found')
+  await eventually(() => store.readersAhead.list().length > 0, 'the stream is reported')
   t.same(store.readersAhead.list(), [{ reader: 'from 2', fromToken: 2, lastToken: 0 }])
   for (const stream of streams) await stream.return(undefined)
   t.same(store.readersAhead.list(), [])

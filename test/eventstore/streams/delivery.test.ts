@@ -19,7 +19,7 @@ import { streamProperties, WORK_DONE } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
 import { quiet, range, StreamFixture, TAIL } from './stream-fixture.js'
 
-t.test('events come within the permits, and again after the last acknowledged one', async t => {
+t.test('delivery respects permits, and resumes after the last acknowledged event', async t => {
   const fixture = await StreamFixture.open()
   await fixture.append(10)
   const first = await fixture.connect({ permits: 4 })
@@ -32,7 +32,7 @@ t.test('events come within the permits, and again after the last acknowledged on
   await quiet()
   t.equal(first.call.outcome, 'OK')
   t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
-  t.equal(fixture.streams.activeCount, 0, 'a stream without clients has no work')
+  t.equal(fixture.streams.activeCount, 0, 'a stream without clients is inactive')
 
   const second = await fixture.connect()
   await fixture.append(2)
@@ -45,7 +45,7 @@ t.test('events come within the permits, and again after the last acknowledged on
   t.same(await fixture.streams.list(), [])
 })
 
-t.test('a segment moves when its client has let go, or after a bounded wait', async t => {
+t.test('a segment is reassigned when its client releases it, or after a timeout', async t => {
   const fixture = await StreamFixture.open({ segments: 4 })
   const first = await fixture.connect()
   const second = await fixture.connect()
@@ -58,7 +58,7 @@ t.test('a segment moves when its client has let go, or after a bounded wait', as
   t.same([...second.segments], [2, 3])
   first.call.cancel()
   await fixture.pass(999)
-  t.equal(second.segments.size, 2, 'a client whose call broke may still be at work')
+  t.equal(second.segments.size, 2, 'a disconnected client may still be processing')
   await fixture.pass(1)
   t.equal(second.segments.size, 4)
 
@@ -67,12 +67,12 @@ t.test('a segment moves when its client has let go, or after a bounded wait', as
   t.equal((await fixture.connect()).call.outcome, 'AXONIQ-1400')
   fixture.member.machine.leaderChanged!(true)
   const third = await fixture.connect()
-  t.equal(third.segments.size, 0, 'so may the clients of a former leader')
+  t.equal(third.segments.size, 0, "the previous leader's clients may still be processing")
   await fixture.pass(1000)
   t.equal(third.segments.size, 4)
 })
 
-t.test('segments are spread evenly, and only those of a client that comes or goes move', async () => {
+t.test('segments are assigned evenly, and only those of a joining or leaving client move', async () => {
   const holds = (segments: number, changes: number[]) => {
     const clients = new Set<number>()
     let owners: (number | undefined)[] = Array(segments).fill(undefined)
@@ -89,7 +89,7 @@ t.test('segments are spread evenly, and only those of a client that comes or goe
   fc.assert(fc.property(fc.integer({ min: 1, max: 20 }), fc.array(fc.nat(6)), holds), { seed: 1 })
 })
 
-t.test('a client that reads nothing gets one run of events, and holds up nobody', async t => {
+t.test('a client that stops reading receives one batch and does not block other clients', async t => {
   const fixture = await StreamFixture.open({ segments: 2 })
   const [stalled, other] = await Promise.all([fixture.connect(), fixture.connect()])
   stalled.letGo()
@@ -102,7 +102,7 @@ t.test('a client that reads nothing gets one run of events, and holds up nobody'
   t.equal(stalled.events.length + length, 3000)
 })
 
-t.test('the streams of a connection take turns with a large event', async t => {
+t.test('the streams on a connection share a limited number of slots for a large event', async t => {
   const fixture = await StreamFixture.open()
   const clients = []
   for (const id of range(0, 20).map(String)) {
@@ -116,14 +116,14 @@ t.test('the streams of a connection take turns with a large event', async t => {
   t.equal(served.length, 16)
   await fixture.streams.reset('19', TAIL)
   await quiet()
-  t.equal(fixture.readLimits.streamedEvents.waiting, 3, 'a stream that lost its segment waits no more')
+  t.equal(fixture.readLimits.streamedEvents.waiting, 3, 'a stream that lost its segment stops waiting')
   served[0]!.call.cancel()
   served[1]!.call.drain()
   await quiet()
   t.equal(clients.flatMap(({ events }) => events).length, 18)
 })
 
-t.test('a stream goes on after the events that retention has deleted', async t => {
+t.test('a stream skips the events that retention has deleted', async t => {
   const fixture = await StreamFixture.open()
   const { store } = fixture.member
   await fixture.append(5)
@@ -138,33 +138,30 @@ t.test('a stream goes on after the events that retention has deleted', async t =
   t.same(client.tokens, [0, 1, 6, 7, 8])
 })
 
-t.test(
-  'the service creates a stream once, and stores the last acknowledgements before the node stops',
-  async t => {
-    const fixture = await StreamFixture.open({}, { bufferMs: 60_000 })
-    const { eventStore, clock } = fixture.member
-    const service = streamService(eventStore, { clock, readLimits: fixture.readLimits })
-    const request = encodeMessage(CreateStreamRequest, {
-      streamId: 'new',
-      initializationProperties: streamProperties()
-    })
-    for (const result of [CreateResult.created, CreateResult.already_exists]) {
-      const [answer] = await new DcbPort(service).call('/CreateStream', request)
-      t.same(decodeMessage(CreateStreamResponse, answer!), { result })
-    }
-    await fixture.append(5)
-    const client = await fixture.connect()
-    const leaving = service.leave!(10_000)
-    await quiet()
-    client.acknowledge(0, 3)
-    client.letGo()
-    await leaving
-    service.drain!()
-    t.same([await fixture.positions(), client.call.outcome], [[3], 'AXONIQ-1400'])
+t.test('the service creates a stream once, and stores the last acknowledgements before shutdown', async t => {
+  const fixture = await StreamFixture.open({}, { bufferMs: 60_000 })
+  const { eventStore, clock } = fixture.member
+  const service = streamService(eventStore, { clock, readLimits: fixture.readLimits })
+  const request = encodeMessage(CreateStreamRequest, {
+    streamId: 'new',
+    initializationProperties: streamProperties()
+  })
+  for (const result of [CreateResult.created, CreateResult.already_exists]) {
+    const [answer] = await new DcbPort(service).call('/CreateStream', request)
+    t.same(decodeMessage(CreateStreamResponse, answer!), { result })
   }
-)
+  await fixture.append(5)
+  const client = await fixture.connect()
+  const leaving = service.leave!(10_000)
+  await quiet()
+  client.acknowledge(0, 3)
+  client.letGo()
+  await leaving
+  service.drain!()
+  t.same([await fixture.positions(), client.call.outcome], [[3], 'AXONIQ-1400'])
+})
 
-t.test('a reset marks what was handled as replay, and late acknowledgements do not undo it', async t => {
+t.test('a reset marks handled events as replays, and late acknowledgements do not undo it', async t => {
   const fixture = await StreamFixture.open()
   await fixture.append(6)
   const client = await fixture.connect()
@@ -181,13 +178,13 @@ t.test('a reset marks what was handled as replay, and late acknowledgements do n
   client.acknowledge(0, 4)
   client.letGo()
   await fixture.pass(1000)
-  t.same(await fixture.positions(), [-1], 'not even from a handler that took longer than the wait')
+  t.same(await fixture.positions(), [-1], 'even if the handler outlasts the timeout')
 
   await fixture.streams.reset('s', TAIL)
   await fixture.pass(10_000)
   client.acknowledge(0, 3)
   await fixture.pass(1000)
-  t.same(await fixture.positions(), [3], 'a client that never lets go makes progress too')
+  t.same(await fixture.positions(), [3], 'a client that never releases its lease still makes progress')
 })
 
 t.test('a handler that outlasts two resets does not undo the second', async t => {
@@ -206,7 +203,7 @@ t.test('a handler that outlasts two resets does not undo the second', async t =>
   t.same([client.events.length, await fixture.positions()], [18, [-1]])
 })
 
-t.test('a stream begins at, and is reset to, head, tail, a token or a time', async t => {
+t.test('a stream can start at or be reset to the head, the tail, a token or a time', async t => {
   const fixture = await StreamFixture.open()
   await fixture.append(10)
   for (const [target, position] of [
@@ -227,7 +224,7 @@ t.test('a stream begins at, and is reset to, head, tail, a token or a time', asy
   t.match((await fixture.connect()).events.at(-1), { token: 10, isReplay: false })
 })
 
-t.test('a segment without events moves on by itself, but never past an unacknowledged one', async t => {
+t.test('a segment without events advances automatically, but never past an unacknowledged event', async t => {
   const fixture = await StreamFixture.open({
     segments: 2,
     sequencingPolicy: { policyName: 'SequentialPolicy', parameter: [] }
@@ -243,36 +240,33 @@ t.test('a segment without events moves on by itself, but never past an unacknowl
   t.same(
     [timers().filter(({ args }) => args[0] === 10_000), fixture.member.options.history.lastIndex],
     [[], lastIndex],
-    'then it rests'
+    'the stream is then idle'
   )
 })
 
-t.test(
-  'acknowledgements share log entries, are buffered on request, and outlast a log that refuses',
-  async t => {
-    const fixture = await StreamFixture.open({}, { bufferMs: 500 })
-    const { sequencer, options } = fixture.member
-    await fixture.append(100)
-    const client = await fixture.connect()
-    const { lastIndex } = options.history
-    for (const token of range(0, 50)) client.acknowledge(0, token)
-    t.same(await fixture.positions(), [-1])
-    await fixture.pass(500)
-    t.same([await fixture.positions(), options.history.lastIndex], [[49], lastIndex + 1])
+t.test('acknowledgements share log entries, can be buffered, and survive rejected proposals', async t => {
+  const fixture = await StreamFixture.open({}, { bufferMs: 500 })
+  const { sequencer, options } = fixture.member
+  await fixture.append(100)
+  const client = await fixture.connect()
+  const { lastIndex } = options.history
+  for (const token of range(0, 50)) client.acknowledge(0, token)
+  t.same(await fixture.positions(), [-1])
+  await fixture.pass(500)
+  t.same([await fixture.positions(), options.history.lastIndex], [[49], lastIndex + 1])
 
-    const refusing = t.capture(sequencer, 'propose', () => Promise.reject(new Error('the disk is full')))
-    client.acknowledge(0, 97)
-    client.call.halfClose()
-    await quiet()
-    t.same((await fixture.connect()).tokens, [98, 99])
-    refusing.restore()
-    await fixture.pass(1000)
-    t.same(await fixture.positions(), [97])
-  }
-)
+  const refusing = t.capture(sequencer, 'propose', () => Promise.reject(new Error('the disk is full')))
+  client.acknowledge(0, 97)
+  client.call.halfClose()
+  await quiet()
+  t.same((await fixture.connect()).tokens, [98, 99])
+  refusing.restore()
+  await fixture.pass(1000)
+  t.same(await fixture.positions(), [97])
+})
 
 t.test(
-  'while clients come and go and the segments change, each event is handled once and in order',
+  'each event is handled once and in order while clients join and leave and the stream is resized',
   async t => {
     for (let seed = 1; seed <= (process.env.CI_FULL ? 200 : 5); seed++) {
       const random = new SeededRandom(seed)
@@ -303,7 +297,7 @@ t.test(
   }
 )
 
-t.test('bad input is refused with its cause, and changes nothing', async t => {
+t.test('rejects invalid input with a clear error and changes nothing', async t => {
   const fixture = await StreamFixture.open({}, { streamsMax: 1, clientsMax: 1 })
   const { streams } = fixture
   const before = streams.statuses()

@@ -18,7 +18,7 @@ async function start(t: Test, options: ServerProcessOptions) {
     events.close()
   })
   await until(
-    'the group has agreed on its rules',
+    'the group has adopted its feature version',
     async () => (await fetch(`${server.url}/v1/persistent-streams`)).ok
   )
   const read = async (lastToken: number, filter = '') => {
@@ -34,7 +34,7 @@ async function start(t: Test, options: ServerProcessOptions) {
   return { server, events, read, stands }
 }
 
-t.test('a filtered stream on a DCB context goes on after a kill, and from a backup', async t => {
+t.test('a filtered stream in a DCB context resumes after a kill and after a restore from backup', async t => {
   const root = t.testdir({ old: {}, restored: {} })
   const options = (name: string) => ({
     directory: join(root, name),
@@ -61,7 +61,11 @@ t.test('a filtered stream on a DCB context goes on after a kill, and from a back
   t.same(resumed.tokens, [5])
   t.equal(await second.server.stop(), 0)
   await until('the call ends', () => resumed.outcome !== undefined)
-  t.match(resumed, { closed: [0], outcome: /UNAVAILABLE/ }, 'a node that stops makes its clients come again')
+  t.match(
+    resumed,
+    { closed: [0], outcome: /UNAVAILABLE/ },
+    'a node that shuts down makes its clients reconnect'
+  )
 
   t.equal((await runMyelin(['backup', 'restore', '../old/b'], join(root, 'restored'))).errors, '')
   const restored = await start(t, options('restored'))
@@ -80,7 +84,7 @@ t.test('a filtered stream on a DCB context goes on after a kill, and from a back
     )
 })
 
-t.test('the dashboard shows a stream with its lag, and changes it', withBrowser(), async t => {
+t.test('the dashboard shows a stream with its lag, and can modify it', withBrowser(), async t => {
   const { server, events, read, stands } = await start(t, { directory: t.testdir() })
   await events.append('a', 0, 7)
   const stream = await read(6)

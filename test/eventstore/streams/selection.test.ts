@@ -46,7 +46,7 @@ function eventOf(aggregate: string, type: string, payload: string, tenant?: stri
   })
 }
 
-t.test('policies and filters choose the segment of each event, whatever its payload is', async t => {
+t.test('policies and filters determine the segment of each event, for any payload', async t => {
   const { read, selector } = await open(t, 60_000, [
     eventOf('a', 'Json', '{"id":"k","amount":5}', 'north'),
     eventOf('b', 'Xml', '<order><id>k</id></order>', 'north'),
@@ -85,11 +85,11 @@ t.test('policies and filters choose the segment of each event, whatever its payl
   t.equal(
     checks.findIndex(({ status }) => status === 'rejected'),
     1000,
-    'the waiting checks are bounded'
+    'the queue of checks is bounded'
   )
 })
 
-t.test('an event on which a path never ends goes to all segments, and its stream goes on', async t => {
+t.test('an event whose path evaluation times out goes to all segments, and the stream continues', async t => {
   const hostile = `<a>${'<b/>'.repeat(200)}</a>`
   const { read } = await open(t, 5000, [eventOf('a', 'Xml', hostile), eventOf('b', 'Xml', '<a/>')])
   const slow = read('', BY_PROPERTY, 'XML', 'Xml', 'count(//*[//*[//*[//*[//*[//*]]]]])')

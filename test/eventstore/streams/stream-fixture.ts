@@ -21,7 +21,7 @@ const AGGREGATES = 10
 
 export const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
 
-/** Disk and log are in memory, so a number of turns of the event loop finishes all work, however slow the machine is. */
+/** Waits for all pending work. Disk and log are in memory, so a fixed number of event loop ticks suffices on any machine. */
 export async function quiet(turns = 60): Promise<void> {
   for (let turn = 0; turn < turns; turn++) await setImmediate()
 }
@@ -55,13 +55,13 @@ export class StreamFixture {
     return this.streams.statuses().find(({ id }) => id === 's')!.segments
   }
 
-  /** The stored ones, after all pending work. */
+  /** Returns the stored positions, once all pending work has finished. */
   async positions(): Promise<number[]> {
     await quiet()
     return this.segments.map(({ position }) => position)
   }
 
-  /** Events of ten aggregates in turn. The timestamp of each is its token. */
+  /** Appends events to ten aggregates round-robin. Each event's timestamp is its token. */
   async append(count: number): Promise<void> {
     const { store } = this.member
     const tokens = range(store.lastToken() + 1, store.lastToken() + 1 + count)

@@ -51,7 +51,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   t.match(store.state.stateOf(dcbFeature).index, { version: 0, stats: { unindexedEvents: 0 } })
   const stored = await readEventAt(store.state.segments, 1)
   t.same(stored.subarray(1), replacement)
-  t.not(asClassicEvent(stored, 1), stored, 'it keeps its form')
+  t.not(asClassicEvent(stored, 1), stored, 'the event keeps its stored form')
   t.same(filesWithSecret(fs), [])
   await first.close()
 
@@ -64,45 +64,39 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)
 })
 
-t.test(
-  'an append whose check has not seen a transformed event is refused by the log, and checked again',
-  async t => {
-    const { store, sequencer } = await openMember(dcbDisk())
-    const propose = sequencer.propose.bind(sequencer)
+t.test('an append whose check missed a transformed event is rejected by apply and checked again', async t => {
+  const { store, sequencer } = await openMember(dcbDisk())
+  const propose = sequencer.propose.bind(sequencer)
+  sequencer.propose = async (group, entry) => {
+    sequencer.propose = propose
+    await store.feature(aggregateFeature).append([event('a', 0)])
+    await transform(store, new Map([[0, undefined]]))
+    const outcome = await propose(group, entry)
+    t.same(outcome, { conflict: 0, isUnchecked: true })
+    return outcome
+  }
+  const unless = { from: 0, criteria: [{ tags: [], names: ['Happened'] }] }
+  t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 1)
+})
+
+t.test("a transformed event that is retagged after an append's check is matched by its new name", async t => {
+  const { store, sequencer } = await openMember(dcbDisk())
+  await store.feature(aggregateFeature).append([event('a', 0)])
+  await store.feature(dcbFeature).tags.add(tagsRequest(0, ['early=1']))
+  await transform(store, new Map([[0, undefined]]))
+  const propose = sequencer.propose.bind(sequencer)
+  const appendUnless = (name: string) => {
+    const tags = [`late=${name}`]
     sequencer.propose = async (group, entry) => {
       sequencer.propose = propose
-      await store.feature(aggregateFeature).append([event('a', 0)])
-      await transform(store, new Map([[0, undefined]]))
-      const outcome = await propose(group, entry)
-      t.same(outcome, { conflict: 0, isUnchecked: true })
-      return outcome
+      await store.feature(dcbFeature).tags.add(tagsRequest(0, tags))
+      return propose(group, entry)
     }
-    const unless = { from: 0, criteria: [{ tags: [], names: ['Happened'] }] }
-    t.equal(await append(store, [{ id: 'late', name: 'Late', tags: [] }], unless), 1)
+    return append(store, [{ id: name, name: 'Late', tags: [] }], {
+      from: 0,
+      criteria: [{ tags, names: [name] }]
+    })
   }
-)
-
-t.test(
-  'a transformed event that gains a tag after the check of an append counts with its new name',
-  async t => {
-    const { store, sequencer } = await openMember(dcbDisk())
-    await store.feature(aggregateFeature).append([event('a', 0)])
-    await store.feature(dcbFeature).tags.add(tagsRequest(0, ['early=1']))
-    await transform(store, new Map([[0, undefined]]))
-    const propose = sequencer.propose.bind(sequencer)
-    const appendUnless = (name: string) => {
-      const tags = [`late=${name}`]
-      sequencer.propose = async (group, entry) => {
-        sequencer.propose = propose
-        await store.feature(dcbFeature).tags.add(tagsRequest(0, tags))
-        return propose(group, entry)
-      }
-      return append(store, [{ id: name, name: 'Late', tags: [] }], {
-        from: 0,
-        criteria: [{ tags, names: [name] }]
-      })
-    }
-    t.equal(await appendUnless('empty'), 'conflict')
-    t.equal(await appendUnless('Happened'), 1)
-  }
-)
+  t.equal(await appendUnless('empty'), 'conflict')
+  t.equal(await appendUnless('Happened'), 1)
+})

@@ -36,7 +36,7 @@ async function group(count = COUNT, event: MemberOptions['event'] = {}) {
 
 const diskOf = ({ options }: Member) => options.fs as FaultyFileSystem
 
-/** Lets the time of the member pass until the condition holds. */
+/** Advances the member's clock until the condition holds. */
 function inTime({ clock }: Member, condition: () => boolean): Promise<void> {
   return soon(() => {
     clock.advance(500)
@@ -44,30 +44,27 @@ function inTime({ clock }: Member, condition: () => boolean): Promise<void> {
   })
 }
 
-t.test(
-  'indexes find events that have moved twice, also when they are built again from the files',
-  async t => {
-    const { leader, events } = await group(2400, { segmentBytesMax: 330_000, extentBytes: 50_000 })
-    const first = withoutSecrets(events.length)
-    const second = new Map([2399, 0, 1, 900].map(token => [token, eventAt(token, 'z'.repeat(150_000))]))
-    let before = events
-    for (const changes of [first, second]) {
-      const after = changed(before, changes)
-      await beginApplying(leader.store, changes)
-      t.same(await wrongTokens(leader.store, before, after), [], 'readers go on meanwhile')
-      await finished(leader.store)
-      before = [...after, ...(await fill(leader.store, 10))]
-      t.same(await wrongTokens(leader.store, before), [])
-    }
-    t.same(filesWithSecret(diskOf(leader)).length, 1, 'only later events have the secret')
-    await leader.close()
-    const { store } = leader.options
-    await purgeRange(store, Buffer.of(KeyKind.extentMarker), Buffer.of(KeyKind.extentMarker + 1))
-    t.same(await wrongTokens((await openMember(leader.options)).store, before), [])
+t.test('indexes find events that have moved twice, even after being rebuilt from the files', async t => {
+  const { leader, events } = await group(2400, { segmentBytesMax: 330_000, extentBytes: 50_000 })
+  const first = withoutSecrets(events.length)
+  const second = new Map([2399, 0, 1, 900].map(token => [token, eventAt(token, 'z'.repeat(150_000))]))
+  let before = events
+  for (const changes of [first, second]) {
+    const after = changed(before, changes)
+    await beginApplying(leader.store, changes)
+    t.same(await wrongTokens(leader.store, before, after), [], 'reads continue in the meantime')
+    await finished(leader.store)
+    before = [...after, ...(await fill(leader.store, 10))]
+    t.same(await wrongTokens(leader.store, before), [])
   }
-)
+  t.same(filesWithSecret(diskOf(leader)).length, 1, 'only later events contain the secret')
+  await leader.close()
+  const { store } = leader.options
+  await purgeRange(store, Buffer.of(KeyKind.extentMarker), Buffer.of(KeyKind.extentMarker + 1))
+  t.same(await wrongTokens((await openMember(leader.options)).store, before), [])
+})
 
-t.test('a read that meets the exchange of its file goes on in the new one', async t => {
+t.test('a read continues in the new file when its file is replaced', async t => {
   const { leader, events } = await group(COUNT, { tailBytesMax: 0 })
   const after = changed(events, ERASING)
   const fs = diskOf(leader)
@@ -91,39 +88,42 @@ t.test('a read that meets the exchange of its file goes on in the new one', asyn
   t.same((await Promise.all(reads)).flat(), [])
 })
 
-t.test('a member without space serves the new content, hands it on, and later gets equal files', async t => {
-  const { leader, open, follow, events } = await group()
-  const slow = await open()
-  diskOf(slow).freeBytes = async () => 0
-  const second = new Map(events.slice(5).map((_, token) => [token, eventAt(token, `${token}`)]))
-  await transform(leader.store, ERASING)
-  await leader.store
-    .feature(transformationFeature)
-    .cancel(await collect(leader.store, new Map([[149, undefined]])))
-  await transform(leader.store, second)
-  await follow(slow)
-  await soon(() =>
-    /Not enough disk space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? '')
-  )
-  const failing = () => failingTransformations({ stores: () => [slow.store] })
-  t.strictSame(failing(), [], 'a single failure is not reported')
-  await inTime(slow, () => failing().length > 0)
-  t.match(failing(), [{ work: 'transformation', reason: /Not enough disk space/ }])
-  t.not(filesWithSecret(diskOf(slow)).length, 0)
-  t.same(await wrongTokens(slow.store, changed(changed(events, ERASING), second)), [])
+t.test(
+  'a member with a full disk serves and transfers the new content, and later ends up with identical files',
+  async t => {
+    const { leader, open, follow, events } = await group()
+    const slow = await open()
+    diskOf(slow).freeBytes = async () => 0
+    const second = new Map(events.slice(5).map((_, token) => [token, eventAt(token, `${token}`)]))
+    await transform(leader.store, ERASING)
+    await leader.store
+      .feature(transformationFeature)
+      .cancel(await collect(leader.store, new Map([[149, undefined]])))
+    await transform(leader.store, second)
+    await follow(slow)
+    await soon(() =>
+      /Not enough disk space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? '')
+    )
+    const failing = () => failingTransformations({ stores: () => [slow.store] })
+    t.strictSame(failing(), [], 'a single failure is not reported')
+    await inTime(slow, () => failing().length > 0)
+    t.match(failing(), [{ work: 'transformation', reason: /Not enough disk space/ }])
+    t.not(filesWithSecret(diskOf(slow)).length, 0)
+    t.same(await wrongTokens(slow.store, changed(changed(events, ERASING), second)), [])
 
-  await slow.checkpoint()
-  const newcomer = await open()
-  await move(slow, newcomer)
-  await finished(newcomer.store)
-  await sameContent(t, leader, newcomer, 'the receiver does the work')
-  diskOf(slow).freeBytes = FaultyFileSystem.prototype.freeBytes
-  await inTime(slow, () => isFinished(slow.store))
-  t.strictSame(failing(), [])
-  await sameContent(t, leader, slow, 'with space the work goes on')
-})
+    await slow.checkpoint()
+    const newcomer = await open()
+    await move(slow, newcomer)
+    await finished(newcomer.store)
+    await sameContent(t, leader, newcomer, 'the receiver completes the rewrite')
+    diskOf(slow).freeBytes = FaultyFileSystem.prototype.freeBytes
+    await inTime(slow, () => isFinished(slow.store))
+    t.strictSame(failing(), [])
+    await sameContent(t, leader, slow, 'the rewrite resumes once there is space')
+  }
+)
 
-t.test('transfers keep the files that they have begun with, and leave no old content', async t => {
+t.test('transfers keep the files that they started with, and leave no old content behind', async t => {
   const { leader, open, follow } = await group()
   const [away, resumed, byLog] = [await open(), await open(), await open()]
   for (const member of [resumed, byLog]) await t.rejects(move(leader, member, { breakAt: 2 }))
@@ -183,7 +183,7 @@ t.test('a search by time finds the new timestamps', async t => {
   t.same([await store.tokenAt(1020), await store.tokenAt(4000), await store.tokenAt(5001)], [21, 100, COUNT])
 })
 
-t.test('bad requests are refused, and change nothing', async t => {
+t.test('rejects invalid requests and changes nothing', async t => {
   const { leader, events } = await group()
   const calls = leader.store.feature(transformationFeature)
   await t.rejects(calls.start('x'.repeat(2001)), /at most 2000 characters/)
@@ -217,7 +217,7 @@ t.test('bad requests are refused, and change nothing', async t => {
   t.same(
     rivals.flatMap(each => (each.status === 'fulfilled' ? each.value : [])),
     [1],
-    'a sequence is stored once'
+    'a sequence is stored only once'
   )
   await calls.apply(id, 1, '')
   await t.rejects(calls.cancel(id), /Only an ACTIVE transformation/)
@@ -225,11 +225,11 @@ t.test('bad requests are refused, and change nothing', async t => {
   t.same(await wrongTokens(leader.store, changed(events, new Map([[3, undefined]]))), [])
 })
 
-t.test('a damaged table of shifts fails reads and transfers', async t => {
+t.test('a corrupt shift table fails reads and transfers', async t => {
   const { leader, open, events } = await group()
   await transform(leader.store, ERASING)
   const [first] = leader.store.state.segments.summaries()
-  // One bit would be corrected.
+  // Flip two bits, because a single one would be corrected.
   for (const bit of [0, 1]) diskOf(leader).flipBit(diskOf(leader).paths[0]!, first!.dataLength + 35, bit)
   await t.rejects(wrongTokens(leader.store, events), {
     code: 'AXONIQ-9000',

@@ -17,7 +17,7 @@ import {
 const COUNT = 60
 const CHANGES = withoutSecrets(COUNT)
 
-t.test('after a power cut at any disk operation, applying and compacting go on by themselves', async t => {
+t.test('applying and compacting resume automatically after a power cut at any disk operation', async t => {
   let isCut = true
   let operations = 1
   for (; isCut; operations++) {
@@ -35,7 +35,7 @@ t.test('after a power cut at any disk operation, applying and compacting go on b
     await agreeOnRules(first)
     const events = await fill(first.store, COUNT)
     await collect(first.store, CHANGES)
-    // After the cut, the event store may no longer hand the context out.
+    // After the power cut, the event store may no longer return the context.
     const { store: context } = first
     fs.stopAfter(operations)
     isCut = await applyAndCompact(first).then(
@@ -55,13 +55,13 @@ t.test('after a power cut at any disk operation, applying and compacting go on b
       `cut at ${operations}`
     )
     await second.eventStore.close()
-    t.same(await wrongTokens((await open()).store, changed(events, CHANGES)), [], 'and the node starts again')
+    t.same(await wrongTokens((await open()).store, changed(events, CHANGES)), [], 'the node restarts')
   }
   t.ok(operations > 30)
 })
 
 t.test(
-  'rewritten files that have lost state and journal are taken over, and can be transformed again',
+  'rewritten files whose state and journal are lost can be taken over and transformed again',
   async t => {
     const fs = new FaultyFileSystem({ seed: 1 })
     const open = () =>
@@ -92,7 +92,7 @@ function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
   })
 }
 
-/** Repeats only the calls that were not stored. Rejects when the work fails. */
+/** Applies and compacts, retrying only the calls that were not stored. Rejects if the worker fails. */
 async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
   const state = store.state.stateOf(transformationFeature)
   const workEnds = () =>

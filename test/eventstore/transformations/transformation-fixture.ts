@@ -5,7 +5,7 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { event } from '../store-fixture.js'
 import { AGGREGATES, Member, type MemberOptions, streamOf } from '../transfer-fixture.js'
 
-/** New events by token; undefined deletes one. */
+/** Replacement events by token. An undefined value deletes the event. */
 export type Changes = ReadonlyMap<number, Buffer | undefined>
 
 export const SECRET = 'Jane Roe, 12 High Street'
@@ -16,12 +16,12 @@ export async function openMember(options: MemberOptions): Promise<Member> {
   return member
 }
 
-/** The event that `fill` appends at this token, with another text. */
+/** Returns the event that `fill` appends at this token, but with a different text. */
 export function eventAt(token: number, text: string, timestamp = 1000 + token): Buffer {
   return event(AGGREGATES[token % AGGREGATES.length]!, Math.floor(token / AGGREGATES.length), timestamp, text)
 }
 
-/** Appends transactions of five events, and returns the events. Every third one has the secret. */
+/** Appends transactions of five events, and returns the events. Every third event contains the secret. */
 export async function fill(store: ContextStore, count: number): Promise<Buffer[]> {
   const tokens = Array.from({ length: count }, (_, i) => store.lastToken() + 1 + i)
   const events = tokens.map(token => eventAt(token, token % 3 === 0 ? SECRET : 'x'.repeat(token % 200)))
@@ -29,7 +29,7 @@ export async function fill(store: ContextStore, count: number): Promise<Buffer[]
   return events
 }
 
-/** Deletes, shortens or lengthens each event with the secret. */
+/** Returns changes that delete, shorten or lengthen each event that contains the secret. */
 export function withoutSecrets(count: number): Changes {
   const tokens = Array.from({ length: Math.ceil(count / 3) }, (_, i) => 3 * i)
   return new Map(
@@ -78,13 +78,13 @@ export function finished(store: ContextStore): Promise<void> {
   return soon(() => isFinished(store))
 }
 
-/** Waits for work in this process, and looks in every turn of the event loop. */
+/** Polls a condition on every event loop tick, for work that runs in this process. */
 export async function soon(condition: () => boolean): Promise<void> {
   for (const endMs = performance.now() + 60_000; !condition(); await new Promise(setImmediate))
-    if (performance.now() > endMs) throw new Error(`not within a minute: ${condition}`)
+    if (performance.now() > endMs) throw new Error(`condition not met within a minute: ${condition}`)
 }
 
-/** The tokens at which the stream or the aggregates give none of these versions of the events. */
+/** Returns the tokens at which the stream or an aggregate read matches none of these versions of the events. */
 export async function wrongTokens(
   store: ContextStore,
   ...versions: (readonly Buffer[])[]

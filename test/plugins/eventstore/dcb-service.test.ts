@@ -35,7 +35,7 @@ const SNAPSHOT = { name: 'S', version: '1', payload: Buffer.from('state'), times
 const addSnapshot = (sequence: number) =>
   encodeMessage(AddSnapshotRequest, { key: KEY, sequence, prune: true, snapshot: SNAPSHOT })
 
-t.test('bad input is refused with its cause, and changes nothing', async t => {
+t.test('rejects invalid input with a clear error and changes nothing', async t => {
   const tags = { eventTagsMax: 2, transactionTagsMax: 5, tagBytesMax: 10, criteriaTermsMax: 3 }
   const { eventStore, store } = await Member.open(
     dcbDisk(undefined, { tags, limits: { eventsMax: 4, transactionBytesMax: 2000 } })
@@ -78,7 +78,7 @@ t.test('bad input is refused with its cause, and changes nothing', async t => {
   )
 })
 
-t.test('DCB calls on a classic context name the command that helps', async t => {
+t.test('DCB calls in a classic context fail with an error that names the command to run', async t => {
   const service = dcbServiceOf((await Member.open({ ...dcbDisk(), dcb: false })).eventStore)
   const status = GrpcStatus.FAILED_PRECONDITION
   for (const { path } of service.methods)
@@ -89,7 +89,7 @@ t.test('DCB calls on a classic context name the command that helps', async t => 
     )
 })
 
-t.test('events come back byte for byte, and after a snapshot only the later ones', async t => {
+t.test('returns events byte for byte, and only the later ones after a snapshot', async t => {
   const port = new DcbPort(dcbServiceOf((await Member.open(dcbDisk())).eventStore))
   const unusual = Buffer.concat([
     wrapMessage(99, Buffer.from('unknown')),
@@ -111,7 +111,7 @@ t.test('events come back byte for byte, and after a snapshot only the later ones
   t.match(await sourced(), [SNAPSHOT, { sequence: 2 }, 3])
 })
 
-t.test('a stream waits for a client that does not read, and ends with its client or its node', async t => {
+t.test('a stream applies backpressure to a slow client, and closes with its client or node', async t => {
   const { eventStore, store } = await Member.open(dcbDisk())
   const port = new DcbPort(dcbServiceOf(eventStore))
   const [slow, gone, fast] = [
@@ -122,19 +122,16 @@ t.test('a stream waits for a client that does not read, and ends with its client
   slow.isReading = false
   gone.isReading = false
   await port.call('/Append', appendRequest(Array(300).fill(ONE)))
-  await eventually(() => fast.messages.length === 300, 'another client gets all events')
-  t.equal(slow.messages.length, 128, 'one piece')
+  await eventually(() => fast.messages.length === 300, 'another client receives all events')
+  t.equal(slow.messages.length, 128, 'one batch')
   gone.cancel()
-  await eventually(
-    () => store.feature(dcbFeature).reads.openStreams === 2,
-    'the cancelled stream is forgotten'
-  )
+  await eventually(() => store.feature(dcbFeature).reads.openStreams === 2, 'the cancelled stream is removed')
   eventStore.endStreams()
   t.same([slow.outcome, fast.outcome], ['AXONIQ-1400', 'AXONIQ-1400'])
-  await eventually(() => store.feature(dcbFeature).reads.openStreams === 0, 'all streams are forgotten')
+  await eventually(() => store.feature(dcbFeature).reads.openStreams === 0, 'all streams are removed')
 })
 
-t.test('interceptors change and refuse appended events, scheduled events and snapshots', async t => {
+t.test('interceptors can modify and reject appended events, scheduled events and snapshots', async t => {
   const change: NonNullable<Interceptor['event']> = message => {
     if (message.head.messageIdentifier === 'bad') message.refuse('not this one')
     message.setMetaData('bytes', message.payload.data.length)
@@ -170,7 +167,7 @@ t.test('interceptors change and refuse appended events, scheduled events and sna
   })
 })
 
-t.test('waiting streams keep no other read waiting, and the memory of their criteria is bounded', async t => {
+t.test('idle streams do not block other reads, and the memory for their criteria is bounded', async t => {
   const readLimits = new ReadLimits()
   const port = new DcbPort(dcbServiceOf((await Member.open(dcbDisk())).eventStore, { readLimits }))
   const idle = Array.from({ length: 200 }, () => port.open('/Stream', sourceRequest(ALL)))
@@ -179,10 +176,10 @@ t.test('waiting streams keep no other read waiting, and the memory of their crit
   const wide = Array.from({ length: 40 }, () => port.open('/Stream', large))
   await t.rejects(port.call('/Source', large), { code: 'AXONIQ-1900' })
   for (const stream of [...idle, ...wide]) stream.cancel()
-  await eventually(() => readLimits.requests.usedBytes === 0, 'all memory is given back')
+  await eventually(() => readLimits.requests.usedBytes === 0, 'all memory is released')
 })
 
-t.test('long checks are counted, and logged at most every ten seconds', async t => {
+t.test('slow checks are counted, and logged at most every ten seconds', async t => {
   const clock = new ManualClock()
   const lines: unknown[] = []
   const log = { ...silentLogger, info: (fields: unknown) => void lines.push(fields) }

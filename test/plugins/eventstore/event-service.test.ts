@@ -17,7 +17,7 @@ import {
 import { aggregateRequest, EVENT_STORE, failureOf, STALL_TIMEOUT_MS, serveEvents } from './service-fixture.js'
 
 const CONFIRMED = Buffer.from([8, 1])
-/** A field that no version of `Event` has, number 100. */
+/** Field 100, which no version of `Event` has. */
 const UNKNOWN_FIELD = Buffer.from([0xa2, 0x06, 3, 1, 2, 3])
 const LONG_MAX = Buffer.from([0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f])
 const MALFORMED = Buffer.from([0x12, 0x7f, 1])
@@ -35,52 +35,59 @@ t.test('AppendEvent: a half-close without events succeeds and stores nothing', a
 t.test('AppendEvent: a cancel or a broken connection before the half-close stores nothing', async t => {
   const { client, server, budget } = await serveEvents(t)
   const { session, socket } = connectWithSocket(t, server.port)
-  // Not a grpc-js client, because Node sends a half-close before it resets a cancelled call.
+  // Use raw HTTP/2 instead of grpc-js, because Node sends a half-close before it resets a cancelled call.
   const cancelled = request(session, `${EVENT_STORE}/AppendEvent`)
   cancelled.write(frame(event('a', 0)))
   await eventually(() => budget.usedBytes > 0, 'the event is received')
   cancelled.destroy()
-  await eventually(() => budget.usedBytes === 0, 'the cancel releases it')
+  await eventually(() => budget.usedBytes === 0, 'the cancel releases its memory')
 
   const stream = request(session, `${EVENT_STORE}/AppendEvent`)
   stream.write(frame(event('a', 0)))
   await eventually(() => budget.usedBytes > 0, 'the event is received')
   socket.destroy()
-  await eventually(() => budget.usedBytes === 0, 'the broken connection releases it')
+  await eventually(() => budget.usedBytes === 0, 'the broken connection releases its memory')
   t.equal(await client.token('GetLastToken'), -1)
-  t.same(await client.append([event('a', 0)]), CONFIRMED, 'and no reservation is left')
+  t.same(await client.append([event('a', 0)]), CONFIRMED, 'no reservation remains')
 })
 
-t.test('AppendEvent: each refusal has its status, trailer and text, and stores nothing', async t => {
-  const limits = { eventsMax: 5, transactionBytesMax: 10_000 }
-  const { client } = await serveEvents(t, { event: { limits } })
-  const refused = async (events: readonly Buffer[], wanted: unknown, context = 'default') =>
-    t.match(await failureOf(client.append(events, context)), wanted)
-  await refused([event('a', 1)], {
-    status: status.OUT_OF_RANGE,
-    errorCode: 'AXONIQ-2000',
-    text: '[AXONIQ-2000] Invalid sequence number 1 for aggregate a, expected 0'
-  })
-  await refused([event('b', 0), event('a', 0), event('a', 2)], {
-    status: status.OUT_OF_RANGE,
-    errorCode: 'AXONIQ-2000'
-  })
-  await refused([event('a', 0, 1000, 'x'.repeat(10_000))], {
-    status: status.INVALID_ARGUMENT,
-    errorCode: 'AXONIQ-2001',
-    text: /at most 10000 bytes/
-  })
-  await refused(run('a', 6), { status: status.INVALID_ARGUMENT, errorCode: 'AXONIQ-2002', text: /at most 5/ })
-  await refused(
-    [event('a', 0)],
-    { status: status.NOT_FOUND, errorCode: 'AXONIQ-1302', text: /Context "nowhere" does not exist/ },
-    'nowhere'
-  )
-  await refused([event('a', 0)], { status: status.NOT_FOUND, errorCode: 'AXONIQ-6000' }, '_admin')
-  t.equal(await client.token('GetLastToken'), -1)
-})
+t.test(
+  'AppendEvent: each rejection has the expected status, trailer and message, and stores nothing',
+  async t => {
+    const limits = { eventsMax: 5, transactionBytesMax: 10_000 }
+    const { client } = await serveEvents(t, { event: { limits } })
+    const refused = async (events: readonly Buffer[], wanted: unknown, context = 'default') =>
+      t.match(await failureOf(client.append(events, context)), wanted)
+    await refused([event('a', 1)], {
+      status: status.OUT_OF_RANGE,
+      errorCode: 'AXONIQ-2000',
+      text: '[AXONIQ-2000] Invalid sequence number 1 for aggregate a, expected 0'
+    })
+    await refused([event('b', 0), event('a', 0), event('a', 2)], {
+      status: status.OUT_OF_RANGE,
+      errorCode: 'AXONIQ-2000'
+    })
+    await refused([event('a', 0, 1000, 'x'.repeat(10_000))], {
+      status: status.INVALID_ARGUMENT,
+      errorCode: 'AXONIQ-2001',
+      text: /at most 10000 bytes/
+    })
+    await refused(run('a', 6), {
+      status: status.INVALID_ARGUMENT,
+      errorCode: 'AXONIQ-2002',
+      text: /at most 5/
+    })
+    await refused(
+      [event('a', 0)],
+      { status: status.NOT_FOUND, errorCode: 'AXONIQ-1302', text: /Context "nowhere" does not exist/ },
+      'nowhere'
+    )
+    await refused([event('a', 0)], { status: status.NOT_FOUND, errorCode: 'AXONIQ-6000' }, '_admin')
+    t.equal(await client.token('GetLastToken'), -1)
+  }
+)
 
-t.test('AppendEvent: a nearly full disk refuses appends with AXONIQ-9100, and reads go on', async t => {
+t.test('AppendEvent: a nearly full disk rejects appends with AXONIQ-9100, while reads continue', async t => {
   const { client } = await serveEvents(t, { event: { freeBytesMin: Number.MAX_SAFE_INTEGER } })
   const refused = await failureOf(client.append([event('a', 0)]))
   t.match(refused, { status: status.CANCELLED, errorCode: 'AXONIQ-9100', text: /free-bytes-min/ })
@@ -88,7 +95,7 @@ t.test('AppendEvent: a nearly full disk refuses appends with AXONIQ-9100, and re
 })
 
 t.test(
-  'AppendEvent: a message over the limit of the transport ends with RESOURCE_EXHAUSTED and no AXONIQ code',
+  'AppendEvent: a message over the transport limit fails with RESOURCE_EXHAUSTED and no AXONIQ code',
   async t => {
     const { client } = await serveEvents(t)
     const refused = await failureOf(client.append([event('a', 0, 1000, 'x'.repeat(5 * 1024 * 1024))]))
@@ -96,21 +103,24 @@ t.test(
   }
 )
 
-t.test('AppendEvent: all unfinished transactions share a byte limit, and release their part', async t => {
-  const { client, budget } = await serveEvents(t, { receiveBytesMax: 2000 })
-  const first = client.openAppend('default', () => {})
-  first.write(event('a', 0, 1000, 'x'.repeat(1500)))
-  await eventually(() => budget.usedBytes > 0, 'the first is received')
-  const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(1500))]))
-  t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Try again/ })
-  first.cancel()
-  await eventually(() => budget.usedBytes === 0, 'the cancel releases the bytes')
-  t.same(await client.append([event('b', 0, 1000, 'x'.repeat(1500))]), CONFIRMED)
-  t.match(await failureOf(client.append([event('b', 5)])), { errorCode: 'AXONIQ-2000' })
-  t.equal(budget.usedBytes, 0, 'success and failure release them, too')
-})
+t.test(
+  'AppendEvent: open transactions share a memory limit, and release their share when they end',
+  async t => {
+    const { client, budget } = await serveEvents(t, { receiveBytesMax: 2000 })
+    const first = client.openAppend('default', () => {})
+    first.write(event('a', 0, 1000, 'x'.repeat(1500)))
+    await eventually(() => budget.usedBytes > 0, 'the first event is received')
+    const refused = await failureOf(client.append([event('b', 0, 1000, 'x'.repeat(1500))]))
+    t.match(refused, { status: status.RESOURCE_EXHAUSTED, errorCode: 'AXONIQ-1900', text: /Try again/ })
+    first.cancel()
+    await eventually(() => budget.usedBytes === 0, 'the cancel releases the bytes')
+    t.same(await client.append([event('b', 0, 1000, 'x'.repeat(1500))]), CONFIRMED)
+    t.match(await failureOf(client.append([event('b', 5)])), { errorCode: 'AXONIQ-2000' })
+    t.equal(budget.usedBytes, 0, 'success and failure also release the bytes')
+  }
+)
 
-t.test('AppendEvent: an unfinished transaction of one client does not block other clients', async t => {
+t.test("AppendEvent: one client's open transaction does not block other clients", async t => {
   const { client, server, budget } = await serveEvents(t, { receiveBytesMax: 20_000 })
   client.openAppend('default', () => {}).write(event('a', 0, 1000, 'x'.repeat(30_000)))
   await eventually(() => budget.usedBytes > 20_000, 'the limit is reached')
@@ -118,38 +128,41 @@ t.test('AppendEvent: an unfinished transaction of one client does not block othe
   t.same(messages, [CONFIRMED])
 })
 
-t.test('AppendEvent: transactions of 50 callers are contiguous and in the order sent', async t => {
-  const { client } = await serveEvents(t)
-  const rounds = 4
-  const count = 5
-  await Promise.all(
-    Array.from({ length: 50 }, async (_, i) => {
-      for (let round = 0; round < rounds; round++) await client.append(run(`w${i}`, count, round * count))
-    })
-  )
-  const tracked = client.track()
-  tracked.send({ numberOfPermits: 10_000 })
-  await eventually(() => tracked.received.length === 50 * rounds * count, 'all events arrive')
-  t.same(
-    tracked.tokens,
-    tracked.tokens.map((_, i) => i)
-  )
-  const events = tracked.received.map(({ bytes }) => decodeMessage(EventWithToken, bytes).event!)
-  for (let i = 0; i < events.length; i += count) {
-    const transaction = events.slice(i, i + count)
-    const [head] = transaction
-    const isWhole = transaction.every(
-      (event, at) =>
-        event.aggregateIdentifier === head!.aggregateIdentifier &&
-        event.aggregateSequenceNumber === head!.aggregateSequenceNumber + at
+t.test(
+  'AppendEvent: the transactions of 50 concurrent callers are each stored contiguously and in order',
+  async t => {
+    const { client } = await serveEvents(t)
+    const rounds = 4
+    const count = 5
+    await Promise.all(
+      Array.from({ length: 50 }, async (_, i) => {
+        for (let round = 0; round < rounds; round++) await client.append(run(`w${i}`, count, round * count))
+      })
     )
-    if (!isWhole || head!.aggregateSequenceNumber % count !== 0) t.fail(`the transaction at ${i} is torn`)
+    const tracked = client.track()
+    tracked.send({ numberOfPermits: 10_000 })
+    await eventually(() => tracked.received.length === 50 * rounds * count, 'all events arrive')
+    t.same(
+      tracked.tokens,
+      tracked.tokens.map((_, i) => i)
+    )
+    const events = tracked.received.map(({ bytes }) => decodeMessage(EventWithToken, bytes).event!)
+    for (let i = 0; i < events.length; i += count) {
+      const transaction = events.slice(i, i + count)
+      const [head] = transaction
+      const isWhole = transaction.every(
+        (event, at) =>
+          event.aggregateIdentifier === head!.aggregateIdentifier &&
+          event.aggregateSequenceNumber === head!.aggregateSequenceNumber + at
+      )
+      if (!isWhole || head!.aggregateSequenceNumber % count !== 0) t.fail(`the transaction at ${i} is torn`)
+    }
+    tracked.call.end()
+    t.equal((await tracked.ended).status, status.OK)
   }
-  tracked.call.end()
-  t.equal((await tracked.ended).status, status.OK)
-})
+)
 
-t.test('malformed bytes are refused with a reason, and nothing is stored', async t => {
+t.test('rejects malformed bytes with a clear error and stores nothing', async t => {
   const { client } = await serveEvents(t)
   const appended = await failureOf(client.append([event('a', 0), MALFORMED]))
   t.match(appended, { status: status.CANCELLED, errorCode: 'AXONIQ-0001', text: /malformed/ })
@@ -164,7 +177,7 @@ t.test('malformed bytes are refused with a reason, and nothing is stored', async
   t.same(await client.snapshots({}), [])
 })
 
-t.test('events and snapshots keep the fields that this server does not know', async t => {
+t.test('events and snapshots keep fields that are unknown to this server', async t => {
   const { client } = await serveEvents(t)
   const sent = Buffer.concat([event('a', 0, 1000, 'text'), UNKNOWN_FIELD])
   await client.append([sent])
@@ -176,23 +189,26 @@ t.test('events and snapshots keep the fields that this server does not know', as
   tracked.call.cancel()
   await client.unary(`${EVENT_STORE}/AppendSnapshot`, sent)
   const [snapshot] = await client.snapshots({})
-  t.ok(snapshot!.includes(sent), 'only the mark of a snapshot is added')
+  t.ok(snapshot!.includes(sent), 'only the snapshot flag is added')
   t.equal(decodeMessage(Event, snapshot!).snapshot, true)
 })
 
-t.test('ListAggregateEvents: bounds are inclusive, an unknown aggregate is empty and OK', async t => {
-  const { client } = await serveEvents(t)
-  await client.append([...run('a', 300), ...run('b', 3)])
-  t.same(await client.aggregate({ aggregateId: 'unknown' }), [])
-  t.same(sequences(await client.aggregate({})), [...Array(300).keys()])
-  t.same(sequences(await client.aggregate({ initialSequence: 297 })), [297, 298, 299])
-  t.same(sequences(await client.aggregate({ initialSequence: 3, maxSequence: 5 })), [3, 4, 5])
-  t.same(sequences(await client.aggregate({ initialSequence: 300 })), [])
-  t.equal((await client.aggregate({ initialSequence: -5, minToken: 299 })).length, 300)
-  t.same(await client.aggregate({ aggregateId: 'x'.repeat(70_000) }), [], 'too long to exist')
-})
+t.test(
+  'ListAggregateEvents: bounds are inclusive, and an unknown aggregate yields an empty result',
+  async t => {
+    const { client } = await serveEvents(t)
+    await client.append([...run('a', 300), ...run('b', 3)])
+    t.same(await client.aggregate({ aggregateId: 'unknown' }), [])
+    t.same(sequences(await client.aggregate({})), [...Array(300).keys()])
+    t.same(sequences(await client.aggregate({ initialSequence: 297 })), [297, 298, 299])
+    t.same(sequences(await client.aggregate({ initialSequence: 3, maxSequence: 5 })), [3, 4, 5])
+    t.same(sequences(await client.aggregate({ initialSequence: 300 })), [])
+    t.equal((await client.aggregate({ initialSequence: -5, minToken: 299 })).length, 300)
+    t.same(await client.aggregate({ aggregateId: 'x'.repeat(70_000) }), [], 'too long to exist')
+  }
+)
 
-t.test('Long.MAX_VALUE as a bound is no bound', async t => {
+t.test('treats a bound of Long.MAX_VALUE as unbounded', async t => {
   const { client } = await serveEvents(t)
   await client.append(run('a', 3))
   await client.unary(`${EVENT_STORE}/AppendSnapshot`, event('a', 2))
@@ -205,7 +221,7 @@ t.test('Long.MAX_VALUE as a bound is no bound', async t => {
 })
 
 t.test(
-  'ListAggregateEvents: the newest allowed snapshot comes first, marked, and only from sequence 0',
+  'ListAggregateEvents: the newest eligible snapshot comes first and is flagged, but only when reading from 0',
   async t => {
     const { client } = await serveEvents(t)
     await client.append(run('a', 5))
@@ -225,7 +241,7 @@ t.test(
   }
 )
 
-t.test('ListAggregateEvents: a cancel stops reading', async t => {
+t.test('ListAggregateEvents: cancelling stops the read', async t => {
   const { client, server } = await serveEvents(t)
   await client.append(run('a', 200, 0, 'x'.repeat(20_000)))
   const call = client.openList('ListAggregateEvents', aggregateRequest({}))
@@ -233,21 +249,21 @@ t.test('ListAggregateEvents: a cancel stops reading', async t => {
   const method = server.methods.paths.get(`${EVENT_STORE}/ListAggregateEvents`)!
   await eventually(() => method.counters.messagesSent > 0, 'the server sends events')
   call.cancel()
-  await eventually(() => activeCalls(server) === 0, 'the call is over')
+  await eventually(() => activeCalls(server) === 0, 'the call has ended')
   const sent = method.counters.messagesSent
   await client.token('GetLastToken')
   t.equal(method.counters.messagesSent, sent)
   t.ok(sent < 200, `${sent} of 200 events were read`)
 })
 
-t.test('ListAggregateEvents: a caller that reads nothing for 30 s gets AXONIQ-6002', async t => {
+t.test('ListAggregateEvents: a caller that reads nothing for 30 s receives AXONIQ-6002', async t => {
   const { client, server, node } = await serveEvents(t)
   await client.append(run('a', 200, 0, 'x'.repeat(20_000)))
   const call = request(connect(t, server.port), `${EVENT_STORE}/ListAggregateEvents`)
   call.end(frame(aggregateRequest({})))
   const { counters } = server.methods.paths.get(`${EVENT_STORE}/ListAggregateEvents`)!
   let sent = -1
-  // The call is blocked when nothing more is sent, although there are more events.
+  // The call is blocked once sending stops even though events remain.
   while (sent !== counters.messagesSent || sent === 0) {
     sent = counters.messagesSent
     await new Promise(resolve => setTimeout(resolve, 100))
@@ -255,7 +271,7 @@ t.test('ListAggregateEvents: a caller that reads nothing for 30 s gets AXONIQ-60
   t.ok(sent < 200, 'the server waits for the caller')
   node.clock.advance(STALL_TIMEOUT_MS - 1)
   await client.token('GetLastToken')
-  t.equal(counters.errors, 0, 'not before its time')
+  t.equal(counters.errors, 0, 'no error before the timeout')
   node.clock.advance(1)
   await eventually(() => counters.errors === 1, 'the call fails')
   t.match(await readResponse(call), {
@@ -265,7 +281,7 @@ t.test('ListAggregateEvents: a caller that reads nothing for 30 s gets AXONIQ-60
   })
 })
 
-t.test('AppendSnapshot: a snapshot above the last event is refused with AXONIQ-2000', async t => {
+t.test('AppendSnapshot: rejects a snapshot beyond the last event with AXONIQ-2000', async t => {
   const { client } = await serveEvents(t)
   await client.append(run('a', 2))
   const append = (sequence: number, aggregate = 'a') =>
@@ -280,25 +296,32 @@ t.test('AppendSnapshot: a snapshot above the last event is refused with AXONIQ-2
   t.equal((await client.snapshots({})).length, 1)
 })
 
-t.test('ListAggregateSnapshots: newest first, with inclusive bounds and a maximum count', async t => {
-  const { client } = await serveEvents(t)
-  await client.append(run('a', 10))
-  for (const sequence of [2, 8, 5]) await client.unary(`${EVENT_STORE}/AppendSnapshot`, event('a', sequence))
-  t.same(sequences(await client.snapshots({})), [8, 5, 2])
-  t.same(sequences(await client.snapshots({ maxResults: 2 })), [8, 5])
-  t.same(sequences(await client.snapshots({ initialSequence: 2, maxSequence: 5 })), [5, 2])
-  t.same(sequences(await client.snapshots({ maxSequence: 7, maxResults: -1 })), [5, 2])
-  t.same(await client.snapshots({ maxSequence: -1 }), [])
-  t.same(await client.snapshots({ aggregateId: 'unknown' }), [])
-  t.same(await client.snapshots({ aggregateId: 'x'.repeat(70_000) }), [])
-  await client.append(run('many', 40))
-  for (let i = 0; i < 40; i++) await client.unary(`${EVENT_STORE}/AppendSnapshot`, event('many', i))
-  const newestFirst = Array.from({ length: 40 }, (_, i) => 39 - i)
-  t.same(sequences(await client.snapshots({ aggregateId: 'many' })), newestFirst)
-  t.same(sequences(await client.snapshots({ aggregateId: 'many', maxResults: 33 })), newestFirst.slice(0, 33))
-})
+t.test(
+  'ListAggregateSnapshots: returns the newest first, with inclusive bounds and a maximum count',
+  async t => {
+    const { client } = await serveEvents(t)
+    await client.append(run('a', 10))
+    for (const sequence of [2, 8, 5])
+      await client.unary(`${EVENT_STORE}/AppendSnapshot`, event('a', sequence))
+    t.same(sequences(await client.snapshots({})), [8, 5, 2])
+    t.same(sequences(await client.snapshots({ maxResults: 2 })), [8, 5])
+    t.same(sequences(await client.snapshots({ initialSequence: 2, maxSequence: 5 })), [5, 2])
+    t.same(sequences(await client.snapshots({ maxSequence: 7, maxResults: -1 })), [5, 2])
+    t.same(await client.snapshots({ maxSequence: -1 }), [])
+    t.same(await client.snapshots({ aggregateId: 'unknown' }), [])
+    t.same(await client.snapshots({ aggregateId: 'x'.repeat(70_000) }), [])
+    await client.append(run('many', 40))
+    for (let i = 0; i < 40; i++) await client.unary(`${EVENT_STORE}/AppendSnapshot`, event('many', i))
+    const newestFirst = Array.from({ length: 40 }, (_, i) => 39 - i)
+    t.same(sequences(await client.snapshots({ aggregateId: 'many' })), newestFirst)
+    t.same(
+      sequences(await client.snapshots({ aggregateId: 'many', maxResults: 33 })),
+      newestFirst.slice(0, 33)
+    )
+  }
+)
 
-t.test('tokens and highest sequence numbers are right, also without events', async t => {
+t.test('returns the correct tokens and highest sequence numbers, even without events', async t => {
   const { client } = await serveEvents(t)
   t.equal(await client.token('GetFirstToken'), 0)
   t.equal(await client.token('GetLastToken'), -1)
@@ -307,8 +330,8 @@ t.test('tokens and highest sequence numbers are right, also without events', asy
   await client.append([event('a', 0, 100), event('a', 1, 200), event('b', 0, 200), event('b', 1, 300)])
   t.equal(await client.token('GetFirstToken'), 0)
   t.equal(await client.token('GetLastToken'), 3)
-  t.equal(await client.tokenAt(50), 0, 'before all')
-  t.equal(await client.tokenAt(200), 1, 'the lowest of equal times')
+  t.equal(await client.tokenAt(50), 0, 'before all events')
+  t.equal(await client.tokenAt(200), 1, 'the lowest token among equal timestamps')
   t.equal(await client.tokenAt(201), 3)
   t.equal(await client.tokenAt(301), 4, 'after all events: the next token')
   t.equal(await client.highest('b'), 1)
@@ -327,7 +350,7 @@ t.test('events of one context are not visible in another', async t => {
   t.equal((await client.aggregate({})).length, 3)
 })
 
-t.test('reads that wait are served by caller in rotation, and a cancelled one takes no turn', async t => {
+t.test('queued reads are served round-robin by caller, and a cancelled one takes no slot', async t => {
   const turns = new FairLimiter(1)
   const begun: string[] = []
   const tasks = new Map(

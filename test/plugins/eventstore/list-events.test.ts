@@ -14,7 +14,7 @@ const run = (aggregate: string, count: number, first = 0) =>
   Array.from({ length: count }, (_, i) => event(aggregate, first + i))
 
 t.test(
-  'ListEvents: each event uses one permit, later requests add permits, and a half-close ends the call with OK',
+  'ListEvents: each event uses one permit, later requests add permits, and a half-close completes the call with OK',
   async t => {
     const { client } = await serveEvents(t)
     await client.append(run('a', 10))
@@ -24,7 +24,7 @@ t.test(
     await client.token('GetLastToken')
     t.same(tracked.tokens, [2, 3, 4])
     tracked.send({ trackingToken: 0, numberOfPermits: 100 })
-    await eventually(() => tracked.received.length === 8, 'the rest arrives')
+    await eventually(() => tracked.received.length === 8, 'the remaining events arrive')
     await client.append(run('a', 2, 10))
     await eventually(() => tracked.received.length === 10, 'live events arrive')
     t.same(tracked.tokens, [2, 3, 4, 5, 6, 7, 8, 9, 10, 11])
@@ -33,7 +33,7 @@ t.test(
   }
 )
 
-t.test('ListEvents: a half-close without a request ends the call with OK', async t => {
+t.test('ListEvents: a half-close without a request completes the call with OK', async t => {
   const { client, node } = await serveEvents(t)
   await client.append(run('a', 3))
   const tracked = client.track()
@@ -43,22 +43,25 @@ t.test('ListEvents: a half-close without a request ends the call with OK', async
   t.equal(node.store.trackers.size, 0)
 })
 
-t.test('ListEvents: a negative token means the first event, a future one waits for its event', async t => {
-  const { client } = await serveEvents(t)
-  await client.append(run('a', 2))
-  const negative = client.track()
-  negative.send({ trackingToken: -7, numberOfPermits: 10 })
-  const ahead = client.track()
-  ahead.send({ trackingToken: 3, numberOfPermits: 10 })
-  await eventually(() => negative.received.length === 2, 'both events arrive')
-  await client.append(run('a', 2, 2))
-  await eventually(() => ahead.received.length === 1, 'the awaited event arrives')
-  t.same(ahead.tokens, [3])
-  for (const tracked of [negative, ahead]) {
-    tracked.call.cancel()
-    t.equal((await tracked.ended).status, status.CANCELLED)
+t.test(
+  'ListEvents: a negative token starts at the first event, and a future token waits for its event',
+  async t => {
+    const { client } = await serveEvents(t)
+    await client.append(run('a', 2))
+    const negative = client.track()
+    negative.send({ trackingToken: -7, numberOfPermits: 10 })
+    const ahead = client.track()
+    ahead.send({ trackingToken: 3, numberOfPermits: 10 })
+    await eventually(() => negative.received.length === 2, 'both events arrive')
+    await client.append(run('a', 2, 2))
+    await eventually(() => ahead.received.length === 1, 'the awaited event arrives')
+    t.same(ahead.tokens, [3])
+    for (const tracked of [negative, ahead]) {
+      tracked.call.cancel()
+      t.equal((await tracked.ended).status, status.CANCELLED)
+    }
   }
-})
+)
 
 t.test('ListEvents: events of blacklisted types are skipped and use no permit', async t => {
   const { client } = await serveEvents(t)
@@ -66,7 +69,7 @@ t.test('ListEvents: events of blacklisted types are skipped and use no permit', 
   await client.append([event('a', 0), event('a', 1)])
   const tracked = client.track()
   tracked.send({ numberOfPermits: 1, blacklist: [{ ...unwanted, revision: '2' }] })
-  await eventually(() => tracked.received.length === 1, 'another revision is not left out')
+  await eventually(() => tracked.received.length === 1, 'a different revision is not excluded')
   tracked.send({ numberOfPermits: 1, blacklist: [unwanted] })
   const plain = Buffer.from([0x0a, 1, 0x78])
   await client.append([event('a', 2), plain])
@@ -76,7 +79,7 @@ t.test('ListEvents: events of blacklisted types are skipped and use no permit', 
   await tracked.ended
 })
 
-t.test('ListEvents: a stream without permits fails with AXONIQ-0001 after the time limit', async t => {
+t.test('ListEvents: a stream without permits fails with AXONIQ-0001 after the timeout', async t => {
   const { client, node } = await serveEvents(t)
   await client.append(run('a', 3))
   const tracked = client.track()
@@ -86,7 +89,7 @@ t.test('ListEvents: a stream without permits fails with AXONIQ-0001 after the ti
   t.match(await tracked.ended, { status: status.CANCELLED, errorCode: 'AXONIQ-0001', text: /permits/ })
 })
 
-t.test('ListEvents: both a deleted context and a cancel end the stream completely', async t => {
+t.test('ListEvents: deleting the context or cancelling the call fully closes the stream', async t => {
   const { client, node, server } = await serveEvents(t)
   await node.contexts.createContext({ context: 'other' })
   const tracked = client.track('other')
@@ -107,7 +110,7 @@ t.test('ListEvents: both a deleted context and a cancel end the stream completel
   )
 })
 
-t.test('ListEvents: a first request after the context was deleted ends with OK', async t => {
+t.test('ListEvents: a first request after the context was deleted completes with OK', async t => {
   const { client, node, server } = await serveEvents(t)
   await node.contexts.createContext({ context: 'other' })
   await client.append(run('a', 3), 'other')
@@ -139,7 +142,7 @@ t.test('the largest accepted event can be read by a client with the same message
 })
 
 t.test(
-  'ListEvents: streams of one connection get a large event in turns, and each misses nothing',
+  'ListEvents: streams on one connection share slots for a large event, and none misses an event',
   async t => {
     const { client, node } = await serveEvents(t)
     await client.append([10, 600_000, 10].map((bytes, i) => testEvent('a', i, bytes)))
@@ -162,11 +165,11 @@ t.test(
     t.equal(streams.filter(({ tokens }) => tokens.length === 2).length, 16)
 
     for (const { call } of [streams.shift()!, streams.pop()!, other]) call.onCancel()
-    t.equal(limits.streamedEvents.waiting, 22, 'streams that end give up their turn and their place')
+    t.equal(limits.streamedEvents.waiting, 22, 'closed streams release their slot or leave the queue')
     await eventually(() => {
       for (const { call } of streams) call.onDrain()
       return streams.every(({ tokens }) => tokens.join() === '0,1,2')
-    }, 'all streams have all events')
+    }, 'all streams have received all events')
     for (const { call } of streams) call.onCancel()
   }
 )

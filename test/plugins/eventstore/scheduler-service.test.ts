@@ -14,7 +14,7 @@ import { event } from '../../eventstore/store-fixture.js'
 import { eventually } from '../grpc/fixture.js'
 import { failureOf, SCHEDULER, type Service, serveEvents } from './service-fixture.js'
 
-/** A field that no version of `Event` has, number 100. */
+/** Field 100, which no version of `Event` has. */
 const UNKNOWN_FIELD = Buffer.from([0xa2, 0x06, 3, 1, 2, 3])
 const DAY_MS = 24 * 60 * 60_000
 
@@ -34,29 +34,32 @@ t.test('an event is published when it is due, unchanged except for its timestamp
   t.equal(decodeMessage(Event, published!).timestamp, dueMs)
 })
 
-t.test('an event that is already due is published at once', async t => {
+t.test('an event that is already due is published immediately', async t => {
   const service = await serveEvents(t)
   await schedule(service, 1, event('a', 0))
   service.node.clock.advance(0)
   await eventually(() => service.node.store.lastToken() === 0, 'the event is published')
 })
 
-t.test('rescheduling replaces the earlier event; an empty or unknown token only schedules', async t => {
-  const service = await serveEvents(t)
-  const { node, client } = service
-  const now = node.clock.now()
-  const token = await schedule(service, now + 1000, event('a', 0))
-  const next = await reschedule(service, token, now + 2000, Buffer.concat([event('b', 0), UNKNOWN_FIELD]))
-  t.not(next, token)
-  await reschedule(service, '', now + 2000, event('c', 0))
-  await reschedule(service, 'unknown', now + 2000, event('d', 0))
-  await reschedule(service, 'x'.repeat(70_000), now + DAY_MS, event('e', 0))
-  t.equal(node.store.feature(scheduleFeature).count, 4)
-  node.clock.advance(2000)
-  await eventually(() => node.store.lastToken() === 2, 'the three are published')
-  t.equal(await client.highest('a'), -1)
-  t.ok((await client.aggregate({ aggregateId: 'b' }))[0]!.includes(UNKNOWN_FIELD))
-})
+t.test(
+  'rescheduling replaces the earlier event, and an empty or unknown token just schedules a new one',
+  async t => {
+    const service = await serveEvents(t)
+    const { node, client } = service
+    const now = node.clock.now()
+    const token = await schedule(service, now + 1000, event('a', 0))
+    const next = await reschedule(service, token, now + 2000, Buffer.concat([event('b', 0), UNKNOWN_FIELD]))
+    t.not(next, token)
+    await reschedule(service, '', now + 2000, event('c', 0))
+    await reschedule(service, 'unknown', now + 2000, event('d', 0))
+    await reschedule(service, 'x'.repeat(70_000), now + DAY_MS, event('e', 0))
+    t.equal(node.store.feature(scheduleFeature).count, 4)
+    node.clock.advance(2000)
+    await eventually(() => node.store.lastToken() === 2, 'all three events are published')
+    t.equal(await client.highest('a'), -1)
+    t.ok((await client.aggregate({ aggregateId: 'b' }))[0]!.includes(UNKNOWN_FIELD))
+  }
+)
 
 t.test('a cancelled event is not published, and cancelling an unknown token succeeds', async t => {
   const service = await serveEvents(t)
@@ -75,7 +78,7 @@ t.test('a cancelled event is not published, and cancelling an unknown token succ
   t.equal(node.store.feature(scheduleFeature).count, 0)
 })
 
-t.test('an event that could never be published is refused, and nothing is scheduled', async t => {
+t.test('rejects an event that could never be published, and schedules nothing', async t => {
   const service = await serveEvents(t)
   const { client, node } = service
   const refused = async (method: string, request: Buffer, wanted: unknown) =>
@@ -98,7 +101,7 @@ t.test('an event that could never be published is refused, and nothing is schedu
   t.equal(node.store.feature(scheduleFeature).count, 0)
 })
 
-t.test('a scheduled event that no longer fits its aggregate fails without stopping the context', async t => {
+t.test('a scheduled event with an outdated sequence number fails without stopping the context', async t => {
   const service = await serveEvents(t)
   const { node, client } = service
   const aggregate = 'x'.repeat(65_000)
@@ -107,7 +110,7 @@ t.test('a scheduled event that no longer fits its aggregate fails without stoppi
   node.clock.advance(1)
   await eventually(
     () => node.store.feature(scheduleFeature).count === 0,
-    'the scheduled event is not tried again'
+    'the scheduled event is not retried'
   )
   await client.append([event('a', 0)])
   t.equal(await client.token('GetLastToken'), 1)

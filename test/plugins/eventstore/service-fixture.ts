@@ -41,7 +41,7 @@ export interface ServiceOptions {
   readonly receiveBytesMax?: number
 }
 
-/** The services of the plugin behind the real gRPC server, with a directory of their own. */
+/** Serves the plugin's services through the real gRPC server, using a temporary directory. */
 export async function serveEvents(t: Test, options: ServiceOptions = {}): Promise<Service> {
   const directory = mkdtempSync(join(tmpdir(), 'myelin-events-'))
   const node = await StoreFixture.open({
@@ -82,7 +82,7 @@ export interface Failure {
 
 const bytes = (message: Buffer) => message
 
-/** Sends and receives raw messages, so that tests see the bytes. */
+/** Sends and receives raw messages, so that tests can inspect the bytes. */
 export class TestClient {
   readonly raw: Client
 
@@ -94,7 +94,7 @@ export class TestClient {
     this.raw.close()
   }
 
-  /** AppendEvent: all events, then half-close. */
+  /** Calls AppendEvent: sends all events, then half-closes. */
   append(events: readonly Buffer[], context = 'default'): Promise<Buffer> {
     return new Promise((resolve, reject) => {
       const call = this.openAppend(context, (error, reply) =>
@@ -130,7 +130,7 @@ export class TestClient {
     return this.raw.makeServerStreamRequest<Buffer, Buffer>(path, bytes, bytes, request, inContext(context))
   }
 
-  /** All messages of a server stream; rejects with its error. */
+  /** Collects all messages of a server stream, or rejects with its error. */
   list(method: string, request: Buffer, context = 'default'): Promise<Buffer[]> {
     const call = this.openList(method, request, context)
     const messages: Buffer[] = []
@@ -185,7 +185,7 @@ export class TestClient {
   }
 }
 
-/** One call of ListEvents. */
+/** One ListEvents call. */
 export class Tracked {
   readonly received: { readonly token: number; readonly bytes: Buffer }[] = []
   readonly ended: Promise<Failure>
@@ -236,7 +236,7 @@ export function failure(error: ServiceError): Failure {
   return { status: error.code, errorCode: code?.toString(), text: error.details }
 }
 
-/** The error that a call ends with. */
+/** Returns the error that a call fails with. */
 export async function failureOf(call: Promise<unknown>): Promise<Failure> {
   try {
     await call

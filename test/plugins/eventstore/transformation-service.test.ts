@@ -26,22 +26,25 @@ async function serve() {
   }
 }
 
-t.test('a client that takes no acknowledgements is held back, and gets all of them later', async t => {
-  const { caller, send, acknowledged } = await serve()
-  caller.isReading = false
-  let sent = 0
-  for (let turn = 0; turn < 200; turn++) {
-    if (!caller.isPaused) send(sent++)
-    await new Promise(setImmediate)
+t.test(
+  'a client that does not read acknowledgements gets backpressure, and receives them all later',
+  async t => {
+    const { caller, send, acknowledged } = await serve()
+    caller.isReading = false
+    let sent = 0
+    for (let turn = 0; turn < 200; turn++) {
+      if (!caller.isPaused) send(sent++)
+      await new Promise(setImmediate)
+    }
+    t.ok(sent < 100, `${sent} requests were accepted`)
+    caller.halfClose()
+    caller.drain()
+    await soon(() => caller.isOver)
+    t.same([caller.outcome, acknowledged()], ['OK', [...Array(sent).keys()]])
   }
-  t.ok(sent < 100, `${sent} requests were taken`)
-  caller.halfClose()
-  caller.drain()
-  await soon(() => caller.isOver)
-  t.same([caller.outcome, acknowledged()], ['OK', [...Array(sent).keys()]])
-})
+)
 
-t.test('the requests before a refused one are stored, and none after it', async t => {
+t.test('stores the requests before a rejected one, and none after it', async t => {
   const { caller, send, acknowledged } = await serve()
   for (const sequence of [0, 1, 2, 4, 3]) send(sequence)
   await soon(() => caller.isOver)
@@ -49,13 +52,13 @@ t.test('the requests before a refused one are stored, and none after it', async 
   t.match(caller.error, { message: /Continue with sequence 3/ })
 })
 
-t.test('a stream that a client leaves open does not delay a stop', async t => {
+t.test('a stream that a client leaves open does not delay shutdown', async t => {
   const { service, caller } = await serve()
   service.drain!()
   t.match(caller.error, { message: /This node is shutting down/ })
 })
 
-t.test('applying and compacting need the stronger role', async t => {
+t.test('applying and compacting require the more privileged role', async t => {
   const { methods } = (await serve()).service
   const guarded = methods.filter(({ operation }) => OPERATIONS[operation!].join() === 'TRANSFORM_ADMIN')
   t.same(
