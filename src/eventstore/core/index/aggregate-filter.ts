@@ -10,9 +10,9 @@ export interface AggregateFilterOptions {
 }
 
 /**
- * An in-memory Bloom filter that answers "has this context never seen this aggregate?". A wrong answer would allow a duplicate sequence
- * number, so the filter is never persisted, where it could diverge from the index. It is built from the index in the background and is not
- * used until it is complete. Only contexts that receive new aggregates build one, so it costs nothing at startup or for idle contexts.
+ * A Bloom filter of a context's aggregate ids, which avoids state store lookups for new aggregates. A false negative would allow a duplicate
+ * sequence number, so the filter is never persisted, where it could diverge from the index. It is built from the index in the background,
+ * and is not used until it is complete. Only contexts that receive new aggregates build one, so it costs nothing at startup or while idle.
  */
 export class AggregateFilter {
   #state: 'waiting' | 'building' | 'ready' | 'closed' = 'waiting'

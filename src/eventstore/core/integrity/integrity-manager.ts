@@ -256,9 +256,9 @@ export class IntegrityManager {
   }
 
   /**
-   * Replaces with placeholders the events that have no intact copy here, on another member, in `directory` or in an earlier repair
-   * directory, and returns their token ranges. Rejects with AXONIQ-7000 while a member is unreachable, because it may have the events, or
-   * if one of them was found earlier in a repair directory on any member.
+   * Writes placeholders for the events that have no intact copy on any member, in `directory`, or in an earlier repair directory, and
+   * returns their token ranges. Rejects with AXONIQ-7000 while a member is unreachable, because it may have the events. Also rejects if any
+   * member has previously found one of the events in a repair directory.
    */
   acceptLoss(context: ContextName, directory?: RepairDirectory): Promise<TokenRange[]> {
     return this.repairer.runExclusive(async () => {
