@@ -80,7 +80,7 @@ export function readSelection(message: Buffer, termsMax = Number.POSITIVE_INFINI
 }
 
 /** Encodes a `ConsistencyCondition` that fails if any event at or after `from` has one of `tags`, which must not be empty. */
-export function encodeAnyTag(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
+export function encodeAnyTagCondition(from: number, tags: readonly { key: Buffer; value: Buffer }[]): Buffer {
   const criteria = tags.map(({ key, value }) => {
     const tag = wrapMessage(CriterionField.tag >>> 3, encodePair(key, value))
     return wrapMessage(SelectionField.criterion >>> 3, wrapMessage(TAGS_AND_NAMES >>> 3, tag))

@@ -14,8 +14,8 @@ import { checkSequences } from './sequence-check.js'
 export interface AggregateStateNeeds {
   readonly dcb: {
     readonly now: CheckProgress
-    search(criteria: Criteria, pace: TimeSlicer): EventSearch
-    keysWithValue(value: Buffer, range: { from: number; to: number; pace: TimeSlicer }): Promise<Buffer[]>
+    search(criteria: Criteria, slicer: TimeSlicer): EventSearch
+    keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]>
   }
   readonly retention: { readonly tombstones: DeletedAggregates }
 }

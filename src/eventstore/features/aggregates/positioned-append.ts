@@ -6,7 +6,12 @@ import type { AppendResult, StoreCore } from '../../core/feature.js'
 import type { TimeSlicer } from '../../core/read/time-slicer.js'
 import type { LiveState } from '../../core/state/replaceable-state.js'
 import { throwIfRefused } from '../../core/storage-error.js'
-import { type CheckProgress, type Condition, encodeAnyTag, readSelection } from '../../core/tags/criteria.js'
+import {
+  type CheckProgress,
+  type Condition,
+  encodeAnyTagCondition,
+  readSelection
+} from '../../core/tags/criteria.js'
 import { AGGREGATE_KEY } from '../../core/tags/terms.js'
 import type { AggregateState } from './aggregate-state.js'
 import { invalidSequenceError } from './sequence-check.js'
@@ -17,7 +22,7 @@ export interface ConditionalAppender {
   /** Stores the events, or returns the token of an event that violates the condition. The caller has already checked up to `since`. */
   append(
     request: { condition: Condition | undefined; events: Buffer[] },
-    pace: TimeSlicer,
+    slicer: TimeSlicer,
     since: CheckProgress
   ): Promise<AppendResult | { readonly conflict: number }>
   readonly conflicts: { record(token: number, marker: number): void }
@@ -51,7 +56,7 @@ export class PositionedAppend {
   constructor(
     private readonly needs: PositionedAppendNeeds,
     private readonly transaction: { readonly events: readonly Buffer[]; readonly scan: TransactionScan },
-    private readonly pace: TimeSlicer
+    private readonly slicer: TimeSlicer
   ) {
     const { events, scan } = transaction
     for (const id of scan.ranges.keys()) this.#types.set(id, [])
@@ -68,7 +73,7 @@ export class PositionedAppend {
     const bytes = events.reduce((sum, event) => sum + event.length, condition?.bytes.length ?? 0)
     throwIfRefused(checkTransactionSize(events.length, bytes, store.limits))
     const request = { condition, events: events.map(encodePositioned) }
-    const outcome = await appends.append(request, this.pace, checked)
+    const outcome = await appends.append(request, this.slicer, checked)
     if (!('conflict' in outcome)) return outcome.firstToken + outcome.count
     // The conflicting event has been applied by now, so checking again throws an error that names its aggregate.
     await this.#check()
@@ -96,7 +101,7 @@ export class PositionedAppend {
     const tags: { key: Buffer; value: Buffer }[] = []
     let from = checked.head
     for (const [aggregateId, { first }] of this.transaction.scan.ranges) {
-      const aggregate = new TaggedAggregate(state, aggregateId, this.pace)
+      const aggregate = new TaggedAggregate(state, aggregateId, this.slicer)
       const declared = first === 0 ? [] : await aggregate.declaredTypes()
       const types = distinctTypes([...declared, ...this.#types.get(aggregateId)!])
       const failure =
@@ -107,7 +112,7 @@ export class PositionedAppend {
       from = Math.min(from, Math.max(first, aggregate.start))
     }
     if (tags.length === 0) return { checked, condition: undefined }
-    const bytes = encodeAnyTag(from, tags)
+    const bytes = encodeAnyTagCondition(from, tags)
     return { checked, condition: { ...readSelection(bytes), bytes } }
   }
 }

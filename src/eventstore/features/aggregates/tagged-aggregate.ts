@@ -29,7 +29,7 @@ export class TaggedAggregate {
   constructor(
     private readonly state: AggregateState,
     private readonly aggregateId: string,
-    private readonly pace: TimeSlicer
+    private readonly slicer: TimeSlicer
   ) {
     this.id = Buffer.from(aggregateId)
     this.head = state.context.segments.nextToken
@@ -107,7 +107,7 @@ export class TaggedAggregate {
   async types(): Promise<Buffer[]> {
     const declared = await this.declaredTypes()
     if (declared.length > 0) return declared
-    const range = { from: this.start, to: this.head, pace: this.pace }
+    const range = { from: this.start, to: this.head, slicer: this.slicer }
     const remaining = await this.state.needs.dcb.keysWithValue(this.id, range)
     const deleted = await this.#tombstones.keysWithValue(this.id, this.start)
     return distinctTypes([...remaining, ...deleted])
@@ -136,13 +136,13 @@ export class TaggedAggregate {
   }
 
   #search(types: readonly Buffer[]): EventSearch {
-    return this.state.needs.dcb.search(this.#criteria(types), this.pace)
+    return this.state.needs.dcb.search(this.#criteria(types), this.slicer)
   }
 
   /** Call this after searching the remaining events, so that it also covers events deleted during that search. */
   #lastDeleted(types: readonly Buffer[], from: number): Promise<number | undefined> | undefined {
     if (from >= this.state.context.segments.firstToken) return undefined
-    return this.#tombstones.lastMatch(this.#criteria(types), from, this.pace)
+    return this.#tombstones.lastMatch(this.#criteria(types), from, this.slicer)
   }
 
   /** Returns the last classic event, or undefined if there is none or retention has deleted it. */

@@ -59,18 +59,18 @@ export class ConditionalAppends {
   /** Appends events that are in stored form, or returns the conflict. If `since` is given, the caller has already checked up to there. */
   async append(
     request: Pick<AppendRequest, 'condition' | 'events'>,
-    pace: TimeSlicer,
+    slicer: TimeSlicer,
     since?: CheckProgress
   ): Promise<AppendResult | Conflict> {
     for (let round = 1; ; round++) {
-      const outcome = await this.#checkAndPropose(request, pace, since)
+      const outcome = await this.#checkAndPropose(request, slicer, since)
       if (!('isUnchecked' in outcome) || round === CHECK_ROUNDS_MAX) return outcome
     }
   }
 
   async #checkAndPropose(
     { condition, events }: Pick<AppendRequest, 'condition' | 'events'>,
-    pace: TimeSlicer,
+    slicer: TimeSlicer,
     since?: CheckProgress
   ): Promise<AppendResult | Conflict> {
     const { now } = this.#state
@@ -79,7 +79,7 @@ export class ConditionalAppends {
       this.#state.isDefinitelyMet(condition, since ?? { head: 0, tagChanges: now.tagChanges })
     const checked = isMet
       ? now
-      : await this.slowChecks.measure(condition, () => this.#check(condition, pace, since))
+      : await this.slowChecks.measure(condition, () => this.#check(condition, slicer, since))
     if ('conflict' in checked) return checked
     const entry = encodeAppendIf(
       this.store.header(DcbEntry.appendIf),
@@ -101,26 +101,30 @@ export class ConditionalAppends {
 
   async #check(
     condition: Condition,
-    pace: TimeSlicer,
+    slicer: TimeSlicer,
     since?: CheckProgress
   ): Promise<CheckProgress | Conflict> {
     const { tagChanges } = this.#state.now
-    const outcome = await this.#search(condition, pace, since)
+    const outcome = await this.#search(condition, slicer, since)
     if (!('conflict' in outcome)) return outcome
     // A previous leader may have acknowledged a tag removal that this node has not applied yet.
     await this.store.caughtUp()
-    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, pace, since)
+    return this.#state.now.tagChanges === tagChanges ? outcome : this.#search(condition, slicer, since)
   }
 
-  #search(condition: Condition, pace: TimeSlicer, since?: CheckProgress): Promise<CheckProgress | Conflict> {
+  #search(
+    condition: Condition,
+    slicer: TimeSlicer,
+    since?: CheckProgress
+  ): Promise<CheckProgress | Conflict> {
     return this.state.read(async dcb => {
       let checked = since ?? { head: 0, tagChanges: dcb.now.tagChanges }
       for (let round = 1; ; round++) {
         const { now } = dcb
         // Check the tombstones last, so that they cover events deleted during the search.
         const conflict =
-          (await dcb.findConflict(condition, checked, pace)) ??
-          (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), pace))
+          (await dcb.findConflict(condition, checked, slicer)) ??
+          (await dcb.tombstones.lastMatch(condition.criteria, Math.max(condition.from, checked.head), slicer))
         if (conflict !== undefined) return { conflict }
         checked = now
         const backlog = dcb.now.head - now.head + dcb.now.tagChanges - now.tagChanges
@@ -143,7 +147,7 @@ export class ConditionalAppends {
     if (condition.from > head) throw cannotRetryError()
     const find = (from: number) =>
       this.state.read(state =>
-        findTransaction(state, events, { from, pace: this.store.createTimeSlicer(caller) })
+        findTransaction(state, events, { from, slicer: this.store.createTimeSlicer(caller) })
       )
     const stored = await find(Math.max(condition.from, retriedFrom))
     if (stored !== undefined) return stored

@@ -132,11 +132,11 @@ export class DcbReads {
     caller: Cancellable,
     deleted: 'fail' | 'skip'
   ): AsyncGenerator<MatchedEvent[]> {
-    const pace = this.store.createTimeSlicer(caller)
+    const slicer = this.store.createTimeSlicer(caller)
     let next = from
     for await (const events of this.state.readChunks(state =>
-      state.search(criteria, pace).events(next, head, async at => {
-        const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, pace) : undefined
+      state.search(criteria, slicer).events(next, head, async at => {
+        const token = deleted === 'fail' ? await state.tombstones.lastMatch(criteria, at, slicer) : undefined
         if (token !== undefined)
           throw state.tombstones.readError(`context ${this.store.name} that match these criteria`, token)
       })

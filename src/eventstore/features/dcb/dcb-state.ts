@@ -96,12 +96,12 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
     throw new ServerError('AXONIQ-2311', message, { status: GrpcStatus.FAILED_PRECONDITION })
   }
 
-  search(criteria: Criteria, pace: TimeSlicer): TagSearch {
-    return new TagSearch(this, criteria, pace)
+  search(criteria: Criteria, slicer: TimeSlicer): TagSearch {
+    return new TagSearch(this, criteria, slicer)
   }
 
   /** See `keysWithValue` in `tag-keys.ts`. */
-  keysWithValue(value: Buffer, range: { from: number; to: number; pace: TimeSlicer }): Promise<Buffer[]> {
+  keysWithValue(value: Buffer, range: { from: number; to: number; slicer: TimeSlicer }): Promise<Buffer[]> {
     return keysWithValue(this, value, range)
   }
 
@@ -127,7 +127,7 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
   async findConflict(
     { from, criteria }: Selection,
     checked: CheckProgress,
-    pace: TimeSlicer
+    slicer: TimeSlicer
   ): Promise<number | undefined> {
     const { head, tagChanges } = this.now
     // An event's changed tags outlive the event itself.
@@ -137,15 +137,15 @@ export class DcbState implements FeatureState<SavedTagChanges | undefined>, Sear
         const token = await this.changes.tokenOf(change)
         const now = token >= Math.max(from, oldest) ? await this.changes.current(token) : undefined
         if (now !== undefined && this.#mayMatch(criteria, token, now)) return token
-        if (pace.spend(WorkCost.key)) await pace.pause()
+        if (slicer.spend(WorkCost.key)) await slicer.pause()
       }
     } finally {
-      pace.release()
+      slicer.release()
     }
     const { segments, index, changes, transformedBefore } = this
     // Events stored after a check can only have been retagged after it, so the loop above has already seen every tag added to them.
     const scope = { segments, index, changes, transformedBefore, ignoresAddedTags: checked.head > 0 }
-    return new TagSearch(scope, criteria, pace).first(Math.max(from, checked.head), head)
+    return new TagSearch(scope, criteria, slicer).first(Math.max(from, checked.head), head)
   }
 
   prepare({ kind }: EntryHeader, data: Buffer): Promise<void> | undefined {

@@ -20,14 +20,14 @@ export function readEventIdentifier(stored: Buffer): string {
 export async function findTransaction(
   { segments, index }: SearchScope,
   events: readonly Buffer[],
-  { from, pace }: { readonly from: number; readonly pace: TimeSlicer }
+  { from, slicer }: { readonly from: number; readonly slicer: TimeSlicer }
 ): Promise<AppendResult | undefined> {
   const first = events[0]!
   const terms = eventTerms(first)
   const search = new TagSearch(
     { segments, index },
     [{ names: terms.slice(0, 1), tags: terms.slice(1) }],
-    pace
+    slicer
   )
   for await (const found of search.events(from, segments.nextToken - events.length + 1)) {
     for (const { token, event } of found) {

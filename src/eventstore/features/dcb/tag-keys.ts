@@ -15,7 +15,7 @@ const KEYS_MAX = 1000
 export async function keysWithValue(
   { segments, index }: SearchScope,
   value: Buffer,
-  { from, to, pace }: { readonly from: number; readonly to: number; readonly pace: TimeSlicer }
+  { from, to, slicer }: { readonly from: number; readonly to: number; readonly slicer: TimeSlicer }
 ): Promise<Buffer[]> {
   const prefix = encodeTerm(value)
   const tags = new Set<Term>()
@@ -38,12 +38,12 @@ export async function keysWithValue(
         for await (const term of source.tagsWithValue(prefix)) add(term)
         at = nextToken
       }
-      if (pace.spend(source?.cost ?? EVENTS_PER_READ * WorkCost.event)) await pace.pause()
+      if (slicer.spend(source?.cost ?? EVENTS_PER_READ * WorkCost.event)) await slicer.pause()
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       index.discard(error)
     } finally {
-      pace.release()
+      slicer.release()
     }
   }
   return [...tags].flatMap(tag => decodeTagKey(tag) ?? []).sort(Buffer.compare)

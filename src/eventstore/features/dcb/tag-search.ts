@@ -47,7 +47,7 @@ export class TagSearch {
   constructor(
     private readonly scope: SearchScope,
     private readonly criteria: Criteria,
-    private readonly pace: TimeSlicer
+    private readonly slicer: TimeSlicer
   ) {}
 
   /** Returns the token of the first match. */
@@ -96,7 +96,7 @@ export class TagSearch {
         // Readers with many matches only yield to the event loop. If they queued behind other searches, a large number of projections could
         // not keep up with appends.
         delivered = 0
-        await this.pace.yield()
+        await this.slicer.yield()
       }
       at = next
     }
@@ -123,22 +123,22 @@ export class TagSearch {
         return page
       return await this.#applyTagChanges(changes, page.found, { ...range, to: page.next })
     } finally {
-      this.pace.release()
+      this.slicer.release()
     }
   }
 
   /** Queries the index by tags only, and reads the names from the events. */
   async #searchWithStaleNames(range: SearchRange): Promise<Page> {
-    const { scope, criteria, pace } = this
+    const { scope, criteria, slicer } = this
     if (criteria.some(({ tags }) => tags.length === 0)) return this.#scan(range)
     const byTags = criteria.map(({ tags }) => ({ tags, names: [] }))
-    const { found: candidates, next } = await new TagSearch(scope, byTags, pace).#searchIndex(range)
+    const { found: candidates, next } = await new TagSearch(scope, byTags, slicer).#searchIndex(range)
     const found: Match[] = []
     for (let read = 0; read < candidates.length; ) {
       for (const { event } of await readMatches(scope.segments, candidates, read)) {
         if (matchesTerms(criteria, eventTerms(event))) found.push(candidates[read]!)
         read++
-        if (pace.spend(WorkCost.event + termCount(criteria))) await pace.pause()
+        if (slicer.spend(WorkCost.event + termCount(criteria))) await slicer.pause()
       }
     }
     return { found, next }
@@ -169,13 +169,18 @@ export class TagSearch {
           limit: range.limit - found.length
         }
         const possible = pruneCriteria(source, this.criteria)
-        if (this.pace.spend(filterCost)) await this.pace.pause()
+        if (this.slicer.spend(filterCost)) await this.slicer.pause()
         const more =
-          possible.length === 0 ? [] : await new PostingListSearch(source, this.pace).find(possible, within)
+          possible.length === 0 ? [] : await new PostingListSearch(source, this.slicer).find(possible, within)
         found.push(...more)
         next = completeUpTo(more, within)
         source = index.sourceOf(next)
-      } while (source !== undefined && next < range.to && found.length < range.limit && !this.pace.hasPermit)
+      } while (
+        source !== undefined &&
+        next < range.to &&
+        found.length < range.limit &&
+        !this.slicer.hasPermit
+      )
     } catch (error) {
       if (!(error instanceof UnusableTableError)) throw error
       index.discard(error)
@@ -184,7 +189,7 @@ export class TagSearch {
   }
 
   async #scan({ from, to, limit }: SearchRange): Promise<Page> {
-    const { criteria, pace } = this
+    const { criteria, slicer } = this
     const positions: number[] = []
     const { events } = await this.scope.segments
       .cursor(from)
@@ -204,8 +209,8 @@ export class TagSearch {
       }
       token++
       if (found.length === limit) break
-      if (terms !== undefined && pace.spend(WorkCost.event + terms.length * WorkCost.term + criteriaCost))
-        await pace.pause()
+      if (terms !== undefined && slicer.spend(WorkCost.event + terms.length * WorkCost.term + criteriaCost))
+        await slicer.pause()
     }
     return { found, next: token }
   }
@@ -215,7 +220,7 @@ export class TagSearch {
    * criteria's tags. Each is evaluated against its current tags.
    */
   async #applyTagChanges(changes: TagChanges, stored: readonly Match[], range: SearchRange): Promise<Page> {
-    const { criteria, pace } = this
+    const { criteria, slicer } = this
     let candidates = stored
     const requestedTags = this.scope.ignoresAddedTags ? [] : criteria.flatMap(({ tags }) => tags)
     for (const tag of new Set(requestedTags)) {
@@ -225,7 +230,7 @@ export class TagSearch {
         added.map(token => ({ token })),
         range.limit
       )
-      if (pace.spend(WorkCost.key)) await pace.pause()
+      if (slicer.spend(WorkCost.key)) await slicer.pause()
     }
     const cost = WorkCost.key + termCount(criteria)
     const found: Match[] = []
@@ -234,7 +239,7 @@ export class TagSearch {
       const name = now && ((await this.#currentName(candidate)) ?? now.name)
       if (now === undefined || matches(criteria, term => term === name || now.tags.has(term)))
         found.push(candidate)
-      if (pace.spend(cost)) await pace.pause()
+      if (slicer.spend(cost)) await slicer.pause()
     }
     return { found, next: completeUpTo(candidates, range) }
   }

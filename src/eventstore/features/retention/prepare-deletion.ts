@@ -19,7 +19,7 @@ const BYTES_PER_READ = 512 * 1024
 export async function prepareDeletion(
   state: RetentionState,
   before: number,
-  pace: TimeSlicer
+  slicer: TimeSlicer
 ): Promise<DeletionStep> {
   const { segments } = state.context
   const { dcb, transformations } = state.needs
@@ -45,15 +45,15 @@ export async function prepareDeletion(
           last.set(term, [to, term === aggregateTag && !isTagged(event) ? typeTag : undefined])
         to++
         bytes += event.length
-        if (pace.spend(WorkCost.event + stored.length * WorkCost.term)) await pace.pause()
+        if (slicer.spend(WorkCost.event + stored.length * WorkCost.term)) await slicer.pause()
       }
     }
     for (const [term, found] of last) {
       tombstones.push(createTombstone(term, ...found))
-      if (pace.spend(WorkCost.block)) await pace.pause()
+      if (slicer.spend(WorkCost.block)) await slicer.pause()
     }
   } finally {
-    pace.release()
+    slicer.release()
   }
   return { ...seen, to, tombstones }
 }

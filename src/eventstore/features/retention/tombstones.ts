@@ -63,7 +63,7 @@ export class Tombstones implements DeletedEvents {
    * exact if each criterion has a single term. Multiple terms count as a match even if they occurred on different events, and so does any
    * event whose tombstones were lost.
    */
-  async lastMatch(criteria: Criteria, from: number, pace: TimeSlicer): Promise<number | undefined> {
+  async lastMatch(criteria: Criteria, from: number, slicer: TimeSlicer): Promise<number | undefined> {
     const { segments } = this.context
     if (from >= segments.firstToken || this.retention.ignoresDeleted) return undefined
     if (criteria.length === 0) return segments.firstToken - 1
@@ -71,12 +71,12 @@ export class Tombstones implements DeletedEvents {
     try {
       for (const { tags, names } of this.areRelevant ? criteria : []) {
         let token = names.length === 0 ? Number.POSITIVE_INFINITY : -1
-        for (const name of names) token = Math.max(token, await this.#lastToken(name, pace))
-        for (const tag of tags) if (token >= from) token = Math.min(token, await this.#lastToken(tag, pace))
+        for (const name of names) token = Math.max(token, await this.#lastToken(name, slicer))
+        for (const tag of tags) if (token >= from) token = Math.min(token, await this.#lastToken(tag, slicer))
         last = Math.max(last, token)
       }
     } finally {
-      pace.release()
+      slicer.release()
     }
     return last >= Math.max(from, 0) ? last : undefined
   }
@@ -105,8 +105,8 @@ export class Tombstones implements DeletedEvents {
       .flatMap(({ suffix }) => decodeKeyField(suffix.toString('latin1', prefix.length)) ?? [])
   }
 
-  async #lastToken(term: Term, pace: TimeSlicer): Promise<number> {
-    if (pace.spend(WorkCost.key)) await pace.pause()
+  async #lastToken(term: Term, slicer: TimeSlicer): Promise<number> {
+    if (slicer.spend(WorkCost.key)) await slicer.pause()
     return (await this.#get(term))?.readUIntBE(0, TOKEN_BYTES) ?? -1
   }
 

@@ -71,23 +71,23 @@ export class Memtable implements PostingSource {
     return [...this.#keys].map(key => value + key).filter(tag => tag !== value && this.#events.has(tag))
   }
 
-  sortedTerms(pace: TimeSlicer): Promise<Term[]> {
-    return sortInSlices([...this.#events.keys()], pace)
+  sortedTerms(slicer: TimeSlicer): Promise<Term[]> {
+    return sortInSlices([...this.#events.keys()], slicer)
   }
 }
 
 /** A merge sort that yields to the event loop, because a single `sort` of 100,000 terms would block all calls for 50 ms. */
-async function sortInSlices(terms: Term[], pace: TimeSlicer): Promise<Term[]> {
+async function sortInSlices(terms: Term[], slicer: TimeSlicer): Promise<Term[]> {
   if (terms.length <= SORT_BATCH_TERMS) {
-    if (pace.spend(terms.length * WorkCost.term)) await pace.pause()
+    if (slicer.spend(terms.length * WorkCost.term)) await slicer.pause()
     return terms.sort()
   }
-  const left = await sortInSlices(terms.slice(0, terms.length >>> 1), pace)
-  const right = await sortInSlices(terms.slice(left.length), pace)
+  const left = await sortInSlices(terms.slice(0, terms.length >>> 1), slicer)
+  const right = await sortInSlices(terms.slice(left.length), slicer)
   for (let at = 0, i = 0, j = 0; at < terms.length; at++) {
     const isLeft = j === right.length || (i < left.length && left[i]! < right[j]!)
     terms[at] = isLeft ? left[i++]! : right[j++]!
-    if (pace.spend(WorkCost.posting)) await pace.pause()
+    if (slicer.spend(WorkCost.posting)) await slicer.pause()
   }
   return terms
 }

@@ -21,7 +21,7 @@ export function pruneCriteria(source: PostingSource, criteria: Criteria): Criter
 export class PostingListSearch {
   constructor(
     private readonly source: PostingSource,
-    private readonly pace: TimeSlicer
+    private readonly slicer: TimeSlicer
   ) {}
 
   /** Returns the matches in the range, in token order. `criteria` must not be empty. */
@@ -30,7 +30,7 @@ export class PostingListSearch {
     for (const criterion of criteria) {
       const more = await this.#intersect(criterion, { ...range, to: completeUpTo(found, range) })
       found = mergeMatches(found, more, range.limit)
-      if (more.length > 0) this.pace.spend(found.length)
+      if (more.length > 0) this.slicer.spend(found.length)
     }
     return found
   }
@@ -40,10 +40,10 @@ export class PostingListSearch {
    * rotation advances the candidate to its next event, until all agree. The rarest requirement therefore determines the cost.
    */
   async #intersect({ tags, names }: Criterion, { from, to, limit }: SearchRange): Promise<Match[]> {
-    const { source, pace } = this
+    const { source, slicer } = this
     const requirements = tags.map(tag => [new TermCursor(tag)])
     if (names.length > 0) requirements.push(names.map(name => new TermCursor(name)))
-    pace.spend(tags.length + names.length)
+    slicer.spend(tags.length + names.length)
     const found: Match[] = []
     let candidate = from
     let agreeing = 0
@@ -52,7 +52,7 @@ export class PostingListSearch {
       let nearest = cursors[0]!
       for (const cursor of cursors) {
         while (!cursor.seek(candidate)) {
-          if (pace.spend(source.cost)) await pace.pause()
+          if (slicer.spend(source.cost)) await slicer.pause()
           const postings = source.postings(cursor.term, candidate)
           cursor.continueWith(postings instanceof Promise ? await postings : postings)
         }
@@ -64,7 +64,7 @@ export class PostingListSearch {
         found.push({ token: candidate++, location: nearest.location })
         agreeing = 0
       }
-      if (pace.spend(WorkCost.posting * cursors.length)) await pace.pause()
+      if (slicer.spend(WorkCost.posting * cursors.length)) await slicer.pause()
     }
     return found
   }

@@ -65,7 +65,7 @@ export class SSTableFiles {
   /** Writes a table to a temporary file, then fsyncs, renames and opens it. */
   async write(
     range: SSTableRange,
-    pace: TimeSlicer,
+    slicer: TimeSlicer,
     fill: (writer: SSTableWriter) => Promise<void>
   ): Promise<SSTable> {
     const { fs } = this.options
@@ -76,7 +76,7 @@ export class SSTableFiles {
     await fs.createDirectory(this.#directory)
     try {
       const file = await fs.open(temporaryPath, 'create')
-      const writer = new SSTableWriter(file, seed, pace)
+      const writer = new SSTableWriter(file, seed, slicer)
       const blocks = await fill(writer)
         .then(() => writer.finish())
         .finally(() => file.close())

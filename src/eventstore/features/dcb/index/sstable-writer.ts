@@ -19,11 +19,11 @@ export class SSTableWriter {
   constructor(
     private readonly file: OpenFile,
     private readonly seed: number,
-    private readonly pace: TimeSlicer
+    private readonly slicer: TimeSlicer
   ) {}
 
   async addMemtable(memtable: Memtable): Promise<void> {
-    const terms = await memtable.sortedTerms(this.pace)
+    const terms = await memtable.sortedTerms(this.slicer)
     this.#filter = TermBloomFilter.forTerms(terms.length)
     for (const term of terms) {
       if (this.#addLeaf(term, encodePostings(memtable.postings(term, 0)!))) await this.#pause()
@@ -63,7 +63,7 @@ export class SSTableWriter {
   #addLeaf(term: Term, postings: Buffer): boolean {
     this.#filter.add(term)
     this.#add(0, term, postings)
-    return this.pace.spend(WorkCost.event + (WorkCost.block * postings.length) / BLOCK_BYTES)
+    return this.slicer.spend(WorkCost.event + (WorkCost.block * postings.length) / BLOCK_BYTES)
   }
 
   #add(height: number, term: Term, postings: Buffer): void {
@@ -88,7 +88,7 @@ export class SSTableWriter {
 
   async #pause(): Promise<void> {
     if (this.#unwritten.length >= BLOCKS_PER_WRITE) await this.#write()
-    await this.pace.pause()
+    await this.slicer.pause()
   }
 
   async #write(): Promise<void> {

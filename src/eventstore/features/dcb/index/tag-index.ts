@@ -61,14 +61,14 @@ export class TagIndex {
   readonly #files: SSTableFiles
   readonly #tasks: readonly BackgroundTask[]
   readonly #cancellation = { cancelled: false }
-  readonly #catchUpPace: TimeSlicer
+  readonly #catchUpSlicer: TimeSlicer
 
   constructor(
     private readonly options: ContextOptions,
     private readonly segments: EventSegments,
     private readonly indexVersion: IndexVersion
   ) {
-    this.#catchUpPace = new TimeSlicer(this.#cancellation, options.clock)
+    this.#catchUpSlicer = new TimeSlicer(this.#cancellation, options.clock)
     this.#files = new SSTableFiles(options, segments, indexVersion.version)
     this.#active = new Memtable(segments.firstToken)
     this.#durableToken = segments.nextToken
@@ -218,7 +218,8 @@ export class TagIndex {
   /** Indexes one batch plus as many events as were appended during the last pause, so that the lag shrinks under any load. */
   async #catchUp(): Promise<void> {
     const goal = Math.max(0, this.#unindexed - EVENTS_PER_STEP)
-    if (this.#catchUpPace.spend((this.#unindexed - goal) * WorkCost.event)) await this.#catchUpPace.pause()
+    if (this.#catchUpSlicer.spend((this.#unindexed - goal) * WorkCost.event))
+      await this.#catchUpSlicer.pause()
     const cursor = this.segments.cursor(this.#active.nextToken)
     do {
       const positions: number[] = []
