@@ -69,7 +69,7 @@ export function Topology({ state }: { state: State }) {
         )}
       </svg>
       <p class="legend">
-        <span class="leader">leads</span>
+        <span class="works">leader</span>
         <span>connection or member</span>
         <span class="broken">failing or down</span>Thicker lines carry more traffic.
       </p>
