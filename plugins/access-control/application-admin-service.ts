@@ -37,12 +37,12 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
           const created = await access.saveApplication(application)
           return encodeMessage(Token, { token: created })
         },
-        about('CREATE_APP')
+        methodOptions('CREATE_APP')
       ),
       unaryMethod(
         `${SERVICE}/RefreshToken`,
         async request => encodeMessage(Token, { token: await access.renewToken(nameIn(request)) }),
-        about('RENEW_APP_TOKEN')
+        methodOptions('RENEW_APP_TOKEN')
       ),
       listMethod(
         `${SERVICE}/DeleteApplication`,
@@ -52,7 +52,7 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
           await access.deleteApplication(name)
           return []
         },
-        about('DELETE_APP')
+        methodOptions('DELETE_APP')
       ),
       unaryMethod(
         `${SERVICE}/GetApplication`,
@@ -62,18 +62,18 @@ export function applicationAdminService(access: AccessAdministration): GrpcServi
           if (found === undefined) throw new ServerError('AXONIQ-1300', `Application ${name} does not exist`)
           return overview(found)
         },
-        about('LIST_APPS')
+        methodOptions('LIST_APPS')
       ),
       listMethod(
         `${SERVICE}/GetApplications`,
         async () => access.state.applications.map(overview),
-        about('LIST_APPS')
+        methodOptions('LIST_APPS')
       )
     ]
   }
 }
 
-function about(operation: Operation) {
+function methodOptions(operation: Operation) {
   return { anyContext: true, operation }
 }
 

@@ -42,9 +42,9 @@ export function authenticationService(control: AccessControl, settings: Settings
         async (request, { peer }) => {
           const { token } = decodeMessage(Token, request)
           if (token === '') throw new ServerError('AXONIQ-1001', 'The token to verify is empty')
-          for (const [property, answer] of CONFIGURED) {
+          for (const [property, response] of CONFIGURED) {
             const configured = settings.string(`axoniq.axonserver.accesscontrol.${property}`) ?? ''
-            if (hashToken(configured) === hashToken(token)) return encodeMessage(ApplicationRoles, answer)
+            if (hashToken(configured) === hashToken(token)) return encodeMessage(ApplicationRoles, response)
           }
           const application = await control.identify({ token, from: addressOf(peer) })
           return encodeMessage(ApplicationRoles, {

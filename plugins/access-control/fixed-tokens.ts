@@ -26,9 +26,9 @@ export class FixedTokens implements Authenticator {
   /** Reads the configured tokens and the system token, which is generated if its default file does not exist. */
   async load(settings: Settings, log: Logger): Promise<void> {
     this.#readProperties(settings, log)
-    const given = settings.string(`${PREFIX}.systemtokenfile`)
-    const file = given ?? join(settings.string(`${PREFIX}.token-dir`)!, '.token')
-    const text = await readSystemToken(file, given !== undefined, log)
+    const configuredFile = settings.string(`${PREFIX}.systemtokenfile`)
+    const file = configuredFile ?? join(settings.string(`${PREFIX}.token-dir`)!, '.token')
+    const text = await readSystemToken(file, configuredFile !== undefined, log)
     this.#byHash.set(hashToken(text), { name: 'system', roles: ROLES })
   }
 

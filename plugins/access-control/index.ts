@@ -61,7 +61,7 @@ export default definePlugin({
         )
       return undefined
     }
-    const problem = openNeighbours(settings, services.get(Administration).nodes().length)
+    const problem = checkInternalToken(settings, services.get(Administration).nodes().length)
     if (problem !== undefined) throw new Error(problem)
     await fixedTokens.load(settings, log)
     return services.get(Clock).every(RECHECK_INTERVAL_MS, () => void control.recheck())
@@ -69,7 +69,7 @@ export default definePlugin({
   stop: (_context, rechecks) => rechecks?.cancel(),
   check: async settings => {
     const isOn = settings.boolean(`${PREFIX}.accesscontrol.enabled`)
-    const problem = isOn ? openNeighbours(settings, 1) : undefined
+    const problem = isOn ? checkInternalToken(settings, 1) : undefined
     const isPlain = isOn && !settings.boolean(`${PREFIX}.ssl.enabled`)
     return {
       problems: problem === undefined ? [] : [problem],
@@ -84,9 +84,9 @@ export default definePlugin({
 })
 
 /** Returns an error message if the node has peers, or is configured to join some, but has no internal token to authenticate them. */
-function openNeighbours(settings: Settings, nodes: number): string | undefined {
+function checkInternalToken(settings: Settings, nodes: number): string | undefined {
   const hasToken = settings.string(`${PREFIX}.accesscontrol.internal-token`) !== undefined
-  const hasNeighbours = nodes > 1 || settings.string(`${PREFIX}.autocluster.first`) !== undefined
-  if (hasToken || !hasNeighbours) return undefined
+  const hasPeers = nodes > 1 || settings.string(`${PREFIX}.autocluster.first`) !== undefined
+  if (hasToken || !hasPeers) return undefined
   return `Access control is enabled and this node has peers: set ${PREFIX}.accesscontrol.internal-token to the same value on all nodes`
 }

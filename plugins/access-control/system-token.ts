@@ -10,14 +10,14 @@ const READABLE_BY_OTHERS = 0o044
  * Returns the system token, which the CLI on this machine uses. A missing file is created, unless the operator configured its path. An
  * existing file is never written, so operators can provide their own token, even on a read-only volume.
  */
-export async function readSystemToken(file: string, isOperators: boolean, log: Logger): Promise<string> {
+export async function readSystemToken(file: string, isConfigured: boolean, log: Logger): Promise<string> {
   const found = await readFile(file, 'utf8').catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT' && !isOperators) return undefined
+    if (error.code === 'ENOENT' && !isConfigured) return undefined
     throw new Error(
       `Cannot read the system token from ${file}: ${error.message}. Fix the file, or change axoniq.axonserver.accesscontrol.systemtokenfile`
     )
   })
-  if (found === undefined) return makeToken(file)
+  if (found === undefined) return createTokenFile(file)
   const token = found.trim()
   if (token === '')
     throw new Error(`The system token file ${file} is empty. Remove it, or write a token to it`)
@@ -31,7 +31,7 @@ export async function readSystemToken(file: string, isOperators: boolean, log: L
 }
 
 /** Generates a token and writes it to `file`. Fails if the path already exists, even as a dangling symbolic link. */
-async function makeToken(file: string): Promise<string> {
+async function createTokenFile(file: string): Promise<string> {
   const token = newToken()
   await mkdir(dirname(file), { recursive: true })
   const handle = await open(file, 'wx', OWNER_ONLY)

@@ -6,7 +6,7 @@ const READING_METHODS = new Set(['GET', 'HEAD', 'OPTIONS'])
 const SECRET_PARAMETER = /token|password|secret|credential/i
 
 /** Logs whether TLS, access control and development mode are enabled. Called at startup. */
-export function auditProtection(settings: Settings, audit: Logger): void {
+export function logSecuritySettings(settings: Settings, audit: Logger): void {
   const state = (property: PropertyName) => (settings.boolean(property) ? 'enabled' : 'disabled')
   audit.info(
     `SSL is ${state('axoniq.axonserver.ssl.enabled')}, access control is ${state('axoniq.axonserver.accesscontrol.enabled')}`

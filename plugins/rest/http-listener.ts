@@ -81,8 +81,8 @@ export class HttpListener implements MetricsSource {
       await app.listen({ port: this.options.port, host })
     } catch (error) {
       await app.close()
-      if (!isLast && isAbsent(error)) return false
-      throw refusal(error, host, this.options)
+      if (!isLast && isAddressUnavailable(error)) return false
+      throw listenError(error, host, this.options)
     }
     this.#app = app
     return true
@@ -93,12 +93,12 @@ export class HttpListener implements MetricsSource {
   }
 }
 
-function isAbsent(error: unknown): boolean {
+function isAddressUnavailable(error: unknown): boolean {
   const { code } = error as NodeJS.ErrnoException
   return code === 'EAFNOSUPPORT' || code === 'EADDRNOTAVAIL'
 }
 
-function refusal(error: unknown, host: string, { port, portProperty }: HttpListenerOptions): Error {
+function listenError(error: unknown, host: string, { port, portProperty }: HttpListenerOptions): Error {
   const { code, message } = error as NodeJS.ErrnoException
   const reason =
     code === 'EADDRINUSE'

@@ -10,9 +10,9 @@ import {
   OPERATIONS,
   type PortTls
 } from '../../src/wire/index.js'
-import { refuseForeignHost } from './access/foreign-host.js'
-import { refuseForeignPage } from './access/foreign-page.js'
+import { rejectCrossOriginMutation } from './access/cross-origin.js'
 import { type Guard, recheckAfterBody } from './access/guard.js'
+import { checkHostHeader } from './access/host-check.js'
 import { requestAuditor } from './audit.js'
 import { ErrorResponses } from './error-responses.js'
 import type { IncomingRequest } from './incoming-request.js'
@@ -111,8 +111,8 @@ function protectRoutes(app: FastifyInstance, options: HttpServerOptions): void {
   if (guard === undefined) {
     // Without access control, any client may do anything, except a cross-origin page running in a user's browser.
     app.addHook('onRequest', async request => {
-      refuseForeignHost(request.headers, allowedHosts)
-      refuseForeignPage(incoming(request))
+      checkHostHeader(request.headers, allowedHosts)
+      rejectCrossOriginMutation(incoming(request))
     })
     return
   }

@@ -32,17 +32,17 @@ import { createGuard } from './access/guard.js'
 import { callerRoute, loginRoutes, plainLoginPage } from './access/login-routes.js'
 import { Sessions } from './access/sessions.js'
 import { actuatorRoutes } from './actuator/actuator-routes.js'
-import { auditProtection } from './audit.js'
+import { logSecuritySettings } from './audit.js'
 import { HttpListener } from './http-listener.js'
 import { diskMeters } from './meters/disk-meters.js'
 import { logMeters } from './meters/log-meters.js'
 import { processMeters } from './meters/process-meters.js'
 import { RequestMeters } from './meters/request-meters.js'
-import { always, diskSpace } from './node-health.js'
+import { alwaysUp, diskSpaceHealth } from './node-health.js'
 import { documentRoutes } from './openapi/document-routes.js'
 import { swaggerRoutes } from './openapi/swagger-routes.js'
-import { NO_PAGES, rootRoutes, versionRoute } from './page-route.js'
-import { readiness } from './readiness.js'
+import { NO_DASHBOARD_MESSAGE, rootRoutes, versionRoute } from './page-route.js'
+import { readinessHealth } from './readiness.js'
 import { type RestOptions, restOptions } from './rest-options.js'
 
 const PREFIX = 'axoniq.axonserver'
@@ -65,7 +65,7 @@ export default definePlugin({
     const options = restOptions(settings)
     const { hosts, port, contextPath, trustProxy, connectionsMax, actuatorPort } = options
     const audit = services.get(Logger).child({ logger: 'AUDIT.rest' })
-    auditProtection(settings, audit)
+    logSecuritySettings(settings, audit)
     const requests = new RequestMeters(services.get(Clock))
     const open: HttpListener[] = []
     const sources = () => [requests, sessions, ...open].flatMap(source => [...source.measurements()])
@@ -94,7 +94,7 @@ export default definePlugin({
     open.push(main)
     const { product } = services.get(KernelInfo)
     const pages = services.find(BrowserPages)
-    if (pages === undefined) log.info({}, NO_PAGES)
+    if (pages === undefined) log.info({}, NO_DASHBOARD_MESSAGE)
     const hasDocument = settings.boolean('springdoc.api-docs.enabled')
     const routes: readonly HttpRoute[] = [
       ...(actuatorPort === undefined ? actuator : []),
@@ -148,10 +148,10 @@ function actuatorOptions(services: Services, settings: Settings, options: RestOp
     app: options.showsInfo ? app : undefined,
     checks: [
       ...services.all(HealthCheck),
-      always('ping'),
-      ...(options.livenessState ? [always('livenessState')] : []),
-      ...(options.readinessState ? [readiness(info, administration, services.get(Clock))] : []),
-      diskSpace({
+      alwaysUp('ping'),
+      ...(options.livenessState ? [alwaysUp('livenessState')] : []),
+      ...(options.readinessState ? [readinessHealth(info, administration, services.get(Clock))] : []),
+      diskSpaceHealth({
         stores,
         thresholdBytes: settings.number('management.health.diskspace.threshold')
       })

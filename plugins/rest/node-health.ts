@@ -17,7 +17,7 @@ interface Space {
 }
 
 /** Returns the `diskSpace` health component: WARN if any store is low on space, and DOWN if a directory cannot be read. */
-export function diskSpace({ stores, thresholdBytes }: DiskSpaceOptions): HealthCheck {
+export function diskSpaceHealth({ stores, thresholdBytes }: DiskSpaceOptions): HealthCheck {
   return {
     name: 'diskSpace',
     check: async () => {
@@ -49,6 +49,6 @@ async function spaceOf(path: string): Promise<Space | Error> {
 }
 
 /** Returns a health component that is always UP. */
-export function always(name: string): HealthCheck {
+export function alwaysUp(name: string): HealthCheck {
   return { name, check: () => ({ status: 'UP' }) }
 }

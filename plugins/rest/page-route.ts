@@ -2,7 +2,7 @@ import { Type } from '../../src/api/index.js'
 import { type BrowserPages, defineRoute, type HttpRoute } from '../../src/wire/index.js'
 import { isBrowser, requestPath } from './incoming-request.js'
 
-export const NO_PAGES = 'the dashboard is not available: add dashboard to myelin.plugins'
+export const NO_DASHBOARD_MESSAGE = 'the dashboard is not available: add dashboard to myelin.plugins'
 
 /** The documented response of a route that serves a page. */
 export const HTML_PAGE = {
@@ -18,7 +18,8 @@ export function rootRoutes(
   pages: BrowserPages | undefined
 ): HttpRoute[] {
   const api = `${contextPath}/v1/public`
-  const hint = pages === undefined ? `However, ${NO_PAGES}` : 'Open this URL in a browser for the dashboard'
+  const hint =
+    pages === undefined ? `However, ${NO_DASHBOARD_MESSAGE}` : 'Open this URL in a browser for the dashboard'
   const body = `${product} is running. ${hint}. For JSON, see ${api} (nodes) and ${api}/context.\n`
   const root = {
     path: '/',

@@ -6,13 +6,13 @@ import type { Clock, HealthCheck, KernelInfo } from '../../src/kernel/index.js'
  */
 const WAIT_MS_MAX = 30_000
 /** How many entries a ready context may lag behind. Under load, the newest entries are always still being applied. */
-const LATE_ENTRIES = 1000
+const LAG_ENTRIES_MAX = 1000
 
 /**
  * Returns the `readinessState` health component, which is UP from when all ports are open until shutdown starts. After startup it also
  * waits for this node's contexts, so that a rolling restart does not move on until this node is serving them again.
  */
-export function readiness(
+export function readinessHealth(
   info: Pick<KernelInfo, 'phase'>,
   administration: Administration,
   clock: Clock
@@ -22,7 +22,7 @@ export function readiness(
   const reason = () => {
     if (info.phase !== 'ready') return `The server is ${info.phase}`
     readySinceMs ??= clock.now()
-    const why = isSettled ? undefined : missing(administration)
+    const why = isSettled ? undefined : notReadyReason(administration)
     isSettled = why === undefined || clock.now() - readySinceMs >= WAIT_MS_MAX
     return isSettled ? undefined : why
   }
@@ -36,7 +36,7 @@ export function readiness(
 }
 
 /** Returns why a context of this node is not ready yet, or undefined if all are ready. */
-function missing(administration: Administration): string | undefined {
+function notReadyReason(administration: Administration): string | undefined {
   if (administration.isRejoining)
     return 'This node lost its journal and has not fully rejoined the cluster yet'
   const replicas = administration.replicas()
@@ -49,6 +49,6 @@ function missing(administration: Administration): string | undefined {
     .filter(({ context, roles }) => roles.some(member => canServe(context, member)))
   const leaderless = own.find(({ leader }) => leader === null)
   if (leaderless !== undefined) return `Context ${leaderless.context} has no leader yet`
-  const late = replicas.find(({ applied, committed }) => committed - applied > LATE_ENTRIES)
-  return late === undefined ? undefined : `Context ${late.context} has not caught up on this node yet`
+  const lagging = replicas.find(({ applied, committed }) => committed - applied > LAG_ENTRIES_MAX)
+  return lagging === undefined ? undefined : `Context ${lagging.context} has not caught up on this node yet`
 }

@@ -12,7 +12,7 @@ import {
 } from '../../../src/wire/index.js'
 import { type IncomingRequest, isBrowser, queryValue, requestContext } from '../incoming-request.js'
 import { redirect, relativeBase } from '../page-route.js'
-import { refuseForeignPage } from './foreign-page.js'
+import { rejectCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
 
 /**
@@ -130,7 +130,7 @@ async function authenticate(
       }))
   if (identity instanceof ServerError) return identity
   if (identity === undefined || !gate.may(identity, 'AUTHENTICATED', undefined)) return undefined
-  refuseForeignPage(request)
+  rejectCrossOriginMutation(request)
   return identity
 }
 

@@ -9,7 +9,7 @@ import {
   ServerError
 } from '../../../src/wire/index.js'
 import { HTML_PAGE, pageResponse, redirect } from '../page-route.js'
-import { FOREIGN_PAGE, isForeignPage } from './foreign-page.js'
+import { CROSS_ORIGIN_MESSAGE, isCrossOriginMutation } from './cross-origin.js'
 import type { Sessions } from './sessions.js'
 
 const POLICY =
@@ -21,7 +21,7 @@ const MESSAGES: ReadonlyMap<string, string> = new Map([
     'There have been too many failed logins from your address, so the password was not checked. Try again in a minute.'
   ],
   ['busy', 'The server is busy with other logins, so the password was not checked. Try again in a moment.'],
-  ['origin', FOREIGN_PAGE],
+  ['origin', CROSS_ORIGIN_MESSAGE],
   ['logout', 'You are logged out.']
 ])
 
@@ -57,7 +57,7 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
         302: { description: 'Redirects to the dashboard with a session cookie, or back to the login page' }
       },
       async handle(request) {
-        if (isForeignPage('POST', request.headers)) return redirect('login?origin')
+        if (isCrossOriginMutation('POST', request.headers)) return redirect('login?origin')
         const form = new URLSearchParams(request.text)
         try {
           const identity = await gate.login(
@@ -65,7 +65,7 @@ export function loginRoutes(pages: LoginPage, gate: AccessGate, sessions: Sessio
             form.get('password') ?? '',
             request.from
           )
-          return redirect('./', { 'Set-Cookie': sessions.begin(request, identity) })
+          return redirect('./', { 'Set-Cookie': sessions.start(request, identity) })
         } catch (error) {
           if (!(error instanceof ServerError)) throw error
           return redirect(`login?${messageKey(error)}`)

@@ -42,7 +42,7 @@ export class Sessions {
   }
 
   /** Starts a session and returns its `Set-Cookie` value. Every login gets a new id, which prevents session fixation. */
-  begin(request: SessionRequest, identity: Identity): string {
+  start(request: SessionRequest, identity: Identity): string {
     this.end(request)
     this.#identities.purgeStale()
     const own = [...this.#identities.rkeys()].filter(id => this.#identities.peek(id)?.id === identity.id)

@@ -1,5 +1,5 @@
 import type { Measurement } from '../../../src/kernel/index.js'
-import { PERCENTILE_SUFFIX, PHIS, percentilesSeconds } from './percentiles.js'
+import { PERCENTILE_SUFFIX, percentilesSeconds, QUANTILES } from './percentiles.js'
 
 /** Returns the JSON of one metric in `/actuator/metrics`: the sum of `measurements`, which differ only in their tags. */
 export function metricJson(measurements: readonly Measurement[]): string {
@@ -9,11 +9,14 @@ export function metricJson(measurements: readonly Measurement[]): string {
 /**
  * Returns the JSON of one percentile over the combined durations of `timers`. `phi` selects the percentile, and defaults to the highest.
  */
-export function percentileJson(timers: readonly Measurement[], phi = PHIS.at(-1)!): string {
+export function percentileJson(timers: readonly Measurement[], phi = QUANTILES.at(-1)!): string {
   const { name, description } = timers[0]!
-  const value = percentilesSeconds(timers)[PHIS.indexOf(phi)]!
+  const value = percentilesSeconds(timers)[QUANTILES.indexOf(phi)]!
   const head = { name: name + PERCENTILE_SUFFIX, description: `${description}: percentiles`, unit: 'seconds' }
-  return describe(head, statistic('VALUE', value), [...availableTags(timers), { tag: 'phi', values: PHIS }])
+  return describe(head, statistic('VALUE', value), [
+    ...availableTags(timers),
+    { tag: 'phi', values: QUANTILES }
+  ])
 }
 
 interface Tag {

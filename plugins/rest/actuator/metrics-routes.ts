@@ -9,9 +9,9 @@ import {
 } from '../../../src/kernel/index.js'
 import { BadRequest, defineRoute, type HttpRoute } from '../../../src/wire/index.js'
 import { ACTUATOR_GET, actuatorContent, actuatorType } from './actuator-json.js'
-import { inSlices } from './in-slices.js'
+import { inBatches } from './in-batches.js'
 import { metricJson, percentileJson } from './metric-json.js'
-import { hasPercentiles, PERCENTILE_SUFFIX, PHIS } from './percentiles.js'
+import { hasPercentiles, PERCENTILE_SUFFIX, QUANTILES } from './percentiles.js'
 import { prometheusLines } from './prometheus-text.js'
 
 export interface MetricsRoutesOptions {
@@ -87,26 +87,26 @@ type TagFilter = readonly (readonly [key: string, value: string])[]
 function meter(all: readonly Measurement[], name: string, tags: TagFilter): string | undefined {
   const named = all.filter(measurement => measurement.name === name)
   if (named.length > 0 || !name.endsWith(PERCENTILE_SUFFIX)) {
-    const matching = having(named, tags)
+    const matching = filterByTags(named, tags)
     return matching.length === 0 ? undefined : metricJson(matching)
   }
   const timers = all.filter(timer => hasPercentiles(timer) && timer.name + PERCENTILE_SUFFIX === name)
   const phi = tags.find(([key]) => key === 'phi')?.[1]
-  const matching = having(
+  const matching = filterByTags(
     timers,
     tags.filter(([key]) => key !== 'phi')
   )
-  const isKnown = phi === undefined || PHIS.includes(phi)
+  const isKnown = phi === undefined || QUANTILES.includes(phi)
   return matching.length === 0 || !isKnown ? undefined : percentileJson(matching, phi)
 }
 
-function having(measurements: readonly Measurement[], tags: TagFilter): Measurement[] {
+function filterByTags(measurements: readonly Measurement[], tags: TagFilter): Measurement[] {
   return measurements.filter(measurement => tags.every(([key, value]) => measurement.tags?.[key] === value))
 }
 
 async function scrape(options: MetricsRoutesOptions): Promise<Buffer> {
   const chunks: Buffer[] = []
-  for await (const lines of inSlices(prometheusLines(await collect(options))))
+  for await (const lines of inBatches(prometheusLines(await collect(options))))
     chunks.push(Buffer.from(lines.join('')))
   return Buffer.concat(chunks)
 }
@@ -121,8 +121,8 @@ async function collect({ sources, nodeName, logging }: MetricsRoutesOptions): Pr
 async function read(source: MetricsSource, axonserver: string, log: Logger): Promise<Measurement[]> {
   try {
     const all: Measurement[] = []
-    for await (const slice of inSlices(source.measurements()))
-      for (const one of slice) all.push({ ...one, tags: Object.assign({}, one.tags, { axonserver }) })
+    for await (const batch of inBatches(source.measurements()))
+      for (const one of batch) all.push({ ...one, tags: Object.assign({}, one.tags, { axonserver }) })
     return all
   } catch (error) {
     log.error({ error }, 'failed to read a metrics source')

@@ -1,5 +1,5 @@
 import type { Measurement } from '../../../src/kernel/index.js'
-import { hasPercentiles, PHIS, percentilesSeconds } from './percentiles.js'
+import { hasPercentiles, percentilesSeconds, QUANTILES } from './percentiles.js'
 
 /**
  * Renders measurements in the Prometheus text exposition format 0.0.4. This is a generator so that the caller can yield to the event loop;
@@ -39,7 +39,7 @@ function lines(name: string, family: readonly Measurement[]): string[] {
 function quantiles(name: string, timer: Measurement): string[] {
   if (!hasPercentiles(timer)) return []
   return percentilesSeconds([timer]).map((seconds, index) =>
-    sample(name, { ...timer, tags: { quantile: PHIS[index]!, ...timer.tags } }, seconds)
+    sample(name, { ...timer, tags: { quantile: QUANTILES[index]!, ...timer.tags } }, seconds)
   )
 }
 

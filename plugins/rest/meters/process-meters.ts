@@ -59,10 +59,10 @@ function* memory(): Iterable<Measurement> {
 function* openFiles(): Iterable<Measurement> {
   try {
     const open = readdirSync('/proc/self/fd').length
-    const most = fileDescriptorLimit()
+    const limit = fileDescriptorLimit()
     yield gauge('process.files.open', 'Open file descriptors, including sockets', open, {}, 'files')
-    if (Number.isFinite(most))
-      yield gauge('process.files.max', 'Maximum number of open file descriptors', most, {}, 'files')
+    if (Number.isFinite(limit))
+      yield gauge('process.files.max', 'Maximum number of open file descriptors', limit, {}, 'files')
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException
     if (code !== 'ENOENT' && code !== 'EACCES' && code !== 'EMFILE') throw error
@@ -95,7 +95,7 @@ function loopTimes(): Times {
   return { used: active, available: active + idle }
 }
 
-const SHORTEST_MS = 1000
+const SAMPLE_MS_MIN = 1000
 
 /**
  * Returns a function that reports the usage since its previous call. Calls in quick succession get the same value, because several clients
@@ -107,7 +107,7 @@ function recentUsage(read: () => Times): () => number {
   return () => {
     const now = read()
     const availableMs = now.available - before.available
-    if (availableMs < SHORTEST_MS) return usage
+    if (availableMs < SAMPLE_MS_MIN) return usage
     usage = Math.min(1, (now.used - before.used) / availableMs)
     before = now
     return usage

@@ -3,7 +3,7 @@ import t, { type Test } from 'tap'
 import { type ActuatorOptions, actuatorRoutes } from '../../../plugins/rest/actuator/actuator-routes.js'
 import { prometheusLines } from '../../../plugins/rest/actuator/prometheus-text.js'
 import { mountPoint } from '../../../plugins/rest/mount-point.js'
-import { diskSpace } from '../../../plugins/rest/node-health.js'
+import { diskSpaceHealth } from '../../../plugins/rest/node-health.js'
 import { restOptions } from '../../../plugins/rest/rest-options.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import {
@@ -13,7 +13,7 @@ import {
   type Measurement,
   silentLogger
 } from '../../../src/kernel/index.js'
-import { ask, ErrorLog, serve } from './fixtures.js'
+import { ErrorLog, inject, serve } from './fixtures.js'
 
 const measurements: Measurement[] = [
   {
@@ -91,17 +91,20 @@ t.test('health reports the worst status of its components, with 503 for DOWN and
     [[warn, out], 'OUT_OF_SERVICE', 503],
     [[out, down, up], 'DOWN', 503]
   ] as const) {
-    t.match(await ask(await start(t, { checks }), '/actuator/health'), { status: code, body: { status } })
+    t.match(await inject(await start(t, { checks }), '/actuator/health'), { status: code, body: { status } })
   }
   const app = await start(t, { checks: [up, warn, down] })
-  const { text, body } = await ask(app, '/actuator/health')
+  const { text, body } = await inject(app, '/actuator/health')
   t.equal(text.indexOf('attention') < text.indexOf('"up"'), true, 'components are sorted by name')
   t.match(body, { components: { zdown: { status: 'DOWN', details: { error: 'broken' } } } })
   t.notOk('groups' in (body as object))
-  t.match(await ask(app, '/actuator/health/up'), { status: 200, body: { status: 'UP', details: { a: 1 } } })
-  t.match(await ask(app, '/actuator/health/zdown'), { status: 503 })
+  t.match(await inject(app, '/actuator/health/up'), {
+    status: 200,
+    body: { status: 'UP', details: { a: 1 } }
+  })
+  t.match(await inject(app, '/actuator/health/zdown'), { status: 503 })
   for (const path of ['nothing', 'liveness', 'readiness']) {
-    t.match(await ask(app, `/actuator/health/${path}`), { status: 404 }, path)
+    t.match(await inject(app, `/actuator/health/${path}`), { status: 404 }, path)
   }
 })
 
@@ -110,8 +113,8 @@ t.test('health details are hidden when they are disabled', async t => {
     checks: [check('up', { status: 'UP', details: { a: 1 } })],
     showsDetails: 'never' as const
   })
-  t.equal((await ask(app, '/actuator/health')).text, '{"status":"UP"}')
-  t.equal((await ask(app, '/actuator/health/up')).text, '{"status":"UP"}')
+  t.equal((await inject(app, '/actuator/health')).text, '{"status":"UP"}')
+  t.equal((await inject(app, '/actuator/health/up')).text, '{"status":"UP"}')
 })
 
 t.test('serves the liveness and readiness probes', async t => {
@@ -120,9 +123,12 @@ t.test('serves the liveness and readiness probes', async t => {
     check('readinessState', { status: 'OUT_OF_SERVICE' })
   ]
   const app = await start(t, { checks, probes: true })
-  t.match(await ask(app, '/actuator/health/liveness'), { status: 200, text: '{"status":"UP"}' })
-  t.match(await ask(app, '/actuator/health/readiness'), { status: 503, text: '{"status":"OUT_OF_SERVICE"}' })
-  t.match(await ask(app, '/actuator/health'), { status: 503, body: { groups: ['liveness', 'readiness'] } })
+  t.match(await inject(app, '/actuator/health/liveness'), { status: 200, text: '{"status":"UP"}' })
+  t.match(await inject(app, '/actuator/health/readiness'), {
+    status: 503,
+    text: '{"status":"OUT_OF_SERVICE"}'
+  })
+  t.match(await inject(app, '/actuator/health'), { status: 503, body: { groups: ['liveness', 'readiness'] } })
 })
 
 t.test('low disk space is WARN, and an unreadable path is DOWN', async t => {
@@ -132,7 +138,7 @@ t.test('low disk space is WARN, and an unreadable path is DOWN', async t => {
       ['state', t.testdirName]
     ])
   t.testdir()
-  t.match(await diskSpace({ stores, thresholdBytes: 0 }).check(), {
+  t.match(await diskSpaceHealth({ stores, thresholdBytes: 0 }).check(), {
     status: 'UP',
     details: {
       'a-event': { path: mountPoint(t.testdirName), free: Number, total: Number },
@@ -140,9 +146,9 @@ t.test('low disk space is WARN, and an unreadable path is DOWN', async t => {
       threshold: 0
     }
   })
-  t.match(await diskSpace({ stores, thresholdBytes: 2 ** 60 }).check(), { status: 'WARN' })
+  t.match(await diskSpaceHealth({ stores, thresholdBytes: 2 ** 60 }).check(), { status: 'WARN' })
   const absent = () => new Map([['a-event', '/nowhere/at all']])
-  t.match(await diskSpace({ stores: absent, thresholdBytes: 0 }).check(), {
+  t.match(await diskSpaceHealth({ stores: absent, thresholdBytes: 0 }).check(), {
     status: 'DOWN',
     details: { path: '/nowhere/at all', error: /ENOENT/ }
   })
@@ -150,7 +156,7 @@ t.test('low disk space is WARN, and an unreadable path is DOWN', async t => {
 
 t.test('only exposed endpoints are served and linked, even under a context path', async t => {
   const app = await start(t, { exposes: name => name === 'health' || name === 'info' }, '/axon')
-  const { body } = await ask(app, { url: '/axon/actuator', headers: { host: 'example.com:8024' } })
+  const { body } = await inject(app, { url: '/axon/actuator', headers: { host: 'example.com:8024' } })
   const base = 'http://example.com:8024/axon/actuator'
   t.same(body, {
     _links: {
@@ -161,26 +167,26 @@ t.test('only exposed endpoints are served and linked, even under a context path'
     }
   })
   for (const path of ['/axon/actuator/metrics', '/axon/actuator/prometheus', '/actuator/health']) {
-    t.match(await ask(app, path), { status: 404 }, path)
+    t.match(await inject(app, path), { status: 404 }, path)
   }
-  const info = await ask(app, '/axon/actuator/info')
+  const info = await inject(app, '/axon/actuator/info')
   t.equal(info.headers['content-type'], 'application/vnd.spring-boot.actuator.v3+json')
   t.same(info.body, { app: { name: 'Product', description: 'It', version: '1.2.3' } })
-  const plain = await ask(app, { url: '/axon/actuator/info', headers: { accept: 'application/json' } })
+  const plain = await inject(app, { url: '/axon/actuator/info', headers: { accept: 'application/json' } })
   t.match(plain.headers['content-type'], /^application\/json/)
 })
 
 t.test('the base path may be the root, and product information can be disabled', async t => {
   const app = await start(t, { basePath: '', app: undefined })
-  t.match(await ask(app, '/health'), { status: 200 })
-  t.match(await ask(app, '/info'), { status: 200, text: '{}' })
-  t.match(await ask(app, '/'), { status: 404 })
+  t.match(await inject(app, '/health'), { status: 200 })
+  t.match(await inject(app, '/info'), { status: 200, text: '{}' })
+  t.match(await inject(app, '/'), { status: 404 })
 })
 
 t.test('metrics are summed over meters with matching tags, and have a decimal point', async t => {
   const app = await start(t)
-  const get = async (path: string) => (await ask(app, `/actuator/metrics/${path}`)).text
-  t.same((await ask(app, '/actuator/metrics')).body, {
+  const get = async (path: string) => (await inject(app, `/actuator/metrics/${path}`)).text
+  t.same((await inject(app, '/actuator/metrics')).body, {
     names: ['axon.commands', 'axon.x.total', 'disk.free', 'none', 'small']
   })
   const all = await get('axon.commands')
@@ -203,9 +209,9 @@ t.test('metrics are summed over meters with matching tags, and have a decimal po
   t.match(await get('axon.x.total'), '{"statistic":"COUNT","value":7.0}')
   t.match(JSON.parse(await get('none')), { measurements: [{ value: 'NaN' }] })
   for (const path of ['unknown', 'axon.commands?tag=context:c', 'axon.x.total?tag=context:a']) {
-    t.match(await ask(app, `/actuator/metrics/${path}`), { status: 404 }, path)
+    t.match(await inject(app, `/actuator/metrics/${path}`), { status: 404 }, path)
   }
-  t.match(await ask(app, '/actuator/metrics/small?tag=context'), {
+  t.match(await inject(app, '/actuator/metrics/small?tag=context'), {
     status: 400,
     body: { message: /key:value/ }
   })
@@ -220,9 +226,11 @@ t.test('percentiles of windowed timers are computed over all matching meters', a
   }
   const measurements = [timer('a', [1, 1, 1]), timer('b', [1000])]
   const app = await start(t, { sources: [{ measurements: () => measurements }] })
-  t.same((await ask(app, '/actuator/metrics')).body, { names: ['axon.commands', 'axon.commands.percentile'] })
+  t.same((await inject(app, '/actuator/metrics')).body, {
+    names: ['axon.commands', 'axon.commands.percentile']
+  })
   const value = async (query: string) => {
-    const { status, body } = await ask(app, `/actuator/metrics/axon.commands.percentile${query}`)
+    const { status, body } = await inject(app, `/actuator/metrics/axon.commands.percentile${query}`)
     return status === 200 ? (body as { measurements: { value: number }[] }).measurements[0]!.value : status
   }
   const isNear = (found: number, expected: number) => Math.abs(found / expected - 1) < 0.07
@@ -230,13 +238,13 @@ t.test('percentiles of windowed timers are computed over all matching meters', a
   t.ok(isNear(await value('?tag=phi:0.5'), 0.001))
   t.ok(isNear(await value('?tag=phi:0.5&tag=context:b'), 1))
   t.equal(await value('?tag=phi:0.7'), 404)
-  const { text } = await ask(app, '/actuator/prometheus')
+  const { text } = await inject(app, '/actuator/prometheus')
   t.match(text, 'axon_commands_seconds{axonserver="node-1",context="b",quantile="0.95"} 0.9')
 })
 
 t.test('metrics are available as Prometheus text', async t => {
   const app = await start(t)
-  const { text, headers } = await ask(app, '/actuator/prometheus')
+  const { text, headers } = await inject(app, '/actuator/prometheus')
   t.equal(headers['content-type'], 'text/plain; version=0.0.4; charset=utf-8')
   t.equal(
     text,
@@ -305,8 +313,8 @@ t.test(
       sources,
       logging: { logger, levels: () => new Map(), setLevel: () => true }
     })
-    t.same((await ask(app, '/actuator/metrics')).body, { names: ['axon.x.total'] })
-    t.match(await ask(app, '/actuator/prometheus'), { status: 200, text: /^axon_x_total\{.*\} 7/m })
+    t.same((await inject(app, '/actuator/metrics')).body, { names: ['axon.x.total'] })
+    t.match(await inject(app, '/actuator/prometheus'), { status: 200, text: /^axon_x_total\{.*\} 7/m })
     t.match(logger.errors, [{ error: { message: 'broken' } }, { error: { message: 'broken' } }])
   }
 )

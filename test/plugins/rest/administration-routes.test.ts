@@ -5,7 +5,7 @@ import { contextRoutes } from '../../../plugins/cluster/routes/context-routes.js
 import { groupRoutes } from '../../../plugins/cluster/routes/group-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, plainNodeRoutes, serve, textRoute } from './fixtures.js'
+import { inject, plainNodeRoutes, serve, textRoute } from './fixtures.js'
 
 /** Serves the HTTP routes of nodes that can reach each other. */
 async function serveNodes(t: Test, ...names: string[]) {
@@ -21,7 +21,7 @@ async function serveNodes(t: Test, ...names: string[]) {
       raftRoutes(administration)
     ])
     const call = (method: 'GET' | 'POST' | 'PATCH' | 'DELETE', url: string, body?: unknown) =>
-      ask(app, {
+      inject(app, {
         method,
         url,
         ...(body !== undefined && {

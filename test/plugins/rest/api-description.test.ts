@@ -2,7 +2,7 @@ import t from 'tap'
 import { findMismatch } from '../../../plugins/rest/openapi/find-mismatch.js'
 import type { JsonSchema } from '../../../src/wire/index.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 import { call, json } from './http-client.js'
 
 interface Content {
@@ -35,7 +35,7 @@ t.test('every route has a description, with examples that match its schemas', as
   t.hasProps(paths, ['/', '/login', '/actuator/health', '/internal/raft/members/{group}'])
   const faults = Object.entries(paths).flatMap(([path, methods]) =>
     Object.entries(methods).flatMap(([method, described]) =>
-      [...faultsOf(path, described)].map(fault => `${method} ${path} ${fault}`)
+      [...findProblems(path, described)].map(problem => `${method} ${path} ${problem}`)
     )
   )
   t.same(faults, [])
@@ -77,7 +77,7 @@ t.test("the input of a plugin's route is validated against its description", asy
     { method: 'POST', path: '/moons', operation: 'OPEN', description, handle: () => ({ json: ++calls }) }
   ])
   const post = (query: string, payload: string) =>
-    ask(app, {
+    inject(app, {
       method: 'POST',
       url: `/moons?${query}`,
       payload,
@@ -96,7 +96,7 @@ t.test("the input of a plugin's route is validated against its description", asy
   t.equal((await post('limit=2', '[{"name":"Io","phase":null,"unknown":1}]')).status, 200)
 })
 
-function* faultsOf(path: string, described: Described): Iterable<string> {
+function* findProblems(path: string, described: Described): Iterable<string> {
   if (described['x-undescribed']) yield 'has no description'
   if (path.startsWith('/internal/') !== described.tags.includes('Internal')) yield 'is in the wrong group'
   for (const { content = {} } of [described.requestBody ?? {}, ...Object.values(described.responses)]) {

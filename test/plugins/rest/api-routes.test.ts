@@ -7,7 +7,7 @@ import { ServerError } from '../../../src/wire/index.js'
 import { command, commandResponse, FakeStream, messagingWith } from '../../messaging/fixtures.js'
 import { queryRequest, queryResponse } from '../../messaging/query/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, ErrorLog, serve, textRoute } from './fixtures.js'
+import { ErrorLog, inject, serve, textRoute } from './fixtures.js'
 
 async function serveMessaging(t: Test) {
   const { messaging } = messagingWith()
@@ -27,7 +27,7 @@ async function serveMessaging(t: Test) {
     stream.addPermits(clientId, 100)
     return stream
   }
-  const get = async (url: string) => (await ask(app, url)).body
+  const get = async (url: string) => (await inject(app, url)).body
   return { messaging, app, get, commandHandler, queryHandler }
 }
 
@@ -47,7 +47,7 @@ t.test('applications are listed by component and context', async t => {
   }
   const encoded = encodeURIComponent('my component/Ü')
   t.match(await get(`/v1/components/${encoded}/instances?context=`), [{ name: 'c' }])
-  t.match(await ask(app, '/v1/components/orders/instances'), {
+  t.match(await inject(app, '/v1/components/orders/instances'), {
     status: 400,
     body: { message: /'context' is missing/ }
   })
@@ -91,7 +91,7 @@ t.test('handlers, waiting messages and messages in progress can be listed', asyn
     { client, component: 'orders', proxy: null, commands: ['order', 'ship'] }
   ])
   t.same(await get('/v1/commands/queues'), [{ client, count: 3 }], 'the handler has granted 100 permits')
-  t.match(await ask(app, '/v1/commands/count'), { status: 200, body: 103 })
+  t.match(await inject(app, '/v1/commands/count'), { status: 200, body: 103 })
   const one = queryHandler('default', 'b', 'orders', [['find', 'Order']])
   const two = queryHandler('default', 'c', 'stock', [['find', 'Item']])
   t.same(await get('/v1/queries'), [
@@ -170,7 +170,8 @@ t.test('a reconnect request always returns 200, even for a client that is not co
   const out = new FakeStream()
   const session = messaging.platform.openStream('default', out)
   session.register({ clientId: 'a', componentName: 'orders', tags: new Map(), version: '' })
-  const request = (client: string) => ask(app, { method: 'PATCH', url: `/v1/instructions?client=${client}` })
+  const request = (client: string) =>
+    inject(app, { method: 'PATCH', url: `/v1/instructions?client=${client}` })
   t.match(await request('a'), { status: 200, text: 'a: requested reconnect' })
   t.match(out.instructions(), [{ request: { $case: 'requestReconnect' } }])
   t.match(await request('b'), { status: 200, text: 'b: not connected to this server' })
@@ -183,7 +184,7 @@ t.test(
     await administration.initialise([])
     const app = await serve(t, [contextRoutes(administration, { developmentMode: false })])
     const post = (payload: unknown, type = 'application/json') =>
-      ask(app, {
+      inject(app, {
         method: 'POST',
         url: '/v1/context',
         headers: { 'content-type': type },
@@ -258,11 +259,11 @@ t.test('server errors are text with a code, other errors are JSON objects, and b
     ],
     { log }
   )
-  const own = await ask(app, '/own')
+  const own = await inject(app, '/own')
   t.match(own, { status: 404, text: '[AXONIQ-1302] no such context' })
   t.match(own.headers, { 'axoniq-errorcode': 'AXONIQ-1302', 'content-type': /^text\/plain/ })
   t.same(log.errors, [])
-  const bug = await ask(app, '/bug?a=b')
+  const bug = await inject(app, '/bug?a=b')
   t.match(bug, {
     status: 500,
     body: {
@@ -274,10 +275,10 @@ t.test('server errors are text with a code, other errors are JSON objects, and b
     }
   })
   t.match(log.errors, [{ method: 'GET', path: '/bug', error: { message: 'broken' } }])
-  t.match(await ask(app, '/nowhere'), { status: 404, body: { error: 'Not Found', path: '/nowhere' } })
-  t.match(await ask(app, '/own/'), { status: 404 }, 'a trailing slash')
-  const wrongMethod = await ask(app, { method: 'DELETE', url: '/thing/5' })
+  t.match(await inject(app, '/nowhere'), { status: 404, body: { error: 'Not Found', path: '/nowhere' } })
+  t.match(await inject(app, '/own/'), { status: 404 }, 'a trailing slash')
+  const wrongMethod = await inject(app, { method: 'DELETE', url: '/thing/5' })
   t.match(wrongMethod, { status: 405, body: { error: 'Method Not Allowed' } })
   t.equal(wrongMethod.headers.allow, 'GET, HEAD, PUT')
-  t.match(await ask(app, '/thing/%zz'), { status: 400, body: { status: 400, product: 'Product' } })
+  t.match(await inject(app, '/thing/%zz'), { status: 400, body: { status: 400, product: 'Product' } })
 })

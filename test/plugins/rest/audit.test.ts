@@ -1,17 +1,17 @@
 import t from 'tap'
 import { clusterRoutes } from '../../../plugins/cluster/routes/cluster-routes.js'
 import { raftRoutes } from '../../../plugins/cluster/routes/raft-routes.js'
-import { auditProtection } from '../../../plugins/rest/audit.js'
+import { logSecuritySettings } from '../../../plugins/rest/audit.js'
 import { settingsFrom } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, plainNodeRoutes, serve } from './fixtures.js'
+import { inject, plainNodeRoutes, serve } from './fixtures.js'
 
 t.test('the audit log records who changed what, and how the node is protected', async t => {
   const lines: string[] = []
   const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const audit = logging.logger.child({ logger: 'AUDIT.rest' })
-  auditProtection(settingsFrom({ 'axoniq.axonserver.devmode.enabled': 'true' }), audit)
+  logSecuritySettings(settingsFrom({ 'axoniq.axonserver.devmode.enabled': 'true' }), audit)
   t.match(lines, [/AUDIT\.rest .*SSL is disabled, access control is disabled/, /development mode is enabled/])
 
   lines.length = 0
@@ -23,15 +23,15 @@ t.test('the audit log records who changed what, and how the node is protected', 
   )
   await administration.initialise([])
   const url = '/v1/context/init?context=a%0Ab&AxonIQ-Access-Token=geheim'
-  await ask(app, { method: 'POST', url })
-  await ask(app, '/v1/cluster')
+  await inject(app, { method: 'POST', url })
+  await inject(app, '/v1/cluster')
   t.equal(lines.length, 1, 'a read-only request is not logged')
   t.match(
     lines[0],
     /\[<anonymous>\] POST \/v1\/context\/init parameters=.*a\\nb.* from=127\.0\.0\.1 status=202\n$/
   )
   t.notMatch(lines[0], /geheim/)
-  await ask(app, '/internal/context/default/stepdown')
+  await inject(app, '/internal/context/default/stepdown')
   t.match(
     lines[1],
     /GET \/internal\/context\/default\/stepdown /,
@@ -44,6 +44,6 @@ t.test('a caller behind a proxy cannot spoof its address', async t => {
   const logging = createLogger(settingsFrom({}), { write: line => lines.push(line) > 0 }, t.testdir())
   const app = await serve(t, [], { audit: logging.logger, trustProxy: true })
   const headers = { 'X-Forwarded-For': '203.0.113.1, 198.51.100.7, 10.0.0.2' }
-  await ask(app, { method: 'POST', url: '/', headers })
+  await inject(app, { method: 'POST', url: '/', headers })
   t.match(lines[0], /from=198\.51\.100\.7 /)
 })

@@ -9,7 +9,7 @@ import { handler } from '../../messaging/command-fixtures.js'
 import { command, commandResponse } from '../../messaging/fixtures.js'
 import { TestCluster } from '../../messaging/peers/cluster.js'
 import { connectProcessor } from '../../messaging/processor-fixtures.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 
 function threeNodes(t: Test) {
   const cluster = new TestCluster(['a', 'b', 'c'])
@@ -18,7 +18,7 @@ function threeNodes(t: Test) {
       t,
       [clientRoutes, queryRoutes, commandRoutes].map(routes => routes(cluster.get(node)))
     )
-    return cluster.finish(ask(app, url))
+    return cluster.finish(inject(app, url))
   }
   const connect = (node: string, clientId: string) =>
     cluster

@@ -2,7 +2,7 @@ import { request } from 'node:http'
 import t from 'tap'
 import { EventClient } from '../../support/event-client.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { type Answer, call, eventually, json } from './http-client.js'
+import { call, eventually, json, type TestResponse } from './http-client.js'
 
 t.test('a clustered node follows the HTTP contract from its first start', async t => {
   const server = await ServerProcess.start({
@@ -16,15 +16,15 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
     await server.stop()
     server.remove()
   })
-  const ask = (path: string, method?: string, init?: RequestInit) => call(server.url + path, method, init)
+  const send = (path: string, method?: string, init?: RequestInit) => call(server.url + path, method, init)
   const contextNames = async () =>
-    ((await ask('/v1/public/context')).body as { context: string }[]).map(({ context }) => context)
-  const create = (body: unknown) => ask('/v1/context', 'POST', json(body))
+    ((await send('/v1/public/context')).body as { context: string }[]).map(({ context }) => context)
+  const create = (body: unknown) => send('/v1/context', 'POST', json(body))
 
   await t.test('before init a node is healthy, and reports that it has no contexts', async t => {
-    t.match(await ask('/actuator/health'), { status: 200, body: { status: 'UP' } })
-    t.match(await ask('/v1/public/context'), { status: 200, text: '[]' })
-    const me = await ask('/v1/public/me')
+    t.match(await send('/actuator/health'), { status: 200, body: { status: 'UP' } })
+    t.match(await send('/v1/public/context'), { status: 200, text: '[]' })
+    const me = await send('/v1/public/me')
     const { contextNames, storageContextNames } = me.body as Record<string, unknown>
     t.strictSame([contextNames, storageContextNames], [[], []])
     t.match(me, {
@@ -42,7 +42,7 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
     const refused = await create({ context: 'early' })
     t.match(refused, { status: 503, text: /^\[AXONIQ-1400\] .*\/v1\/context\/init/ })
     t.equal(refused.headers.get('AxonIQ-ErrorCode'), 'AXONIQ-1400')
-    t.match(await ask('/v1/context/default', 'DELETE'), { status: 503, text: /init/ })
+    t.match(await send('/v1/context/default', 'DELETE'), { status: 503, text: /init/ })
   })
 
   await t.test(
@@ -56,14 +56,14 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
         { headers: { 'Content-Type': 'application/x-www-form-urlencoded' }, body: 'a=b' }
       ]
       for (const init of bodies) {
-        const { status, body } = await ask('/v1/context/init', 'POST', init)
+        const { status, body } = await send('/v1/context/init', 'POST', init)
         t.equal(status, 202)
         t.same(Object.keys(body as object).sort(), ['message', 'success'])
         t.match(body, { success: true, message: String })
       }
       t.same(await contextNames(), ['_admin', 'default'])
-      t.match(await ask('/v1/context/init?context=default', 'POST'), { status: 202 })
-      t.match((await ask('/v1/public/context')).body, [
+      t.match(await send('/v1/context/init?context=default', 'POST'), { status: 202 })
+      t.match((await send('/v1/public/context')).body, [
         {},
         {
           context: 'default',
@@ -75,25 +75,25 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
           roles: [{ role: 'PRIMARY', node: 'axonserver' }]
         }
       ])
-      t.same((await ask('/internal/raft/contexts')).body, (await ask('/v1/public/context')).body)
-      t.match((await ask('/v1/public/me')).body, {
+      t.same((await send('/internal/raft/contexts')).body, (await send('/v1/public/context')).body)
+      t.match((await send('/v1/public/me')).body, {
         adminNode: true,
         contextNames: ['_admin', 'default'],
         storageContextNames: ['default']
       })
-      t.same((await ask('/v1/public/mycontexts')).body, ['default'])
+      t.same((await send('/v1/public/mycontexts')).body, ['default'])
     }
   )
 
   await t.test('the cluster can be downloaded as a template', async t => {
-    t.match(await ask('/v1/cluster/download-template'), {
+    t.match(await send('/v1/cluster/download-template'), {
       status: 200,
       text: /cluster-template:(.|\n)*default/
     })
   })
 
   await t.test('health lists the leaders, and each component can be read on its own', async t => {
-    const { status, body, headers } = await ask('/actuator/health')
+    const { status, body, headers } = await send('/actuator/health')
     t.match(
       { status, body },
       {
@@ -116,20 +116,20 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
     const { components } = body as { components: Record<string, unknown> }
     t.same(Object.keys(components), Object.keys(components).sort())
     for (const name of Object.keys(components)) {
-      t.match(await ask(`/actuator/health/${name}`), { status: 200, body: { status: 'UP' } }, name)
+      t.match(await send(`/actuator/health/${name}`), { status: 200, body: { status: 'UP' } }, name)
     }
   })
 
   await t.test('the version in info is numeric, and the same as in /v1/public/version', async t => {
-    const { body } = await ask('/actuator/info')
+    const { body } = await send('/actuator/info')
     t.match(body, { app: { name: String, description: String, version: /^\d+\.\d+(\.\d+)?/ } })
     const { version } = (body as { app: { version: string } }).app
-    t.match(await ask('/v1/public/version'), { status: 200, body: { version } })
+    t.match(await send('/v1/public/version'), { status: 200, body: { version } })
   })
 
   await t.test('a context can be deleted and recreated in its group, as client test suites do', async t => {
     for (let round = 0; round < 2; round++) {
-      const deleted = await ask('/v1/context/default', 'DELETE')
+      const deleted = await send('/v1/context/default', 'DELETE')
       t.match(deleted, { status: 202, body: { success: true } })
       await eventually('default is gone', async () => !(await contextNames()).includes('default'))
       const created = await create({
@@ -144,70 +144,70 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
     }
     t.match(await create({ context: 'orders', replicationGroup: 'default' }), { status: 202 })
     t.match(await create({ context: 'alone', metaData: { 'event.index-format': 'X' } }), { status: 202 })
-    t.match((await ask('/v1/public/context')).body, [
+    t.match((await send('/v1/public/context')).body, [
       {},
       { context: 'alone', replicationGroup: 'alone', metaData: { 'event.index-format': 'X' } },
       { context: 'default' },
       { context: 'orders', replicationGroup: 'default' }
     ])
-    const changed = await ask('/v1/context/alone', 'PATCH', json({ a: 'b', 'event.index-format': 'Y' }))
+    const changed = await send('/v1/context/alone', 'PATCH', json({ a: 'b', 'event.index-format': 'Y' }))
     t.match(changed, { status: 200 })
     t.same(Object.keys(changed.body as object).sort(), ['message', 'success'])
-    t.match((await ask('/v1/public/context')).body, [
+    t.match((await send('/v1/public/context')).body, [
       {},
       { context: 'alone', metaData: { a: 'b', 'event.index-format': 'Y' } }
     ])
     const roles = [{ node: 'axonserver', role: 'PRIMARY' }]
     const group = { leader: 'axonserver', roles, changePending: false, pendingSince: 0 }
-    t.same((await ask('/v1/public/replicationgroups')).body, [
+    t.same((await send('/v1/public/replicationgroups')).body, [
       { ...group, name: '_admin', contexts: [{ context: '_admin' }] },
       { ...group, name: 'alone', contexts: [{ context: 'alone' }] },
       { ...group, name: 'default', contexts: [{ context: 'default' }, { context: 'orders' }] }
     ])
-    t.match(await ask('/v1/context/alone?preserveEventStore=false', 'DELETE'), { status: 202 })
-    t.match(await ask('/v1/context/orders', 'DELETE'), { status: 202 })
+    t.match(await send('/v1/context/alone?preserveEventStore=false', 'DELETE'), { status: 202 })
+    t.match(await send('/v1/context/orders', 'DELETE'), { status: 202 })
   })
 
   await t.test('a browser gets a page that explains the error', async t => {
-    const page = await ask('/<nowhere>', 'GET', { headers: { Accept: 'text/html,*/*' } })
+    const page = await send('/<nowhere>', 'GET', { headers: { Accept: 'text/html,*/*' } })
     t.match(page, { status: 404, text: /<h1>404 Not Found<\/h1>/ })
     t.match(page.headers.get('content-type'), 'text/html')
   })
 
   await t.test('errors have a status, a code in a header and a text, and change nothing', async t => {
-    const coded: [answer: Promise<Answer>, status: number, code: string][] = [
+    const coded: [reply: Promise<TestResponse>, status: number, code: string][] = [
       [create({ context: 'default' }), 400, 'AXONIQ-1304'],
       [create({ context: '5' }), 400, 'AXONIQ-2308'],
       [create({ context: 'x', replicationGroup: '_y' }), 400, 'AXONIQ-2308'],
       [create({ context: 'x', roles: [{ node: 'nobody', role: 'PRIMARY' }] }), 404, 'AXONIQ-1301'],
-      [ask('/v1/context/nowhere', 'DELETE'), 404, 'AXONIQ-1302'],
-      [ask('/v1/context/nowhere', 'PATCH', json({ a: 'b' })), 404, 'AXONIQ-1302'],
-      [ask('/v1/context/_admin', 'DELETE'), 403, 'AXONIQ-2304']
+      [send('/v1/context/nowhere', 'DELETE'), 404, 'AXONIQ-1302'],
+      [send('/v1/context/nowhere', 'PATCH', json({ a: 'b' })), 404, 'AXONIQ-1302'],
+      [send('/v1/context/_admin', 'DELETE'), 403, 'AXONIQ-2304']
     ]
-    for (const [answer, status, code] of coded) {
-      const { headers, ...found } = await answer
+    for (const [response, status, code] of coded) {
+      const { headers, ...found } = await response
       t.match(found, { status, text: new RegExp(`^\\[${code}\\] .+`) }, code)
       t.equal(headers.get('AxonIQ-ErrorCode'), code)
       t.match(headers.get('Content-Type'), /^text\/plain/)
     }
     const form = { headers: { 'Content-Type': 'application/x-www-form-urlencoded' }, body: 'context=x' }
-    const others: [answer: Promise<Answer>, status: number, error: string][] = [
-      [ask('/v1/context', 'POST'), 400, 'Bad Request'],
+    const others: [reply: Promise<TestResponse>, status: number, error: string][] = [
+      [send('/v1/context', 'POST'), 400, 'Bad Request'],
       [create(''), 400, 'Bad Request'],
       [create('{"context":'), 400, 'Bad Request'],
-      [ask('/v1/context', 'POST', form), 415, 'Unsupported Media Type'],
-      [ask('/v1/context/default?preserveEventStore=perhaps', 'DELETE'), 400, 'Bad Request'],
-      [ask('/v1/components/x/processors'), 400, 'Bad Request'],
-      [ask('/v1/context/init'), 405, 'Method Not Allowed'],
-      [ask('/actuator/health', 'POST'), 405, 'Method Not Allowed'],
-      [ask('/nowhere'), 404, 'Not Found'],
-      [ask('/v1/public/'), 404, 'Not Found'],
-      [ask('/actuator/'), 404, 'Not Found'],
-      [ask('/v1/public.json'), 404, 'Not Found'],
-      [ask('/actuator/beans'), 404, 'Not Found']
+      [send('/v1/context', 'POST', form), 415, 'Unsupported Media Type'],
+      [send('/v1/context/default?preserveEventStore=perhaps', 'DELETE'), 400, 'Bad Request'],
+      [send('/v1/components/x/processors'), 400, 'Bad Request'],
+      [send('/v1/context/init'), 405, 'Method Not Allowed'],
+      [send('/actuator/health', 'POST'), 405, 'Method Not Allowed'],
+      [send('/nowhere'), 404, 'Not Found'],
+      [send('/v1/public/'), 404, 'Not Found'],
+      [send('/actuator/'), 404, 'Not Found'],
+      [send('/v1/public.json'), 404, 'Not Found'],
+      [send('/actuator/beans'), 404, 'Not Found']
     ]
-    for (const [answer, status, error] of others) {
-      const found = await answer
+    for (const [response, status, error] of others) {
+      const found = await response
       t.match(found, { status, body: { status, error, message: /./, timestamp: Number, path: /^\// } })
       t.equal(found.headers.get('AxonIQ-ErrorCode'), null)
     }
@@ -240,7 +240,7 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
     t.teardown(() => events.close())
     await events.append('a', 0, 10)
     t.equal(await events.lastToken(), 9)
-    const { status, text } = await ask('/v1/devmode/purge-events', 'DELETE')
+    const { status, text } = await send('/v1/devmode/purge-events', 'DELETE')
     t.same([status, text], [200, ''])
     t.equal(await events.lastToken(), -1)
   })
@@ -254,6 +254,6 @@ t.test('a clustered node follows the HTTP contract from its first start', async 
       `Cannot listen for HTTP on :: port ${server.httpPort}: the port is already in use.`
     )
     t.match(second.output, '(server.port)')
-    t.match(await ask('/actuator/info'), { status: 200 })
+    t.match(await send('/actuator/info'), { status: 200 })
   })
 })

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { openApiDocument } from '../../../plugins/rest/openapi/document.js'
 import { defineRoute, Type } from '../../../src/plugin-api.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 
 const COMMON = { method: 'POST', path: '/planets/:planet', operation: 'OPEN', summary: 'Add a moon' } as const
 const ECHO = { 200: { description: 'The input', schema: Type.Unknown() } }
@@ -28,7 +28,7 @@ const post = (url: string, payload: object) => ({ method: 'POST', url, payload }
 t.test('a handler receives converted parameters, defaults, and a body without nulls', async t => {
   const app = await serve(t, [typedRoute])
   const moon = { name: 'Io', craters: [{ depth: null }], unknown: null }
-  t.strictSame((await ask(app, post('/planets/5?by=ann&dryRun=yes&other=1', moon))).body, {
+  t.strictSame((await inject(app, post('/planets/5?by=ann&dryRun=yes&other=1', moon))).body, {
     params: { planet: 5 },
     query: { by: 'ann', limit: 10, dryRun: true },
     body: { name: 'Io', craters: [{}], unknown: null }
@@ -37,7 +37,7 @@ t.test('a handler receives converted parameters, defaults, and a body without nu
 
 t.test('an empty parameter counts as absent, unless it is a plain string', async t => {
   const app = await serve(t, [typedRoute])
-  const { body } = await ask(app, post('/planets/5?by=&limit=&dryRun=&note=&note=second', { name: 'Io' }))
+  const { body } = await inject(app, post('/planets/5?by=&limit=&dryRun=&note=&note=second', { name: 'Io' }))
   t.strictSame((body as { query: unknown }).query, { by: '', limit: 10, note: '' })
 })
 
@@ -48,7 +48,7 @@ t.test('input that violates a schema is rejected', async t => {
     ['/planets/5', { name: 'Io' }, "Required request parameter 'by' is missing."],
     ['/planets/5?by=ann', { name: null }, "In the request body, 'name' must be a string"]
   ] as const)
-    t.has(await ask(app, post(url, payload)), { status: 400, body: { message } })
+    t.has(await inject(app, post(url, payload)), { status: 400, body: { message } })
 })
 
 t.test('plain JSON Schema works in place of Type', async t => {
@@ -59,8 +59,8 @@ t.test('plain JSON Schema works in place of Type', async t => {
     handle: ({ params, query }) => ({ json: [params, query] })
   })
   const app = await serve(t, [route])
-  t.strictSame((await ask(app, post('/planets/5?limit=2', {}))).body, [{ planet: '5' }, { limit: 2 }])
-  t.equal((await ask(app, post('/planets/5', {}))).status, 400)
+  t.strictSame((await inject(app, post('/planets/5?limit=2', {}))).body, [{ planet: '5' }, { limit: 2 }])
+  t.equal((await inject(app, post('/planets/5', {}))).status, 400)
 })
 
 t.test('the same schemas appear in the OpenAPI document', async t => {

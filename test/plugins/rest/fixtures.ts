@@ -47,7 +47,7 @@ export function listener(t: Test, changes: Partial<HttpListenerOptions> = {}): H
 }
 
 /** Injects a request and returns its response, with the body parsed if it is JSON. */
-export async function ask(app: FastifyInstance, request: InjectOptions | string) {
+export async function inject(app: FastifyInstance, request: InjectOptions | string) {
   const { statusCode: status, headers, body } = await app.inject(request)
   const isJson = /json/.test(`${headers['content-type']}`)
   return { status, headers, body: (isJson ? JSON.parse(body) : body) as unknown, text: body }

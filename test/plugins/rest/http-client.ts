@@ -1,4 +1,4 @@
-export interface Answer {
+export interface TestResponse {
   readonly status: number
   readonly headers: Headers
   readonly text: string
@@ -6,11 +6,11 @@ export interface Answer {
   readonly body: unknown
 }
 
-export async function call(url: string, method = 'GET', init: RequestInit = {}): Promise<Answer> {
-  const { status, headers, ...response } = await fetch(url, { method, ...init }).then(async answer => ({
-    status: answer.status,
-    headers: answer.headers,
-    text: await answer.text()
+export async function call(url: string, method = 'GET', init: RequestInit = {}): Promise<TestResponse> {
+  const { status, headers, ...response } = await fetch(url, { method, ...init }).then(async response => ({
+    status: response.status,
+    headers: response.headers,
+    text: await response.text()
   }))
   let body: unknown
   if (/json/.test(headers.get('content-type') ?? '')) body = JSON.parse(response.text)

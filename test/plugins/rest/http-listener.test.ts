@@ -57,7 +57,7 @@ t.test(
   async t => {
     const created = listener(t, { connectionsMax: 2 })
     await created.listen(routes)
-    const figures = () => [...created.measurements()].map(({ value }) => value)
+    const metrics = () => [...created.measurements()].map(({ value }) => value)
     const open = async () => {
       const socket = connect(created.port, '127.0.0.1')
       socket.on('error', () => {})
@@ -69,9 +69,9 @@ t.test(
     const third = await open()
     third.resume()
     await once(third, 'close')
-    t.same(figures(), [2, 1])
+    t.same(metrics(), [2, 1])
     first!.destroy()
-    for (let tries = 0; figures()[0] === 2 && tries < 500; tries++) await new Promise(setImmediate)
+    for (let tries = 0; metrics()[0] === 2 && tries < 500; tries++) await new Promise(setImmediate)
     t.equal(await (await fetch(`http://127.0.0.1:${created.port}/`)).text(), 'here')
   }
 )
@@ -79,9 +79,9 @@ t.test(
 t.test(
   'a connection without a request is closed after a timeout, or immediately if the client half-closes it',
   async t => {
-    const patient = listener(t)
-    await patient.listen(routes)
-    const finished = connect({ port: patient.port, host: '127.0.0.1', allowHalfOpen: true })
+    const withDefaultTimeout = listener(t)
+    await withDefaultTimeout.listen(routes)
+    const finished = connect({ port: withDefaultTimeout.port, host: '127.0.0.1', allowHalfOpen: true })
     finished.resume().end()
     await once(finished, 'end')
 

@@ -4,7 +4,7 @@ import { logMeters } from '../../../plugins/rest/meters/log-meters.js'
 import { processMeters } from '../../../plugins/rest/meters/process-meters.js'
 import { RequestMeters } from '../../../plugins/rest/meters/request-meters.js'
 import { type KernelInfo, ManualClock, type MetricsSource } from '../../../src/kernel/index.js'
-import { ask, serve, textRoute } from './fixtures.js'
+import { inject, serve, textRoute } from './fixtures.js'
 
 function read(source: MetricsSource): Map<string, number> {
   return new Map([...source.measurements()].map(({ name, value }) => [name, value]))
@@ -38,7 +38,7 @@ t.test('requests are counted by route, and unmatched requests are counted togeth
   const app = await serve(t, [textRoute('/things/:name', 'it')], {
     requests
   })
-  for (const url of ['/things/a', '/things/b', '/x', '/y']) await ask(app, url)
+  for (const url of ['/things/a', '/things/b', '/x', '/y']) await inject(app, url)
   t.match(
     [...requests.measurements()].map(({ tags, value }) => ({ ...tags, value })),
     [

@@ -23,7 +23,7 @@ t.test('operators can control event processors and read metrics', async t => {
     const connect = async (
       clientId: string,
       version: string,
-      answers: 'yes' | 'no' | 'never',
+      responds: 'yes' | 'no' | 'never',
       threads = 5
     ) => {
       const client = new GrpcClient(server.grpcPort, 'default')
@@ -31,9 +31,9 @@ t.test('operators can control event processors and read metrics', async t => {
       const stream = client.platformStream()
       stream.call.on('data', () => {
         const { request, instructionId } = stream.received.at(-1)!
-        if (request === undefined || request.$case === 'ack' || answers === 'never') return
+        if (request === undefined || request.$case === 'ack' || responds === 'never') return
         const error = { errorCode: 'AXONIQ-1004', message: 'it broke', location: '', details: [] }
-        const success = answers === 'yes'
+        const success = responds === 'yes'
         const value = { instructionId, success, error: success ? undefined : error }
         stream.send(version === '4.6' ? { $case: 'result', value } : { $case: 'ack', value })
       })
@@ -42,7 +42,7 @@ t.test('operators can control event processors and read metrics', async t => {
       stream.send({
         $case: 'eventProcessorInfo',
         value: {
-          processorName: `com.acme.${answers} ${version}`,
+          processorName: `com.acme.${responds} ${version}`,
           mode: 'Pooled Streaming',
           activeThreads: 2,
           running: true,
@@ -123,11 +123,11 @@ t.test('operators can control event processors and read metrics', async t => {
       ['com.acme.no 4.6', 'start', 500, 'AXONIQ-1004'],
       ['com.acme.never 4.6', 'segments/split', 504, 'AXONIQ-11000']
     ] as const) {
-      const answer = await operate(processor, operation)
-      t.equal(answer.status, status, code)
-      t.same(Object.keys(answer.body as object), ['success', 'message'])
-      t.match(answer.body, { success: false, message: new RegExp(`^\\[${code}\\] `) })
-      t.equal(answer.headers.get('AxonIQ-ErrorCode'), code)
+      const reply = await operate(processor, operation)
+      t.equal(reply.status, status, code)
+      t.same(Object.keys(reply.body as object), ['success', 'message'])
+      t.match(reply.body, { success: false, message: new RegExp(`^\\[${code}\\] `) })
+      t.equal(reply.headers.get('AxonIQ-ErrorCode'), code)
     }
     for (const segment of ['x', '-1', '0x1', '9999999999']) {
       t.match(await operate('com.acme.yes 4.6', `segments/${segment}/move?target=client-1`), { status: 400 })

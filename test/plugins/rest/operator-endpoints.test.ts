@@ -3,7 +3,7 @@ import { environmentRoutes } from '../../../plugins/rest/actuator/environment-ro
 import { loggersRoutes } from '../../../plugins/rest/actuator/loggers-routes.js'
 import { loadConfiguration, settingsFrom } from '../../../src/kernel/config/index.js'
 import { createLogger } from '../../../src/kernel/logging/index.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 
 const change = (name: string, body: unknown) => ({
   method: 'POST' as const,
@@ -23,22 +23,22 @@ t.test('a changed log level takes effect immediately, until it is reset', async 
     return lines.length === 1
   }
   t.notOk(logs())
-  t.match(await ask(app, change('io.axoniq.axonserver', { configuredLevel: 'debug' })), {
+  t.match(await inject(app, change('io.axoniq.axonserver', { configuredLevel: 'debug' })), {
     status: 204,
     text: ''
   })
   t.ok(logs())
-  t.same((await ask(app, '/actuator/loggers/io.axoniq.axonserver.grpc')).body, {
+  t.same((await inject(app, '/actuator/loggers/io.axoniq.axonserver.grpc')).body, {
     configuredLevel: null,
     effectiveLevel: 'DEBUG'
   })
-  const { body } = await ask(app, '/actuator/loggers')
+  const { body } = await inject(app, '/actuator/loggers')
   t.match(body, {
     levels: ['OFF', 'ERROR', 'WARN', 'INFO', 'DEBUG', 'TRACE'],
     loggers: { ROOT: { configuredLevel: 'WARN', effectiveLevel: 'WARN' } },
     groups: {}
   })
-  t.match(await ask(app, change('io.axoniq.axonserver', { configuredLevel: null })), { status: 204 })
+  t.match(await inject(app, change('io.axoniq.axonserver', { configuredLevel: null })), { status: 204 })
   t.notOk(logs())
   t.equal(logging.records().get('DEBUG'), 1)
 })
@@ -46,19 +46,19 @@ t.test('a changed log level takes effect immediately, until it is reset', async 
 t.test('rejects an invalid level, an invalid logger name, and too many loggers', async t => {
   const logging = createLogger(settingsFrom({}), { write: () => true }, t.testdir())
   const app = await serve(t, [loggersRoutes({ basePath: '/actuator', logging })])
-  t.match(await ask(app, change('acme', { configuredLevel: 'LOUD' })), {
+  t.match(await inject(app, change('acme', { configuredLevel: 'LOUD' })), {
     status: 400,
     body: { message: /LOUD.*TRACE/ }
   })
-  t.match(await ask(app, change('acme', { configuredLevel: 3 })), { status: 400 })
-  t.match(await ask(app, change('a%20b', { configuredLevel: 'INFO' })), { status: 400 })
-  t.match(await ask(app, '/actuator/loggers/unknown'), { status: 404 })
+  t.match(await inject(app, change('acme', { configuredLevel: 3 })), { status: 400 })
+  t.match(await inject(app, change('a%20b', { configuredLevel: 'INFO' })), { status: 400 })
+  t.match(await inject(app, '/actuator/loggers/unknown'), { status: 404 })
   for (let number = 0; number < 1000; number++) logging.setLevel(`acme.x${number}`, 'INFO')
-  t.match(await ask(app, change('acme', { configuredLevel: 'INFO' })), {
+  t.match(await inject(app, change('acme', { configuredLevel: 'INFO' })), {
     status: 400,
     body: { message: /Too many/ }
   })
-  t.match(await ask(app, change('acme.x7', { configuredLevel: 'WARN' })), { status: 204 })
+  t.match(await inject(app, change('acme.x7', { configuredLevel: 'WARN' })), { status: 204 })
 })
 
 t.test('the environment shows values with their origin, and hides secrets', async t => {
@@ -73,7 +73,7 @@ spring.profiles.active=prod
   const configuration = loadConfiguration({ argv: [], env: { AXONIQ_AXONSERVER_PORT: '9000' }, cwd })
   const options = { basePath: '/actuator', configuration, profiles: ['prod'] }
   const app = await serve(t, [environmentRoutes(options)])
-  const { text, body } = await ask(app, '/actuator/env')
+  const { text, body } = await inject(app, '/actuator/env')
   t.notMatch(text, /geheim/)
   t.match(body, {
     activeProfiles: ['prod'],
@@ -89,9 +89,9 @@ spring.profiles.active=prod
       { name: 'defaults', properties: { 'server.port': { value: '8024' } } }
     ]
   })
-  t.match((await ask(app, '/actuator/env/axoniq.axonserver.port')).body, {
+  t.match((await inject(app, '/actuator/env/axoniq.axonserver.port')).body, {
     property: { source: 'configuration', value: '9000' },
     propertySources: [{ name: 'configuration' }]
   })
-  t.match(await ask(app, '/actuator/env/nothing'), { status: 404 })
+  t.match(await inject(app, '/actuator/env/nothing'), { status: 404 })
 })

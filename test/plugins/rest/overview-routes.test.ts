@@ -4,7 +4,7 @@ import { clientRoutes } from '../../../plugins/messaging/routes/client-routes.js
 import { callerRoute } from '../../../plugins/rest/access/login-routes.js'
 import { messagingWith } from '../../messaging/fixtures.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
-import { ask, plainNodeRoutes, serve } from './fixtures.js'
+import { inject, plainNodeRoutes, serve } from './fixtures.js'
 
 async function serveOverview(t: Test) {
   const { messaging } = messagingWith()
@@ -30,8 +30,8 @@ t.test('a node describes itself with exactly the fields of the protocol', async 
     internalHostName: 'node-1',
     grpcInternalPort: 8224
   }
-  t.same((await ask(app, '/v1/public')).body, [{ ...node, connected: true }])
-  t.same((await ask(app, '/v1/public/me')).body, {
+  t.same((await inject(app, '/v1/public')).body, [{ ...node, connected: true }])
+  t.same((await inject(app, '/v1/public/me')).body, {
     ...node,
     authentication: false,
     clustered: true,
@@ -46,18 +46,18 @@ t.test('a node describes itself with exactly the fields of the protocol', async 
 
 t.test('reports the edition, the absence of a logged-in user, and the visible contexts', async t => {
   const { app } = await serveOverview(t)
-  t.same((await ask(app, '/v1/public/license')).body, {
+  t.same((await inject(app, '/v1/public/license')).body, {
     expiryDate: null,
     edition: 'Enterprise Edition',
     licensee: null,
     featureList: ['APP_AUTHENTICATION', 'AUTOMATIC_TRACKING_PROCESSOR_SCALING_BALANCING', 'MULTI_CONTEXT']
   })
-  const user = await ask(app, '/v1/public/user')
+  const user = await inject(app, '/v1/public/user')
   t.match(user, { status: 200, text: '' })
   t.notOk('content-type' in user.headers)
-  t.same((await ask(app, '/v1/public/visiblecontexts')).body, ['default', 'other'])
-  t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=false')).body, ['default', 'other'])
-  t.same((await ask(app, '/v1/public/visiblecontexts?includeAdmin=true')).body, [
+  t.same((await inject(app, '/v1/public/visiblecontexts')).body, ['default', 'other'])
+  t.same((await inject(app, '/v1/public/visiblecontexts?includeAdmin=false')).body, ['default', 'other'])
+  t.same((await inject(app, '/v1/public/visiblecontexts?includeAdmin=true')).body, [
     '_admin',
     'default',
     'other'
@@ -74,11 +74,11 @@ t.test('the overview lists each component once, with its instances and contexts'
   ] as const)
     messaging.clients.connect(context, { clientId, componentName, tags: new Map(), version: '' })
   const connectedTo = ['node-1']
-  t.same((await ask(app, '/v1/public/overview-list')).body, [
+  t.same((await inject(app, '/v1/public/overview-list')).body, [
     { name: 'orders', instances: 3, contexts: ['default', 'other'], connectedTo },
     { name: 'stock', instances: 1, contexts: ['other'], connectedTo }
   ])
-  t.same((await ask(app, '/v1/public/overview-list?for-context=default')).body, [
+  t.same((await inject(app, '/v1/public/overview-list?for-context=default')).body, [
     { name: 'orders', instances: 2, contexts: ['default'], connectedTo }
   ])
 })

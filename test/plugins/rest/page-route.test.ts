@@ -2,17 +2,17 @@ import t from 'tap'
 import { documents } from '../../../plugins/dashboard/documents.js'
 import { rootRoutes } from '../../../plugins/rest/page-route.js'
 import { ServerProcess } from '../../support/server-process.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 
 const browser = { accept: 'text/html,application/xhtml+xml' }
 
 t.test('browsers get the page, and other clients get a text with a hint', async t => {
   const app = await serve(t, [rootRoutes('Myelin', '/axon', documents)], { contextPath: '/axon' })
-  t.match(await ask(app, { url: '/axon', headers: browser }), {
+  t.match(await inject(app, { url: '/axon', headers: browser }), {
     status: 302,
     headers: { location: /^axon\/$/ }
   })
-  t.match(await ask(app, { url: '/axon/', headers: browser }), {
+  t.match(await inject(app, { url: '/axon/', headers: browser }), {
     status: 200,
     headers: {
       'content-type': /^text\/html/,
@@ -22,7 +22,7 @@ t.test('browsers get the page, and other clients get a text with a hint', async 
   const hint =
     /browser for the dashboard\. For JSON, see \/axon\/v1\/public \(nodes\) and \/axon\/v1\/public\/context/
   for (const headers of [{}, { accept: '*/*' }])
-    t.match(await ask(app, { url: '/axon/', headers }), {
+    t.match(await inject(app, { url: '/axon/', headers }), {
       status: 200,
       headers: { 'content-type': /^text\/plain/ },
       text: hint

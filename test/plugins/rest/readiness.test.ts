@@ -1,5 +1,5 @@
 import t from 'tap'
-import { readiness } from '../../../plugins/rest/readiness.js'
+import { readinessHealth } from '../../../plugins/rest/readiness.js'
 import { type KernelPhase, ManualClock } from '../../../src/kernel/index.js'
 import { MemoryAdministration } from '../../support/memory-administration.js'
 
@@ -7,7 +7,7 @@ function start() {
   const administration = new MemoryAdministration('node-1')
   const clock = new ManualClock()
   const info: { phase: KernelPhase } = { phase: 'starting' }
-  const { check } = readiness(info, administration, clock)
+  const { check } = readinessHealth(info, administration, clock)
   return { administration, clock, info, check }
 }
 

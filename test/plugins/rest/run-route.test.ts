@@ -20,9 +20,9 @@ const ROUTE: HttpRoute = {
 /** Opens a port with a context path. The caller may read the events of the context `own`. */
 async function start(t: Test, ...changes: Partial<HttpRoute>[]) {
   const { gate, deleteAll } = accessControl({ shop: ['READ_EVENTS@own'] })
-  const parts = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
+  const options = { gate, sessions: new Sessions(systemClock, 1000), clientOf: () => undefined }
   const log = new ErrorLog()
-  const http = listener(t, { contextPath: '/base', log, guard: createGuard(parts) })
+  const http = listener(t, { contextPath: '/base', log, guard: createGuard(options) })
   const routes = changes.map(change => ({ ...ROUTE, ...change }))
   await http.listen(routes)
   const headers = { 'AxonIQ-Access-Token': 'shop', 'Content-Type': 'application/json' }
@@ -41,9 +41,9 @@ t.test('a route receives the fields of its request, and sets the status and head
       json: [params, query.getAll('q'), json(), rights.identity.name]
     })
   })
-  const answer = await ask('/a/own/b/c%20d?q=1&q=2', { method: 'POST', body: '{"e":3}' })
-  t.same([answer.status, answer.headers.get('location')], [201, 'there'])
-  t.same(await answer.json(), [{ context: 'own', '*': 'b/c d' }, ['1', '2'], { e: 3 }, 'shop'])
+  const response = await ask('/a/own/b/c%20d?q=1&q=2', { method: 'POST', body: '{"e":3}' })
+  t.same([response.status, response.headers.get('location')], [201, 'there'])
+  t.same(await response.json(), [{ context: 'own', '*': 'b/c d' }, ['1', '2'], { e: 3 }, 'shop'])
   t.equal((await ask('/a/own/b', { method: 'POST', body: '{' })).status, 400)
   t.equal((await ask('/a/own/b')).status, 405)
 })
@@ -120,8 +120,8 @@ t.test('rejects a caller that is deleted before it sends its body', async t => {
   const begun = request(`http://127.0.0.1:${http.port}/base/a?context=own`, { method: 'POST', headers })
   await once(begun, 'continue')
   deleteAll()
-  const [answer] = await once(begun.end('late'), 'response')
-  t.equal(answer.resume().statusCode, 403)
+  const [response] = await once(begun.end('late'), 'response')
+  t.equal(response.resume().statusCode, 403)
 })
 
 t.test('a caller that is deleted while its route prepares a stream does not receive the stream', async t => {
@@ -147,7 +147,7 @@ t.test('pipelined requests are served in order, and leak nothing when their call
   const get = (path: string) =>
     `GET /base/${path}?context=own HTTP/1.1\r\nHost: a\r\nAxonIQ-Access-Token: shop\r\n\r\n`
   socket.write(get('a') + get('endless').repeat(3))
-  for await (const piece of socket) if (piece.includes('begun')) break
+  for await (const chunk of socket) if (chunk.includes('begun')) break
   if (!signals[0]!.aborted) await once(signals[0]!, 'abort')
   t.same([signals.filter(({ aborted }) => !aborted).length, gate.held], [0, 0])
 })

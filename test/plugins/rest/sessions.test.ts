@@ -8,7 +8,7 @@ function browser(sessions: Sessions, user: string) {
   let setCookie = ''
   const request = () =>
     ({ protocol: 'http', headers: { cookie: `a=%; ${setCookie.split(';')[0]}; b=1` } }) as const
-  setCookie = sessions.begin(request(), { id: `user/${user}`, name: user })
+  setCookie = sessions.start(request(), { id: `user/${user}`, name: user })
   return {
     setCookie: () => setCookie,
     user: () => sessions.identityOf(request())?.name,

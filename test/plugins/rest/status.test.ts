@@ -6,7 +6,7 @@ import { CommandResponses, command, messagingWith } from '../../messaging/fixtur
 import { Handler, Subscriber } from '../../messaging/query/fixtures.js'
 import { serveEvents } from '../eventstore/service-fixture.js'
 import { eventually } from '../grpc/fixture.js'
-import { ask, serve } from './fixtures.js'
+import { inject, serve } from './fixtures.js'
 
 const idle = { count: 0, oneMinuteRate: 0, fiveMinuteRate: 0, fifteenMinuteRate: 0 }
 
@@ -16,7 +16,7 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
   t.teardown(() => messaging.stop())
   const contexts = () => ['_admin', 'default']
   const app = await serve(t, [statusRoute({ messaging, eventStore: node.eventStore }, contexts)])
-  const status = async (context = '') => (await ask(app, `/v1/public/status${context}`)).body
+  const status = async (context = '') => (await inject(app, `/v1/public/status${context}`)).body
 
   t.same(await status(), {
     commandRate: idle,
@@ -58,15 +58,15 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
     eventTrackers: null,
     nrOfEvents: 0
   })
-  t.match(await ask(app, '/v1/public/status?context=nowhere'), { status: 404, text: /AXONIQ-1302/ })
+  t.match(await inject(app, '/v1/public/status?context=nowhere'), { status: 404, text: /AXONIQ-1302/ })
 
-  const figures = (withOldNames: boolean) =>
+  const metrics = (withOldNames: boolean) =>
     new Map(
       [...eventStoreMetrics(node.eventStore, budget, withOldNames).measurements()].map(
         ({ name, value }) => [name, value] as const
       )
     )
-  const now = figures(true)
+  const now = metrics(true)
   for (const [name, value] of Object.entries({
     'axon.event.count': 120,
     'axon.event.rate.oneMinuteRate': 120,
@@ -79,5 +79,5 @@ t.test('the status of a context shows its rates, counts and event trackers', asy
     'local.lastsequence.readtime': 1
   }))
     t.equal(now.get(name), value, name)
-  t.notOk(figures(false).has('axon.event.count'), 'the old names can be disabled')
+  t.notOk(metrics(false).has('axon.event.count'), 'the old names can be disabled')
 })

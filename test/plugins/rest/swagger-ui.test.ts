@@ -12,12 +12,12 @@ t.test(
   { skip: missingProgram('chromium') ?? false, timeout: 400_000 },
   async t => {
     const server = await ServerProcess.start({ properties: { 'server.servlet.context-path': '/store' } })
-    const proxy = createServer((asked, answer) => {
+    const proxy = createServer((asked, response) => {
       const { url = '', method, headers } = asked
       const passed = request(server.url + url.replace('/outer', ''), { method, headers }, got =>
-        got.pipe(answer.writeHead(got.statusCode!, got.headers))
+        got.pipe(response.writeHead(got.statusCode!, got.headers))
       )
-      asked.pipe(passed.on('error', () => answer.destroy()))
+      asked.pipe(passed.on('error', () => response.destroy()))
     }).listen(0, '127.0.0.1')
     t.teardown(async () => {
       proxy.close().closeAllConnections()
@@ -31,10 +31,10 @@ t.test(
     t.teardown(() => browser.close())
     const page = await browser.newPage()
     page.setDefaultTimeout(120_000)
-    const faults: string[] = []
-    page.on('pageerror', error => faults.push(String(error)))
-    page.on('console', message => message.type() === 'error' && faults.push(message.text()))
-    page.on('request', sent => sent.url().startsWith(root) || faults.push(sent.url()))
+    const problems: string[] = []
+    page.on('pageerror', error => problems.push(String(error)))
+    page.on('console', message => message.type() === 'error' && problems.push(message.text()))
+    page.on('request', sent => sent.url().startsWith(root) || problems.push(sent.url()))
 
     // From 150 rows on, Swagger UI renders only those near the viewport.
     const scrollTo = async (selector: string) => {
@@ -54,6 +54,6 @@ t.test(
     await page.locator('.execute').click()
     t.match(await page.locator('.live-responses-table').textContent(), /202.*Context orders created/s)
     t.match(await (await scrollTo('h3[data-tag="Internal"]')).textContent(), /Not a public API/)
-    t.same(faults, [], 'no policy violations, errors or external requests')
+    t.same(problems, [], 'no policy violations, errors or external requests')
   }
 )

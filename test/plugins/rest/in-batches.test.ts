@@ -1,5 +1,5 @@
 import t from 'tap'
-import { inSlices } from '../../../plugins/rest/actuator/in-slices.js'
+import { inBatches } from '../../../plugins/rest/actuator/in-batches.js'
 import { coalesced, ManualClock } from '../../../src/kernel/index.js'
 
 t.test('other work runs between batches, but the next collection waits for the previous one', async t => {
@@ -7,7 +7,7 @@ t.test('other work runs between batches, but the next collection waits for the p
   let second: Promise<void> | undefined
   const work = async () => {
     setImmediate(() => order.push('other'))
-    for await (const slice of inSlices(new Array(2500).keys())) {
+    for await (const slice of inBatches(new Array(2500).keys())) {
       order.push(slice.length)
       second ??= round()
     }

@@ -2,7 +2,7 @@ import type { IncomingHttpHeaders } from 'node:http'
 import { BadRequest } from '../../../src/wire/index.js'
 import type { IncomingRequest } from '../incoming-request.js'
 
-export const FOREIGN_PAGE =
+export const CROSS_ORIGIN_MESSAGE =
   'Cross-origin request rejected. If the page does come from this server, a proxy has changed the Host header: configure it to forward the host and port that the browser sends (docs/proxies.md).'
 
 /** GETs that count as mutations: they transfer leadership, create a backup, or start a search, whose timing can reveal events. */
@@ -12,7 +12,7 @@ const MUTATING: ReadonlySet<string> = new Set(['RAFT_STEPDOWN', 'CREATE_CONTROLD
  * Returns whether a mutating request comes from a page of another origin (CSRF). Browsers attach the user's login to requests from any
  * page. They report the origin in `Sec-Fetch-Site` (Fetch Metadata), but over plain HTTP only in `Origin`, or for a GET in `Referer`.
  */
-export function isForeignPage(method: string, headers: IncomingHttpHeaders, operation = ''): boolean {
+export function isCrossOriginMutation(method: string, headers: IncomingHttpHeaders, operation = ''): boolean {
   const isReading = method === 'GET' || method === 'HEAD'
   if (isReading && !MUTATING.has(operation)) return false
   const site = headers['sec-fetch-site']
@@ -27,6 +27,7 @@ export function isForeignPage(method: string, headers: IncomingHttpHeaders, oper
 }
 
 /** Throws a `BadRequest` with status 403 if a mutating request comes from a page of another origin. */
-export function refuseForeignPage({ method, headers, route }: IncomingRequest): void {
-  if (isForeignPage(method, headers, route?.operation)) throw new BadRequest(FOREIGN_PAGE, 403)
+export function rejectCrossOriginMutation({ method, headers, route }: IncomingRequest): void {
+  if (isCrossOriginMutation(method, headers, route?.operation))
+    throw new BadRequest(CROSS_ORIGIN_MESSAGE, 403)
 }

@@ -12,14 +12,14 @@ const PRIVATE_DOMAINS = ['*.localhost', '*.local', '*.internal', '*.home.arpa', 
  *
  * @param allowedHosts Host names without a port. `*.example.com` allows every name in that domain, and `*` allows any name.
  */
-export function refuseForeignHost(headers: IncomingHttpHeaders, allowedHosts: readonly string[]): void {
+export function checkHostHeader(headers: IncomingHttpHeaders, allowedHosts: readonly string[]): void {
   if (!isBrowserWithoutTls(headers)) return
   // Ignore X-Forwarded-Host, because the attacker's page can set it.
-  const name = plainName(headers.host ?? '')
+  const name = normalizeHost(headers.host ?? '')
   if (!name.includes('.') || isIP(bareHost(name)) !== 0) return
-  const fits = (allowed: string) =>
+  const matches = (allowed: string) =>
     allowed.startsWith('*') ? name.endsWith(allowed.slice(1)) : name === allowed
-  if ([...PRIVATE_DOMAINS, ...allowedHosts].map(plainName).some(fits)) return
+  if ([...PRIVATE_DOMAINS, ...allowedHosts].map(normalizeHost).some(matches)) return
   throw new BadRequest(
     `Access control is disabled, so this node serves browsers only under known host names. If ${name} is a name of this node or its proxy, add it to myelin.http.allowed-hosts. HTTPS and IP addresses always work (docs/proxies.md).`,
     403
@@ -37,6 +37,6 @@ function isBrowserWithoutTls(headers: IncomingHttpHeaders): boolean {
   )
 }
 
-function plainName(host: string): string {
+function normalizeHost(host: string): string {
   return host.toLowerCase().replace(/\.?(:\d+)?$/, '')
 }
