@@ -7,7 +7,7 @@ import { contextBucket } from '../../src/eventstore/core/state/keys.js'
 import { aggregateFeature, snapshotFeature } from '../../src/eventstore/index.js'
 import { TAG_LIMITS } from '../support/tag-limits.js'
 import { event } from './store-fixture.js'
-import { GroupHistory, Member, move } from './transfer-fixture.js'
+import { GroupHistory, Member, transferState } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 
 const BookmarkEntry = { put: 200 }
@@ -77,7 +77,7 @@ t.test('a state transfer carries an added feature, and its API reads the new sta
   const bookmarks = follower.store.feature(bookmarkFeature)
   t.same(await bookmarks.content(), { count: 0, bookmarks: [] })
 
-  await move(leader, follower)
+  await transferState(leader, follower)
   t.same(await bookmarks.content(), EXPECTED)
 
   await leader.store.feature(bookmarkFeature).put('c')

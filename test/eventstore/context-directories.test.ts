@@ -17,7 +17,7 @@ t.test(
       older: { [SEGMENT]: '', 'store.json': '{}' }
     })
     const usedPaths = ['later', 'Upper', 'outer/inner', 'older'].map(name => join(directory, name))
-    const places = new ContextDirectories({
+    const locations = new ContextDirectories({
       fs: new NodeFileSystem(),
       directory,
       suffix: '.events',
@@ -35,17 +35,17 @@ t.test(
       // Earlier versions could leave events in a directory that also has another use.
       older: 'older'
     }
-    for (const [name, place] of Object.entries(expected))
-      t.equal(await places.resolve(name), join(directory, place))
+    for (const [name, location] of Object.entries(expected))
+      t.equal(await locations.resolve(name), join(directory, location))
   }
 )
 
 t.test('a context keeps its directory when another use of its name starts or stops', async t => {
   const directory = t.testdir({ state: { 'store.json': '{}' } })
   const options = { fs: new NodeFileSystem(), directory, suffix: '.events' }
-  const place = await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state')
-  mkdirSync(place)
-  t.equal(await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state'), place)
+  const location = await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state')
+  mkdirSync(location)
+  t.equal(await new ContextDirectories({ ...options, usedPaths: [] }).resolve('state'), location)
   const own = join(directory, 'orders')
   mkdirSync(own)
   writeFileSync(join(own, SEGMENT), '')

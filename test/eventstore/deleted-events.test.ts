@@ -13,10 +13,10 @@ import {
 import { SeededRandom } from '../../src/storage/testing.js'
 import { scanEvent, wrapMessage } from '../../src/wire/index.js'
 import { type PlainSelection, sourceRequest, tagsRequest } from '../support/dcb-messages.js'
-import { append, dcbDisk, idOf, PATIENT, source } from './dcb/dcb-fixture.js'
-import { PlainStore } from './dcb/plain-store.js'
+import { append, dcbDisk, idOf, NEVER_CANCELLED, source } from './dcb/dcb-fixture.js'
+import { ReferenceStore } from './dcb/reference-store.js'
 import { event } from './store-fixture.js'
-import { GroupHistory, Member, type MemberOptions, move, streamOf } from './transfer-fixture.js'
+import { GroupHistory, Member, type MemberOptions, streamOf, transferState } from './transfer-fixture.js'
 import { beginApplying } from './transformations/transformation-fixture.js'
 
 const DELETED = { code: 'AXONIQ-9000', message: /Retention has deleted/ }
@@ -42,8 +42,8 @@ async function deleteBefore(store: ContextStore, token?: number): Promise<number
 async function numbers(store: ContextStore, aggregateId: string, more = {}): Promise<number[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const found: number[] = []
-  for await (const piece of store.feature(aggregateFeature).events(request))
-    found.push(...piece.map(bytes => scanEvent(bytes).sequenceNumber))
+  for await (const batch of store.feature(aggregateFeature).events(request))
+    found.push(...batch.map(bytes => scanEvent(bytes).sequenceNumber))
   return found
 }
 
@@ -137,7 +137,7 @@ t.test('reads and conditions never miss a deleted event, on any replica', async 
   const options = dcbDisk(history)
   let leader = await open(options)
   const follower = await open(dcbDisk(history, { segmentBytesMax: 3000 }))
-  const model = new PlainStore()
+  const model = new ReferenceStore()
   const seen = { refused: 0, answered: 0, conflicts: 0 }
   const tag = () =>
     `${random.chance(0.5) ? 'a' : 'b'}=${Math.floor(model.events.length / 10) - random.below(12)}`
@@ -193,7 +193,7 @@ t.test('reads and conditions never miss a deleted event, on any replica', async 
   }
   await leader.checkpoint()
   const newcomer = await open(dcbDisk(history))
-  await move(leader, newcomer)
+  await transferState(leader, newcomer)
   for (let i = 0; i < 100; i++) results.push(await check(newcomer.store))
   t.same(
     results.map(([found]) => found),
@@ -232,11 +232,11 @@ t.test('Source fails if events that it has not delivered yet are deleted', async
       Array.from({ length: 700 }, () => tagged('e', 'all=1'))
     )
   const { reads } = store.feature(dcbFeature)
-  const pieces = reads.source(reads.decodeSelection(sourceRequest(withTag('all=1'))), 2100, PATIENT)
-  await pieces.next()
+  const batches = reads.source(reads.decodeSelection(sourceRequest(withTag('all=1'))), 2100, NEVER_CANCELLED)
+  await batches.next()
   await deleteBefore(store, 2099)
   await t.rejects(async () => {
-    for await (const _ of pieces);
+    for await (const _ of batches);
   }, DELETED)
 })
 

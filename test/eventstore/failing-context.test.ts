@@ -25,8 +25,8 @@ t.test(
     fs.injectFault((operation, path) =>
       operation === 'write' && path.includes('/full/') ? new StorageFullError('ENOSPC') : undefined
     )
-    const kept = event('kept', 0)
-    await node.eventStore.get('full').feature(aggregateFeature).append([kept])
+    const retained = event('kept', 0)
+    await node.eventStore.get('full').feature(aggregateFeature).append([retained])
     for (let n = 0; n < 100; n++) {
       await node.store.feature(aggregateFeature).append([event(`order-${n}`, 0, 1000, 'x'.repeat(20_000))])
       await node.eventStore.checkpointer.run()
@@ -41,6 +41,6 @@ t.test(
     fs.injectFault(undefined)
     const again = await open()
     const { events } = await again.eventStore.get('full').state.segments.cursor(0).next(10, 1000)
-    t.same([events.map(each => Buffer.from(each)), again.store.lastToken()], [[kept], 99])
+    t.same([events.map(each => Buffer.from(each)), again.store.lastToken()], [[retained], 99])
   }
 )

@@ -9,8 +9,8 @@ t.test(
   'while the disk is full, checkpoints are retried at the usual interval and only one warning is logged',
   async t => {
     const clock = new ManualClock()
-    const told: string[] = []
-    const say = (...said: unknown[]) => void told.push(String(said.at(-1)))
+    const logged: string[] = []
+    const say = (...said: unknown[]) => void logged.push(String(said.at(-1)))
     const store = new MemoryKeyValueStore()
     await store.open()
     const checkpointer = new Checkpointer({
@@ -45,7 +45,7 @@ t.test(
     const pass = async (ms: number) => {
       for (let i = 0; i < ms; i += 250) {
         clock.advance(250)
-        for (let turn = 0; turn < 5; turn++) await new Promise(resolve => setImmediate(resolve))
+        for (let tick = 0; tick < 5; tick++) await new Promise(resolve => setImmediate(resolve))
       }
     }
     await pass(20_000)
@@ -54,7 +54,7 @@ t.test(
     await pass(5000)
     await eventually(() => stats.checkpoints > 0, 'a checkpoint is written after space was freed')
     await checkpointer.stop()
-    t.same(told, [
+    t.same(logged, [
       'checkpoints are postponed because the disk is full; the journal keeps growing',
       'checkpoints have resumed'
     ])

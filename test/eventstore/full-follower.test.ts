@@ -4,7 +4,7 @@ import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event } from './store-fixture.js'
 import { Member } from './transfer-fixture.js'
-import { disk, pair, sameContent } from './transfer-pair.js'
+import { assertSameContent, disk, pair } from './transfer-pair.js'
 
 const KIB = 1024
 
@@ -32,7 +32,7 @@ t.test('a follower with a full disk keeps a bounded amount of the log in memory'
   const pump = setInterval(() => follower.clock.advance(1000), 5)
   await following
   clearInterval(pump)
-  await sameContent(t, leader, follower, 'after space was freed')
+  await assertSameContent(t, leader, follower, 'after space was freed')
   await leader.close()
   await follower.close()
 })

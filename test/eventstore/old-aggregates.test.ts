@@ -8,7 +8,7 @@ import type { KeyRange } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { eventually } from '../plugins/grpc/fixture.js'
 import { event } from './store-fixture.js'
-import { GroupHistory, Member, move } from './transfer-fixture.js'
+import { GroupHistory, Member, transferState } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 200 : 4
@@ -79,7 +79,7 @@ class Trial {
     const event = { ...SIZES, index: { cacheBytesMax: 0, filterBytesMax: 0 } }
     const sender = await Member.open(disk(this.#history, { known: this.#history.lastIndex, event }))
     for (let i = 0; i < 40; i++) await this.#append(sender)
-    await move(sender, this.member)
+    await transferState(sender, this.member)
     await sender.close()
   }
 

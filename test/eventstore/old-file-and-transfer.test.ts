@@ -3,14 +3,14 @@ import { aggregateFeature } from '../../src/eventstore/index.js'
 import { segmentFileName, writeSynced } from '../../src/storage/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
-import { GroupHistory, move, streamOf } from './transfer-fixture.js'
+import { GroupHistory, streamOf, transferState } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 import {
   fill,
-  finished,
   openMember,
   SECRET,
   transform,
+  untilFinished,
   withoutSecrets
 } from './transformations/transformation-fixture.js'
 
@@ -26,12 +26,12 @@ t.test('a state transfer does not revalidate a file from before an erasure', asy
   const old = fs.contentOf(path)
   await transform(leader.store, withoutSecrets(150))
   await follower.sequencer.follow(history.lastIndex)
-  await finished(follower.store)
+  await untilFinished(follower.store)
   await fs.remove(path)
   await writeSynced(fs, path, [old])
   await leader.store.feature(aggregateFeature).append([event('later', 0)])
   await leader.checkpoint()
-  await move(leader, follower)
+  await transferState(leader, follower)
   await follower.store.state.segments.integrity.check(0)
   const served = await streamOf(follower.store).catch(() => [])
   t.equal(served.filter(text => text.includes(SECRET)).length, 0)

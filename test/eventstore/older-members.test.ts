@@ -3,7 +3,7 @@ import { STREAM_FEATURE_VERSION } from '../../src/eventstore/features/streams/st
 import { TRANSFORMATION_FEATURE_VERSION } from '../../src/eventstore/features/transformations/transformation-entries.js'
 import { streamFeature, transformationFeature } from '../../src/eventstore/index.js'
 import { streamProperties } from '../support/stream-client.js'
-import { quiet } from './streams/stream-fixture.js'
+import { runPendingWork } from './streams/stream-fixture.js'
 import { GroupHistory, Member } from './transfer-fixture.js'
 import { disk } from './transfer-pair.js'
 
@@ -24,15 +24,15 @@ for (const { name, version, use } of FEATURES)
   t.test(`${name} are rejected with an explanation until all members support them`, async t => {
     const member = await Member.open(disk(new GroupHistory()))
     member.machine.useFeatureVersion!(version - 1)
-    let isAnswered = false
-    const attempt = use(member).finally(() => (isAnswered = true))
+    let isSettled = false
+    const attempt = use(member).finally(() => (isSettled = true))
     const refused = t.rejects(attempt, {
       code: 'AXONIQ-2311',
       message: new RegExp(`^${name} cannot be used .* runs an older version .* Nothing was changed`)
     })
-    while (!isAnswered) {
+    while (!isSettled) {
       member.clock.advance(1000)
-      await quiet()
+      await runPendingWork()
     }
     await refused
 

@@ -67,9 +67,9 @@ const journalOf = ({ directory }: StoreFixtureOptions) => join(directory, 'log')
 const eventsOf = ({ directory }: StoreFixtureOptions) => join(directory, 'events/default')
 const lose = (directory: string) => rmSync(directory, { recursive: true })
 
-function exchange(place: string, by: string): void {
-  lose(place)
-  cpSync(by, place, { recursive: true })
+function replaceDirectory(path: string, by: string): void {
+  lose(path)
+  cpSync(by, path, { recursive: true })
 }
 
 function contentOf(directory: string): Record<string, string> {
@@ -89,11 +89,11 @@ async function holds(t: Test, options: StoreFixtureOptions, count: number): Prom
   }
 }
 
-async function refuses(t: Test, options: StoreFixtureOptions, words: RegExp): Promise<void> {
+async function refuses(t: Test, options: StoreFixtureOptions, pattern: RegExp): Promise<void> {
   const before = contentOf(eventsOf(options))
   for (let start = 1; start <= 2; start++) {
     const node = await StoreFixture.open(options)
-    t.match(node.eventStore.corruptContexts.get('default'), words, `start ${start}`)
+    t.match(node.eventStore.corruptContexts.get('default'), pattern, `start ${start}`)
     t.same(contentOf(eventsOf(options)), before, 'no event file has changed')
     await node.eventStore.close()
   }
@@ -131,7 +131,7 @@ t.test('an outdated journal recovers its missing entries from the event files', 
   cpSync(journalOf(options), copy, { recursive: true })
   await append(node, 5, 9)
   await kill(node)
-  exchange(journalOf(options), copy)
+  replaceDirectory(journalOf(options), copy)
   await holds(t, options, 9)
 })
 
@@ -139,14 +139,14 @@ t.test("rejects another node's journal and changes nothing", async t => {
   const [options, other] = [await killed(t), await killed(t, 1, 9)]
   const own = join(options.directory, 'own')
   cpSync(journalOf(options), own, { recursive: true })
-  exchange(journalOf(options), journalOf(other))
+  replaceDirectory(journalOf(options), journalOf(other))
   const before = contentOf(eventsOf(options))
   await t.rejects(StoreFixture.unopened(options).cluster.open(), {
     code: 'AXONIQ-9000',
     message: /journal in .* does not belong to the state store/
   } as never)
   t.same(contentOf(eventsOf(options)), before)
-  exchange(journalOf(options), own)
+  replaceDirectory(journalOf(options), own)
   await holds(t, options, 5)
 })
 
@@ -164,11 +164,11 @@ t.test('rejects event files that are missing, outdated or from another node', as
   await append(node, 2, 4)
   await node.eventStore.checkpointer.run()
   await kill(node)
-  exchange(eventsOf(older), copy)
+  replaceDirectory(eventsOf(older), copy)
   await refuses(t, older, /the file is truncated; the checkpoint expects/)
 
   const [options, other] = [await killed(t), await killed(t, 3, 2, 'other')]
-  exchange(eventsOf(options), eventsOf(other))
+  replaceDirectory(eventsOf(options), eventsOf(other))
   await refuses(t, options, /is corrupt|do not match the journal/)
 })
 
@@ -264,7 +264,7 @@ for (const isCopy of [false, true]) {
     for (const token of tokens) await node.store.feature(scheduleFeature).fire(token)
     await append(node, 1, 2)
     await kill(node)
-    if (isCopy) exchange(journalOf(options), copy)
+    if (isCopy) replaceDirectory(journalOf(options), copy)
     else lose(journalOf(options))
     const again = await StoreFixture.open(options)
     t.equal((await again.readStream()).length, 4)

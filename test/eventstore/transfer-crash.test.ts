@@ -4,7 +4,15 @@ import { contextBucket, otherKeySpace, prefixEnd } from '../../src/eventstore/co
 import type { FileSystem, KeyValueStore } from '../../src/storage/index.js'
 import { CrashingKeyValueStore, FaultyFileSystem, SeededRandom } from '../../src/storage/testing.js'
 import { filesDigest } from './files-digest.js'
-import { AGGREGATES, contentOf, GroupHistory, Member, move, SCHEMA, work } from './transfer-fixture.js'
+import {
+  AGGREGATES,
+  contentOf,
+  GroupHistory,
+  Member,
+  runWorkload,
+  SCHEMA,
+  transferState
+} from './transfer-fixture.js'
 
 const SEEDS = process.env.CI_FULL === '1' ? 20 : 2
 /** Number of startups that are interrupted by a power cut before one is allowed to finish. */
@@ -51,7 +59,7 @@ class Machine {
   }
 }
 
-interface Scene {
+interface Scenario {
   readonly history: GroupHistory
   readonly leader: Member
   /** The receiver's last log index. */
@@ -61,15 +69,15 @@ interface Scene {
   readonly targetToken: number
 }
 
-const options = (scene: Scene, machine: Machine) => ({
+const options = (scenario: Scenario, machine: Machine) => ({
   ...machine.attach(),
   directory: '/events',
-  history: scene.history,
-  known: scene.known,
+  history: scenario.history,
+  known: scenario.known,
   event: { segmentBytesMax: 4096 }
 })
 
-async function setScene(known: number): Promise<Scene> {
+async function createScenario(known: number): Promise<Scenario> {
   const history = new GroupHistory()
   const leader = await Member.open({
     fs: new FaultyFileSystem({ seed: 1 }),
@@ -78,13 +86,13 @@ async function setScene(known: number): Promise<Scene> {
     history,
     event: { segmentBytesMax: 4096 }
   })
-  await work(leader, known)
+  await runWorkload(leader, known)
   const { lastIndex } = history
-  await work(leader, 60, 2)
+  await runWorkload(leader, 60, 2)
   await leader.checkpoint()
   const target = await contentOf(leader, AGGREGATES)
   const targetToken = leader.store.lastToken() + 1
-  await work(leader, 2, 3)
+  await runWorkload(leader, 2, 3)
   return { history, leader, known: lastIndex, target, targetToken }
 }
 
@@ -93,94 +101,94 @@ for (const known of [0, 40]) {
     `after a power cut at any operation, a node with ${known} transactions starts with the old state or the new one`,
     { timeout: 600_000 },
     async t => {
-      const scene = await setScene(known)
+      const scenario = await createScenario(known)
       const seen = { old: 0, new: 0 }
       for (let seed = 1; seed <= SEEDS; seed++) {
         for (let at = 1; ; at++) {
-          const outcome = await cutAt(scene, at, seed * 1000 + at)
+          const outcome = await cutAt(scenario, at, seed * 1000 + at)
           if (outcome === 'through') break
           seen[outcome]++
         }
       }
       t.ok(seen.old > 20, `${seen.old} startups with the old state`)
       t.ok(seen.new > 3, `${seen.new} startups with the new state`)
-      await scene.leader.close()
+      await scenario.leader.close()
     }
   )
 }
 
 t.test('an installed state survives a power cut after later log entries', async t => {
-  const scene = await setScene(40)
+  const scenario = await createScenario(40)
   for (let seed = 1; seed <= SEEDS * 10; seed++) {
     const random = new SeededRandom(seed)
     const machine = new Machine(seed)
-    const receiver = await Member.open(options(scene, machine))
-    await move(scene.leader, receiver)
-    await goOn(scene, receiver)
+    const receiver = await Member.open(options(scenario, machine))
+    await transferState(scenario.leader, receiver)
+    await applyLaterEntries(scenario, receiver)
     machine.crash(random)
-    const restarted = await Member.open(options(scene, machine))
+    const restarted = await Member.open(options(scenario, machine))
     const what = `seed ${seed}`
-    if ((await verify(scene, restarted, machine, undefined)) === 'old') t.fail(what)
+    if ((await verify(scenario, restarted, machine, undefined)) === 'old') t.fail(what)
   }
   t.pass('every startup has the new state')
-  await scene.leader.close()
+  await scenario.leader.close()
 })
 
 /** Cuts the power at the transfer's n-th disk operation, interrupts several startups, and checks the state after the last one. */
-async function cutAt(scene: Scene, at: number, seed: number): Promise<'old' | 'new' | 'through'> {
+async function cutAt(scenario: Scenario, at: number, seed: number): Promise<'old' | 'new' | 'through'> {
   const random = new SeededRandom(seed)
   const machine = new Machine(seed)
-  const receiver = await Member.open(options(scene, machine))
+  const receiver = await Member.open(options(scenario, machine))
   if (random.chance(0.5)) await receiver.checkpoint()
   const old = await contentOf(receiver, AGGREGATES)
   machine.fs.stopAfter(at)
-  const isThrough = await move(scene.leader, receiver).then(
+  const isThrough = await transferState(scenario.leader, receiver).then(
     () => true,
     () => false
   )
-  if (isThrough && random.chance(0.5)) await goOn(scene, receiver).catch(() => {})
+  if (isThrough && random.chance(0.5)) await applyLaterEntries(scenario, receiver).catch(() => {})
   for (let life = 0; life < LIVES; life++) {
     machine.crash(random)
     machine.fs.stopAfter(1 + random.below(20))
-    await Member.open(options(scene, machine)).catch(() => {})
+    await Member.open(options(scenario, machine)).catch(() => {})
   }
   machine.crash(random)
-  const restarted = await Member.open(options(scene, machine))
-  const outcome = await verify(scene, restarted, machine, old)
+  const restarted = await Member.open(options(scenario, machine))
+  const outcome = await verify(scenario, restarted, machine, old)
   if (isThrough && outcome === 'old') throw new Error(`seed ${seed}: the installed state is lost`)
   return isThrough ? 'through' : outcome
 }
 
 /** Applies later log entries and takes a checkpoint, which no longer records that the state came from a peer. */
-async function goOn({ history }: Scene, receiver: Member): Promise<void> {
+async function applyLaterEntries({ history }: Scenario, receiver: Member): Promise<void> {
   await receiver.sequencer.follow(history.lastIndex)
   await receiver.checkpoint()
 }
 
 async function verify(
-  scene: Scene,
+  scenario: Scenario,
   restarted: Member,
   machine: Machine,
   old: unknown
 ): Promise<'old' | 'new'> {
-  const words = `seed ${machine.seed}`
+  const label = `seed ${machine.seed}`
   const leftovers = machine.fs.paths.filter(path => path.includes('/incoming-'))
-  if (leftovers.length > 0) throw new Error(`${words}: leftover files ${leftovers}`)
+  if (leftovers.length > 0) throw new Error(`${label}: leftover files ${leftovers}`)
   for (let i = 0; i < 10; i++) await new Promise(resolve => setImmediate(resolve))
   if (await hasKeys(machine.store, otherKeySpace(restarted.store.state.keySpace)))
-    throw new Error(`${words}: keys of the other state remain`)
-  const { leader, history, target, targetToken } = scene
+    throw new Error(`${label}: keys of the other state remain`)
+  const { leader, history, target, targetToken } = scenario
   const content = await contentOf(restarted, AGGREGATES)
   const final = await contentOf(leader, AGGREGATES)
   const isNew = isDeepStrictEqual(content, target) || isDeepStrictEqual(content, final)
   if (!isNew && !isDeepStrictEqual(content, old))
-    throw new Error(`${words}: neither the old state nor the new one`)
-  if (!isNew) await move(leader, restarted)
+    throw new Error(`${label}: neither the old state nor the new one`)
+  if (!isNew) await transferState(leader, restarted)
   if ((await digestOf(restarted, targetToken)) !== (await digestOf(leader, targetToken)))
-    throw new Error(`${words}: the files differ`)
+    throw new Error(`${label}: the files differ`)
   await restarted.sequencer.follow(history.lastIndex)
   if (!isDeepStrictEqual(await contentOf(restarted, AGGREGATES), final))
-    throw new Error(`${words}: the next transfer and the log produce a different state`)
+    throw new Error(`${label}: the next transfer and the log produce a different state`)
   await restarted.close()
   return isNew ? 'new' : 'old'
 }

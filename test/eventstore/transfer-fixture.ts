@@ -51,7 +51,7 @@ class HistorySequencer implements Sequencer {
   readonly replayBytes = 0
   position: GroupPosition = { index: 0, term: 0 }
   machine: StateMachine | undefined
-  #turn: Promise<unknown> = Promise.resolve()
+  #queue: Promise<unknown> = Promise.resolve()
 
   constructor(
     private readonly history: GroupHistory,
@@ -76,15 +76,15 @@ class HistorySequencer implements Sequencer {
 
   /** Applies the entries up to `index`, and returns the result of the last one. */
   follow(index: number): Promise<unknown> {
-    const following = this.#turn.then(() => this.#apply(index))
-    this.#turn = following.catch(() => {})
+    const following = this.#queue.then(() => this.#apply(index))
+    this.#queue = following.catch(() => {})
     return following
   }
 
   /** Runs a task while no entries are applied. */
   pause(task: () => Promise<void>): Promise<void> {
-    const paused = this.#turn.then(task)
-    this.#turn = paused.catch(() => {})
+    const paused = this.#queue.then(task)
+    this.#queue = paused.catch(() => {})
     return paused
   }
 
@@ -94,7 +94,7 @@ class HistorySequencer implements Sequencer {
     return this.position
   }
   async close(): Promise<void> {
-    await this.#turn
+    await this.#queue
   }
 
   async #apply(upTo: number): Promise<unknown> {
@@ -197,21 +197,21 @@ export class Member {
   }
 }
 
-export interface Moved {
-  readonly pieces: number
+export interface TransferStats {
+  readonly chunks: number
   readonly bytes: number
 }
 
-export class BrokenOff extends Error {
-  override readonly name = 'BrokenOff'
+export class TransferInterruptedError extends Error {
+  override readonly name = 'TransferInterruptedError'
 }
 
 /** Transfers the newest state from one member to another. With `breakAt`, the stream is interrupted after that many chunks. */
-export async function move(
+export async function transferState(
   from: Member,
   to: Member,
-  options: { breakAt?: number; onPiece?: (piece: number) => Promise<void> } = {}
-): Promise<Moved> {
+  options: { breakAt?: number; onChunk?: (chunk: number) => Promise<void> } = {}
+): Promise<TransferStats> {
   const source = await from.transfer.openSource()
   try {
     return await receive(source, to, options)
@@ -223,26 +223,26 @@ export async function move(
 export async function receive(
   source: StateSource,
   to: Member,
-  options: { breakAt?: number; onPiece?: (piece: number) => Promise<void> } = {}
-): Promise<Moved> {
+  options: { breakAt?: number; onChunk?: (chunk: number) => Promise<void> } = {}
+): Promise<TransferStats> {
   const sink = await to.transfer.openSink()
-  const moved = { pieces: 0, bytes: 0 }
+  const stats = { chunks: 0, bytes: 0 }
   try {
     const have = await sink.begin(source.manifest)
-    for await (const piece of source.chunks(have)) {
-      if (moved.pieces === options.breakAt) throw new BrokenOff('the stream was interrupted')
-      await options.onPiece?.(moved.pieces)
-      await sink.write(piece)
-      moved.pieces++
-      moved.bytes += piece.length
+    for await (const chunk of source.chunks(have)) {
+      if (stats.chunks === options.breakAt) throw new TransferInterruptedError('the stream was interrupted')
+      await options.onChunk?.(stats.chunks)
+      await sink.write(chunk)
+      stats.chunks++
+      stats.bytes += chunk.length
     }
-    if (options.breakAt !== undefined && moved.pieces <= options.breakAt)
-      throw new BrokenOff('before the commit')
+    if (options.breakAt !== undefined && stats.chunks <= options.breakAt)
+      throw new TransferInterruptedError('before the commit')
     await to.sequencer.pause(async () => {
       await sink.commit(source.position)
       to.sequencer.position = source.position
     })
-    return moved
+    return stats
   } catch (error) {
     await sink.abort()
     throw error
@@ -250,7 +250,7 @@ export async function receive(
 }
 
 /** Runs a mixed workload: appends events and snapshots, schedules and cancels events, and advances a persistent stream. */
-export async function work({ store, clock }: Member, rounds: number, seed = 1): Promise<void> {
+export async function runWorkload({ store, clock }: Member, rounds: number, seed = 1): Promise<void> {
   const random = new SeededRandom(seed)
   for (let round = 0; round < rounds; round++) {
     const id = AGGREGATES[random.below(AGGREGATES.length)]!

@@ -3,15 +3,15 @@ import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js
 import { ForkedStateError, StorageCorruptionError } from '../../src/storage/index.js'
 import { filesDigest } from './files-digest.js'
 import { event } from './store-fixture.js'
-import { GroupHistory, Member, move, work } from './transfer-fixture.js'
+import { GroupHistory, Member, runWorkload, transferState } from './transfer-fixture.js'
 import { disk, pair } from './transfer-pair.js'
 
 /** Transfers the state, with a retry: the first attempt may fail because the receiver reuses its own bytes, which do not match. */
 async function transfer(from: Member, to: Member): Promise<void> {
   await from.checkpoint()
-  await move(from, to).catch((error: unknown) => {
+  await transferState(from, to).catch((error: unknown) => {
     if (!(error instanceof StorageCorruptionError)) throw error
-    return move(from, to)
+    return transferState(from, to)
   })
 }
 
@@ -62,7 +62,7 @@ t.test(
   'members with different segment sizes and key spaces have the same state digest after each entry',
   async t => {
     const { history, leader, options } = await pair()
-    await work(leader, 20)
+    await runWorkload(leader, 20)
     const followers = [
       await Member.open(options),
       await Member.open(disk(history, { event: { segmentBytesMax: 3000 } }))
@@ -71,7 +71,7 @@ t.test(
     await transfer(leader, followers[1]!)
     t.not(followers[1]!.store.state.keySpace, followers[0]!.store.state.keySpace)
     const from = history.lastIndex
-    await work(leader, 100, 2)
+    await runWorkload(leader, 100, 2)
     const digests: number[][] = [[], []]
     for (let index = from + 1; index <= history.lastIndex; index++)
       for (const [i, { sequencer, machine }] of followers.entries()) {

@@ -28,12 +28,12 @@ export async function pair(): Promise<Pair> {
   return { history, leader: await Member.open(disk(history)), options: disk(history) }
 }
 
-export async function sameContent(t: Test, a: Member, b: Member, words: string): Promise<void> {
-  t.same(await contentOf(b, AGGREGATES), await contentOf(a, AGGREGATES), words)
+export async function assertSameContent(t: Test, a: Member, b: Member, label: string): Promise<void> {
+  t.same(await contentOf(b, AGGREGATES), await contentOf(a, AGGREGATES), label)
   const end = a.store.lastToken() + 1
   t.equal(
     await filesDigest(b.eventStore, 'default', end),
     await filesDigest(a.eventStore, 'default', end),
-    `${words}: files`
+    `${label}: files`
   )
 }

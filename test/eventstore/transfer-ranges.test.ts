@@ -21,7 +21,7 @@ const NEIGHBOURS = [2, 4, 0x8000_0002, 0x8000_0004]
 t.test(
   "a complete transfer yields exactly the peer's keys, after any number of interrupted ones",
   async t => {
-    let kept = 0
+    let reused = 0
     for (let seed = 1; seed <= SEEDS; seed++) {
       const random = new SeededRandom(seed)
       const [source, target] = [await openStore(), await openStore()]
@@ -32,7 +32,7 @@ t.test(
       await change(source, FROM, random, 200)
       for (let attempt = random.below(5); attempt >= 0; attempt--) {
         const breakAt = attempt === 0 ? Number.POSITIVE_INFINITY : random.below(12)
-        kept += await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, breakAt)
+        reused += await transfer(new KeySpaceScan(source, SCHEMA.keyKinds, FROM), staging, breakAt)
         if (attempt > 0 && random.chance(0.7)) await change(source, FROM, random, 1 + random.below(30))
       }
       if (!staging.complete) t.fail(`seed ${seed}: incomplete`)
@@ -42,26 +42,26 @@ t.test(
       if (after.join() !== neighbours.join())
         return t.fail(`seed ${seed}: an adjacent key space was modified`)
     }
-    t.ok(kept > SEEDS, `${kept} ranges were not resent`)
+    t.ok(reused > SEEDS, `${reused} ranges were not resent`)
   }
 )
 
 /** Returns the number of ranges that the receiver could reuse. */
 async function transfer(walk: KeySpaceScan, staging: StateStaging, breakAt: number): Promise<number> {
-  let pieces = 0
-  let kept = 0
+  let chunks = 0
+  let reused = 0
   const have = decodeInventory(encodeInventory({ segments: [], ranges: await staging.begin() }))
-  for await (const piece of walk.chunks(have.ranges)) {
-    if (pieces++ === breakAt) break
-    const bytes = encodeChunk(piece)
+  for await (const chunk of walk.chunks(have.ranges)) {
+    if (chunks++ === breakAt) break
+    const bytes = encodeChunk(chunk)
     if (bytes.length > CHUNK_BYTES_MAX) throw new Error(`oversized chunk of ${bytes.length} bytes`)
     const decoded = decodeChunk(bytes)
     if (decoded.kind !== 'range') throw new Error('expected a range')
-    if (decoded.isUnchanged) kept++
+    if (decoded.isUnchanged) reused++
     await staging.write(decoded)
   }
   await walk.close()
-  return kept
+  return reused
 }
 
 async function change(

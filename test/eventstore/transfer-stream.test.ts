@@ -19,7 +19,7 @@ import {
   GroupHistory,
   Member,
   type MemberOptions,
-  work
+  runWorkload
 } from './transfer-fixture.js'
 
 const EVENTS = 200_000
@@ -73,7 +73,7 @@ async function onDisk(t: Test, history: GroupHistory): Promise<MemberOptions> {
 t.test('a state transfer interrupted at any frame leaves either the old state or the new one', async t => {
   const history = new GroupHistory()
   const leader = await Member.open(inMemory(history))
-  await work(leader, 80)
+  await runWorkload(leader, 80)
   const target = await contentOf(leader, AGGREGATES)
   const whole = await stream(leader, await Member.open(inMemory(history)))
   t.match(whole.received, { ok: true, position: { index: history.lastIndex } })
@@ -134,10 +134,10 @@ t.test('transfers 200,000 events to disk over a stream that is interrupted sever
 
   await joined.sequencer.follow(history.lastIndex)
   t.equal(joined.store.lastToken(), EVENTS + 10_000 - 1)
-  await sameAnswers(t, leader, joined, ids)
+  await assertSameReads(t, leader, joined, ids)
   await joined.close()
   const restarted = await Member.open({ ...options, known: history.lastIndex })
-  await sameAnswers(t, leader, restarted, ids)
+  await assertSameReads(t, leader, restarted, ids)
   const names = await options.fs.list(join(options.directory, 'default'))
   t.ok(
     names.every(name => name.endsWith('.events')),
@@ -147,7 +147,7 @@ t.test('transfers 200,000 events to disk over a stream that is interrupted sever
   await restarted.close()
 })
 
-async function sameAnswers(t: Test, a: Member, b: Member, ids: readonly string[]): Promise<void> {
+async function assertSameReads(t: Test, a: Member, b: Member, ids: readonly string[]): Promise<void> {
   const end = a.store.lastToken() + 1
   t.equal(await filesDigest(b.eventStore, 'default', end), await filesDigest(a.eventStore, 'default', end))
   const some = ids.filter((_, i) => i % 50 === 0)

@@ -2,27 +2,34 @@ import t from 'tap'
 import { aggregateFeature, scheduleFeature } from '../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../src/storage/testing.js'
 import { event } from './store-fixture.js'
-import { AGGREGATES, BrokenOff, contentOf, Member, move, work } from './transfer-fixture.js'
-import { disk, pair, sameContent } from './transfer-pair.js'
+import {
+  AGGREGATES,
+  contentOf,
+  Member,
+  runWorkload,
+  TransferInterruptedError,
+  transferState
+} from './transfer-fixture.js'
+import { assertSameContent, disk, pair } from './transfer-pair.js'
 
 t.test(
   'an empty node receives the same content, applies later log entries, and keeps everything across a restart',
   async t => {
     const { history, leader, options } = await pair()
-    await work(leader, 300)
+    await runWorkload(leader, 300)
     const joined = await Member.open(options)
-    await move(leader, joined)
-    await sameContent(t, leader, joined, 'after the install')
-    await work(leader, 50, 2)
+    await transferState(leader, joined)
+    await assertSameContent(t, leader, joined, 'after the install')
+    await runWorkload(leader, 50, 2)
     await joined.sequencer.follow(history.lastIndex)
-    await sameContent(t, leader, joined, 'after applying the log')
+    await assertSameContent(t, leader, joined, 'after applying the log')
     await joined.close()
     const restarted = await Member.open({ ...options, known: history.lastIndex })
-    await sameContent(t, leader, restarted, 'after a restart')
-    await work(leader, 100, 3)
+    await assertSameContent(t, leader, restarted, 'after a restart')
+    await runWorkload(leader, 100, 3)
     await restarted.sequencer.follow(history.lastIndex)
     await restarted.checkpoint()
-    await sameContent(t, leader, restarted, 'after applying more of the log')
+    await assertSameContent(t, leader, restarted, 'after applying more of the log')
     await leader.close()
     await restarted.close()
   }
@@ -30,9 +37,9 @@ t.test(
 
 t.test('a restarted node resumes at the position and membership of the received state', async t => {
   const { leader, options } = await pair()
-  await work(leader, 40)
+  await runWorkload(leader, 40)
   const joined = await Member.open(options)
-  await move(leader, joined)
+  await transferState(leader, joined)
   const { position } = joined.sequencer
   t.match(position, { index: leader.options.history.lastIndex, membership: { conf: { voters: [1, 2] } } })
   await joined.close()
@@ -44,13 +51,13 @@ t.test('a restarted node resumes at the position and membership of the received 
 
 t.test('a lagging node receives only the missing data', async t => {
   const { history, leader, options } = await pair()
-  await work(leader, 400)
+  await runWorkload(leader, 400)
   const behind = await Member.open(options)
   await behind.sequencer.follow(history.lastIndex)
   await behind.checkpoint()
   const had = behind.store.state.segments.stats.bytes
-  await work(leader, 60, 2)
-  const { bytes } = await move(leader, behind)
+  await runWorkload(leader, 60, 2)
+  const { bytes } = await transferState(leader, behind)
   const whole = leader.store.state.segments.stats.bytes
   t.ok(
     whole - had > 8 * 1024 && had > 100 * 1024,
@@ -58,36 +65,40 @@ t.test('a lagging node receives only the missing data', async t => {
   )
   const state = 60 * 1024
   t.ok(bytes < whole - had + state, `${bytes} bytes were sent for ${whole - had} new bytes plus the keys`)
-  await sameContent(t, leader, behind, 'after the install')
-  await work(leader, 20, 3)
+  await assertSameContent(t, leader, behind, 'after the install')
+  await runWorkload(leader, 20, 3)
   await behind.sequencer.follow(history.lastIndex)
-  await sameContent(t, leader, behind, 'after applying the log')
+  await assertSameContent(t, leader, behind, 'after applying the log')
   await leader.close()
   await behind.close()
 })
 
 t.test("segments that are corrupt or have a different size are replaced with the peer's", async t => {
   const { history, leader, options } = await pair()
-  await work(leader, 200)
+  await runWorkload(leader, 200)
   const other = await Member.open({ ...options, event: { segmentBytesMax: 5000 } })
   await other.sequencer.follow(history.lastIndex)
   await other.checkpoint()
-  await work(leader, 30, 2)
-  await move(leader, other)
-  await sameContent(t, leader, other, 'after replacing segments of a different size')
+  await runWorkload(leader, 30, 2)
+  await transferState(leader, other)
+  await assertSameContent(t, leader, other, 'after replacing segments of a different size')
   await other.close()
 
   const own = await Member.open({ ...options, known: history.lastIndex })
-  await work(leader, 5, 3)
+  await runWorkload(leader, 5, 3)
   await leader.checkpoint()
   const fs = options.fs as FaultyFileSystem
   const active = fs.paths.filter(path => path.endsWith('.events')).at(-1)!
   fs.flipBit(active, 100, 3)
-  await t.rejects(move(leader, own), { message: /is corrupt/ }, 'data reused from a local file is verified')
-  await move(leader, own)
-  await work(leader, 5, 4)
+  await t.rejects(
+    transferState(leader, own),
+    { message: /is corrupt/ },
+    'data reused from a local file is verified'
+  )
+  await transferState(leader, own)
+  await runWorkload(leader, 5, 4)
   await own.sequencer.follow(history.lastIndex)
-  await sameContent(t, leader, own, 'after corruption')
+  await assertSameContent(t, leader, own, 'after corruption')
   await leader.close()
   await own.close()
 })
@@ -96,38 +107,38 @@ t.test(
   'a transfer interrupted at any chunk leaves the old state, and the next one sends only the remainder',
   async t => {
     const { history, leader, options } = await pair()
-    await work(leader, 150)
+    await runWorkload(leader, 150)
     const behind = await Member.open(options)
     await behind.sequencer.follow(history.lastIndex)
     await behind.checkpoint()
     const before = await contentOf(behind, AGGREGATES)
-    await work(leader, 150, 2)
-    const whole = await move(leader, await Member.open(disk(history)))
+    await runWorkload(leader, 150, 2)
+    const whole = await transferState(leader, await Member.open(disk(history)))
     let previous = Number.POSITIVE_INFINITY
     for (let breakAt = 0; ; breakAt++) {
-      const pieces = await piecesLeft(leader, behind)
-      t.ok(pieces <= previous, `${pieces} chunks remain, down from ${previous}`)
-      previous = pieces
+      const chunks = await bytesLeft(leader, behind)
+      t.ok(chunks <= previous, `${chunks} chunks remain, down from ${previous}`)
+      previous = chunks
       // Each attempt delivers one chunk before the stream is interrupted.
-      const result = await move(leader, behind, { breakAt: 1 }).catch((error: unknown) => error)
-      if (!(result instanceof BrokenOff)) throw result
+      const result = await transferState(leader, behind, { breakAt: 1 }).catch((error: unknown) => error)
+      if (!(result instanceof TransferInterruptedError)) throw result
       t.same(await contentOf(behind, AGGREGATES), before, 'the old state is unchanged')
-      if (breakAt > whole.pieces) break
+      if (breakAt > whole.chunks) break
     }
-    await move(leader, behind)
-    await sameContent(t, leader, behind, 'after the last attempt')
+    await transferState(leader, behind)
+    await assertSameContent(t, leader, behind, 'after the last attempt')
     await leader.close()
     await behind.close()
   }
 )
 
 /** Returns the number of bytes that a transfer would send now. */
-async function piecesLeft(from: Member, to: Member): Promise<number> {
+async function bytesLeft(from: Member, to: Member): Promise<number> {
   const source = await from.transfer.openSource()
   const sink = await to.transfer.openSink()
   let bytes = 0
   const have = await sink.begin(source.manifest)
-  for await (const piece of source.chunks(have)) bytes += piece.length
+  for await (const chunk of source.chunks(have)) bytes += chunk.length
   await sink.abort()
   source.release()
   return bytes
@@ -137,20 +148,22 @@ t.test(
   'appends and checkpoints on the sender do not disturb a transfer, and the next attempt includes them',
   async t => {
     const { history, leader, options } = await pair()
-    await work(leader, 200)
+    await runWorkload(leader, 200)
     const joined = await Member.open(options)
     let seed = 10
     const disturb = async () => {
-      await work(leader, 10, ++seed)
+      await runWorkload(leader, 10, ++seed)
       await leader.checkpoint()
     }
     for (const breakAt of [3, 7, 20]) {
-      await t.rejects(move(leader, joined, { breakAt, onPiece: disturb }), { name: 'BrokenOff' })
+      await t.rejects(transferState(leader, joined, { breakAt, onChunk: disturb }), {
+        name: 'TransferInterruptedError'
+      })
       t.equal(joined.store.lastToken(), -1, 'the received data is not visible yet')
     }
-    await move(leader, joined, { onPiece: disturb })
+    await transferState(leader, joined, { onChunk: disturb })
     await joined.sequencer.follow(history.lastIndex)
-    await sameContent(t, leader, joined, 'at the end')
+    await assertSameContent(t, leader, joined, 'at the end')
     await leader.close()
     await joined.close()
   }
@@ -175,7 +188,7 @@ t.test(
     const request = { aggregateId: 'long', initialSequence: 0, maxSequence: 0, allowSnapshots: false }
     const reading = behind.store.feature(aggregateFeature).events(request)
     const first = await reading.next()
-    const moving = move(leader, behind)
+    const moving = transferState(leader, behind)
     const asked: Promise<number>[] = []
     for (let i = 0; i < 200; i++) {
       asked.push(behind.store.feature(aggregateFeature).highestSequence(`nobody-${i}`))
@@ -199,7 +212,7 @@ t.test(
 
 t.test('a stream that is waiting for events receives those of a newly installed state', async t => {
   const { leader, options } = await pair()
-  await work(leader, 20)
+  await runWorkload(leader, 20)
   const joined = await Member.open(options)
   const got: Buffer[] = []
   const tracker = joined.store.track(0, {
@@ -208,7 +221,7 @@ t.test('a stream that is waiting for events receives those of a newly installed 
   })
   tracker.start(10_000)
   for (let i = 0; i < 5; i++) await new Promise(resolve => setImmediate(resolve))
-  await move(leader, joined)
+  await transferState(leader, joined)
   while (got.length <= leader.store.lastToken()) await new Promise(resolve => setImmediate(resolve))
   tracker.stop()
   await leader.close()
@@ -221,7 +234,7 @@ t.test('scheduled events of the new state are published when they are due', asyn
     .feature(scheduleFeature)
     .schedule(leader.clock.now() + 60_000, event('', 0, 1000, 'due'))
   const joined = await Member.open(options)
-  await move(leader, joined)
+  await transferState(leader, joined)
   t.same(
     (await joined.store.feature(scheduleFeature).upcoming(9)).map(due => due.token),
     [token]

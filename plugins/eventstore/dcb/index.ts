@@ -37,8 +37,8 @@ export function dcbService(eventStore: EventStore, options: EventServiceOptions)
 /** Yields the metrics that are specific to DCB contexts. */
 function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   const { appends, reads, indexStats, tagChangeCount } = store.feature(dcbFeature)
-  const turns = store.searchScheduler
-  const { conflicts, slowChecks: longChecks, retries: repeats } = appends
+  const scheduler = store.searchScheduler
+  const { conflicts, slowChecks, retries } = appends
   const { tables, tableBytes, memoryBytes, unindexedEvents } = indexStats
   yield counter(
     'myelin.dcb.conflicts',
@@ -55,22 +55,27 @@ function* dcbMetrics(store: ContextStore, tags: Tags): Iterable<Measurement> {
   yield counter(
     'myelin.dcb.checks.long',
     'Condition checks that took a second or more',
-    longChecks.count,
+    slowChecks.count,
     tags
   )
-  yield counter('myelin.dcb.repeats', 'Appends retried after a lost response', repeats, tags)
+  yield counter('myelin.dcb.repeats', 'Appends retried after a lost response', retries, tags)
   yield gauge('myelin.dcb.streams', 'Open DCB streams', reads.openStreams, tags)
-  yield gauge('myelin.dcb.searches.running', 'Long-running checks and reads in progress', turns.running, tags)
+  yield gauge(
+    'myelin.dcb.searches.running',
+    'Long-running checks and reads in progress',
+    scheduler.running,
+    tags
+  )
   yield gauge(
     'myelin.dcb.searches.waiting',
     'Long-running checks and reads waiting to start',
-    turns.waiting,
+    scheduler.waiting,
     tags
   )
   yield counter(
     'myelin.dcb.searches.slices',
     'Time slices used by long-running checks and reads',
-    turns.slices,
+    scheduler.slices,
     tags
   )
   yield counter('myelin.dcb.tag.changes', 'Tag changes on stored events', tagChangeCount, tags)

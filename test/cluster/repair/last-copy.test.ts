@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { scanEvent } from '../../../src/wire/index.js'
-import { settled, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { source, untilIndexIdle } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import { transform } from '../../eventstore/transformations/transformation-fixture.js'
@@ -122,13 +122,13 @@ t.test('accepting the loss of a transformed segment brings no erased content bac
 
 t.test('a lost event of a DCB context loses its tags', async t => {
   const { tiered, fs, repair } = await alone(t, true)
-  await settled(tiered.store('a'))
+  await untilIndexIdle(tiered.store('a'))
   await whileDown(tiered, ['a'], () => flip(fs, 11))
   const tagged = (n: number) => source(tiered.store('a'), { from: 0, criteria: [{ tags: [`n=${n}`] }] })
   t.same(await eventually(() => tagged(25)), ['25'])
   await t.rejects(tagged(11))
   await repair().acceptLoss(CONTEXT)
-  await settled(tiered.store('a'))
+  await untilIndexIdle(tiered.store('a'))
   t.same([await tagged(11), await tagged(12)], [[], ['12']])
   t.same(
     await source(tiered.store('a'), { from: 0, criteria: [] }),

@@ -1,6 +1,6 @@
 import t, { type Test } from 'tap'
 import { ReplicaView } from '../../../src/cluster/tiering/replica-view.js'
-import { settled, source } from '../../eventstore/dcb/dcb-fixture.js'
+import { source, untilIndexIdle } from '../../eventstore/dcb/dcb-fixture.js'
 import { event } from '../../eventstore/store-fixture.js'
 import { streamOf } from '../../eventstore/transfer-fixture.js'
 import {
@@ -176,17 +176,17 @@ t.test('corrupt tables of tags and stubs are written again', async t => {
   const { tiered, diskOf } = await filled(t, { a: 'PRIMARY', s: 'SECONDARY' }, { dcb: true })
   await tiered.admin.updateContext(CONTEXT, AT_ONCE)
   await tiered.untilFiles({ a: '---E' })
-  await settled(tiered.store('a'))
+  await untilIndexIdle(tiered.store('a'))
   const stubs = eventFiles(diskOf('a'))
   await whileDown(tiered, ['a'], fs => fs.flipBit(fileOf(0), 20, 0))
-  await settled(tiered.store('a'))
+  await untilIndexIdle(tiered.store('a'))
   diskOf('a').flipBit(fileOf(10), 3, 0)
   const table = diskOf('a').paths.find(path => path.endsWith('.tags'))!
   const content = diskOf('a').contentOf(table)
   diskOf('a').flipBit(table, 10, 0)
   t.same(await scrub(tiered, 'a'), [])
   t.same(eventFiles(diskOf('a')), stubs)
-  await settled(tiered.store('a'))
+  await untilIndexIdle(tiered.store('a'))
   t.ok(!diskOf('a').paths.includes(table) || diskOf('a').contentOf(table).equals(content))
   t.same(await source(tiered.store('a'), { from: 0, criteria: [{ tags: ['n=1'] }] }), ['1'])
 })

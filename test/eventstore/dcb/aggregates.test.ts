@@ -24,9 +24,16 @@ import {
 } from '../../../src/wire/index.js'
 import { taggedEvent, tagsRequest, tagText } from '../../support/dcb-messages.js'
 import { event } from '../store-fixture.js'
-import { AGGREGATES, contentOf, GroupHistory, Member, move, work } from '../transfer-fixture.js'
-import { sameContent } from '../transfer-pair.js'
-import { append, dcbDisk, settled, source } from './dcb-fixture.js'
+import {
+  AGGREGATES,
+  contentOf,
+  GroupHistory,
+  Member,
+  runWorkload,
+  transferState
+} from '../transfer-fixture.js'
+import { assertSameContent } from '../transfer-pair.js'
+import { append, dcbDisk, source, untilIndexIdle } from './dcb-fixture.js'
 
 const CONFLICT = { code: 'AXONIQ-2000' }
 const tagged = (id: string, ...tags: string[]) => ({ id, name: 'Happened', tags })
@@ -38,8 +45,8 @@ const ofType = (type: string, bytes: Buffer) => Buffer.concat([bytes, wrapMessag
 async function read(store: ContextStore, aggregateId: string, more = {}): Promise<Event[]> {
   const request = { aggregateId, initialSequence: 0, maxSequence: 0, allowSnapshots: false, ...more }
   const events: Event[] = []
-  for await (const piece of store.feature(aggregateFeature).events(request))
-    events.push(...piece.map(bytes => decodeMessage(Event, bytes)))
+  for await (const batch of store.feature(aggregateFeature).events(request))
+    events.push(...batch.map(bytes => decodeMessage(Event, bytes)))
   return events
 }
 
@@ -111,7 +118,7 @@ t.test('finds an entity written only by DCB clients by its identifier alone', as
     ids.map(id => tagged(id, `Order=${id}`))
   )
   t.same(await numbers(store, '390'), [390], 'while the index is behind')
-  t.ok((await settled(store)).tables > 1)
+  t.ok((await untilIndexIdle(store)).tables > 1)
   await append(store, [tagged('misspelt', 'order=m')])
   for (const i of [0, 7, 39, 399]) t.same(await numbers(store, ids[i]!), [i])
   await t.rejects(store.feature(aggregateFeature).append([event('39', 0)]), CONFLICT)
@@ -160,7 +167,7 @@ t.test(
     const aggregates = store.feature(aggregateFeature)
     const snapshots = store.feature(snapshotFeature)
     const schedules = store.feature(scheduleFeature)
-    await work(leader, 40)
+    await runWorkload(leader, 40)
     await aggregates.append([event('a', 0), event('a', 1), event('a', 2)])
     const scheduled = await schedules.schedule(1e15, event('a', 3))
     const before = await contentOf(leader, AGGREGATES)
@@ -185,12 +192,12 @@ t.test(
 
     const options = dcbDisk(history)
     const receiver = await Member.open(options)
-    await move(leader, receiver)
+    await transferState(leader, receiver)
     await receiver.close()
     const unaware = await Member.open({ ...classicDisk(history), known: history.lastIndex })
     for (const member of [leader, unaware, await Member.open(options)]) {
       t.same(await numbers(member.store, 'a', { allowSnapshots: true }), [1, 2, head, head + 1, head + 2])
-      await sameContent(t, leader, member, 'all members agree')
+      await assertSameContent(t, leader, member, 'all members agree')
     }
   }
 )
@@ -204,7 +211,7 @@ t.test('a large context stays classic until its events are indexed', async t => 
     () => store.feature(dcbFeature).reads.tail(),
     /is being converted to a DCB context.* \d+ events left/
   )
-  await settled(store)
+  await untilIndexIdle(store)
   t.same(await source(store, order('a', 14_999)), ['a/14999'])
 })
 

@@ -11,7 +11,7 @@ import {
 import { GroupHistory, type MemberOptions } from '../transfer-fixture.js'
 import { disk } from '../transfer-pair.js'
 
-export const PATIENT = { cancelled: false }
+export const NEVER_CANCELLED = { cancelled: false }
 
 /** Returns an empty disk for a DCB context whose index flushes an SSTable every few events. */
 export function dcbDisk(history = new GroupHistory(), event: MemberOptions['event'] = {}): MemberOptions {
@@ -30,7 +30,7 @@ export function append(
 export async function commit(
   store: ContextStore,
   messages: readonly Buffer[],
-  caller = PATIENT
+  caller = NEVER_CANCELLED
 ): Promise<number | 'conflict'> {
   const { appends } = store.feature(dcbFeature)
   const request = appends.begin()
@@ -50,7 +50,7 @@ export async function source(store: ContextStore, selection: PlainSelection): Pr
   for await (const events of reads.source(
     reads.decodeSelection(sourceRequest(selection)),
     await reads.head(),
-    PATIENT
+    NEVER_CANCELLED
   ))
     ids.push(...events.map(({ event }) => idOf(event)))
   return ids
@@ -61,7 +61,7 @@ export function idOf(stored: Buffer): string {
 }
 
 /** Waits until the tag index is idle. */
-export async function settled(store: ContextStore) {
+export async function untilIndexIdle(store: ContextStore) {
   await until('the tag index is idle', async () => !store.feature(dcbFeature).indexStats.isBusy)
   return store.feature(dcbFeature).indexStats
 }

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { keyedSnapshotFeature } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
-import { Member, move } from '../transfer-fixture.js'
+import { Member, transferState } from '../transfer-fixture.js'
 import { dcbDisk } from './dcb-fixture.js'
 
 t.test('keyed snapshots behave like a sorted map, across checkpoints and a transfer', async t => {
@@ -33,7 +33,7 @@ t.test('keyed snapshots behave like a sorted map, across checkpoints and a trans
   }
   await leader.checkpoint()
   const joined = await Member.open(dcbDisk(options.history))
-  await move(leader, joined)
+  await transferState(leader, joined)
   t.equal(await list(joined), await list(leader))
   const snapshot = Buffer.of(32, 1)
   for (let sequence = 0n; sequence < 2100n; sequence++)

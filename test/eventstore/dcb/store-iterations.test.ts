@@ -33,11 +33,11 @@ t.test("many concurrent checks over changed tags do not exhaust the state store'
   const member = await Member.open({ ...dcbDisk(), store: new LimitedStore() })
   await append(member.store, [UNTAGGED])
   await member.store.feature(dcbFeature).tags.add(tagsRequest(0, ['seat=7']))
-  const verdicts = await Promise.all(
+  const results = await Promise.all(
     Array.from({ length: ITERATIONS_MAX + 50 }, (_, seat) => reserve(member, seat))
   )
   t.same(
-    verdicts.flatMap((verdict, seat) => (verdict === 'conflict' ? seat : [])),
+    results.flatMap((result, seat) => (result === 'conflict' ? seat : [])),
     [7]
   )
 })

@@ -4,7 +4,7 @@ import { StorageFullError } from '../../../src/storage/index.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, sourceRequest } from '../../support/dcb-messages.js'
 import { Member } from '../transfer-fixture.js'
-import { append, commit, dcbDisk, PATIENT, settled, source } from './dcb-fixture.js'
+import { append, commit, dcbDisk, NEVER_CANCELLED, source, untilIndexIdle } from './dcb-fixture.js'
 
 const TABLES = '/events/default/tags'
 const LARGE = { extentBytes: 128 * 1024, segmentBytesMax: 256 * 1024 }
@@ -41,22 +41,22 @@ t.test(
     const { fs } = options
     let member = await Member.open(options)
     await fill(member.store, 4000)
-    const { tables } = await settled(member.store)
+    const { tables } = await untilIndexIdle(member.store)
     t.ok(tables >= 8, 'tables beyond the checkpoint are not compacted')
     await member.checkpoint()
     t.ok(await findsAll(member.store), 'during the compaction')
-    t.equal((await settled(member.store)).tables, tables - 7)
+    t.equal((await untilIndexIdle(member.store)).tables, tables - 7)
     t.ok(await findsAll(member.store))
     const names = await fs.list(TABLES)
-    const spoil = async (position: number) => {
+    const corrupt = async (position: number) => {
       const file = await fs.open(`${TABLES}/${names[0]}`, 'write')
       await file.write([Buffer.from('damage')], position)
       await file.close()
     }
     const faults: [string, () => Promise<void>, tablesAtStart: number][] = [
       ['no corruption', async () => {}, names.length],
-      ['a corrupt leaf', () => spoil(10 * 4096 + 100), names.length],
-      ['a corrupt root', () => spoil(100), 0],
+      ['a corrupt leaf', () => corrupt(10 * 4096 + 100), names.length],
+      ['a corrupt root', () => corrupt(100), 0],
       ['a missing table', () => fs.remove(`${TABLES}/${names[0]}`), 0],
       [
         'an unfinished table',
@@ -70,7 +70,7 @@ t.test(
       member = await Member.open(options)
       t.equal(member.store.feature(dcbFeature).indexStats.tables, tablesAtStart, what)
       t.ok(await findsAll(member.store), `${what}: every event is found immediately`)
-      t.match(await settled(member.store), { unindexedEvents: 0 })
+      t.match(await untilIndexIdle(member.store), { unindexedEvents: 0 })
       t.same(await fs.list(TABLES), names)
     }
     await member.deleteContext()
@@ -84,7 +84,7 @@ t.test('startup deletes the tables for events beyond the checkpoint', async t =>
   await fill(crashed.store, 500)
   await crashed.checkpoint()
   await fill(crashed.store, 1000)
-  await settled(crashed.store)
+  await untilIndexIdle(crashed.store)
   await options.store.close()
   const member = await Member.open(options)
   t.equal((await options.fs.list(TABLES)).length, 1)
@@ -99,14 +99,14 @@ t.test('memory stays bounded and results stay correct while no table can be writ
   fs.rename = () => Promise.reject(new StorageFullError('the disk is full'))
   const { store, clock } = await Member.open(options)
   await fill(store, 2000)
-  const { memoryBytes, unindexedEvents } = await settled(store)
+  const { memoryBytes, unindexedEvents } = await untilIndexIdle(store)
   t.ok(memoryBytes < 2.1 * LARGE.extentBytes && unindexedEvents > 1000)
   t.same(await fs.list(TABLES), [])
   t.ok(await findsAll(store))
   t.equal(await append(store, [{ id: 'a', name: 'A', tags: [] }], { ...ODD, from: 1999 }), 'conflict')
   fs.rename = rename
   clock.advance(10_000)
-  t.match(await settled(store), { unindexedEvents: 0 })
+  t.match(await untilIndexIdle(store), { unindexedEvents: 0 })
   t.ok(await findsAll(store))
 })
 
@@ -115,8 +115,8 @@ t.test(
   async t => {
     const { store } = await Member.open(dcbDisk(undefined, LARGE))
     await fill(store, 2000)
-    await settled(store)
-    const turns = store.searchScheduler
+    await untilIndexIdle(store)
+    const scheduler = store.searchScheduler
     const never = { tags: ['odd=0', 'odd=1'] }
     const request = appendRequest([{ id: 'slow', name: 'A', tags: [] }], {
       from: -1,
@@ -125,16 +125,16 @@ t.test(
     const leaving = { cancelled: false }
     const left = Promise.allSettled(Array.from({ length: 11 }, () => commit(store, [request], leaving)))
     const staying = commit(store, [request])
-    await eventually(() => turns.waiting === 4, 'four checks are waiting')
-    t.equal(turns.running, 8)
+    await eventually(() => scheduler.waiting === 4, 'four checks are waiting')
+    t.equal(scheduler.running, 8)
     t.equal(await append(store, [{ id: 'fast', name: 'A', ...never }], { ...ODD, from: 2000 }), 2000)
     t.equal((await source(store, ODD)).length, 1001)
-    t.equal(turns.waiting, 4, 'a read with many matches did not wait for them')
+    t.equal(scheduler.waiting, 4, 'a read with many matches did not wait for them')
     leaving.cancelled = true
     t.ok((await left).every(({ status }) => status === 'rejected'))
     t.equal(await staying, 'conflict', 'an event appended during the check causes a conflict')
     t.same(
-      [turns.running, turns.waiting, store.feature(dcbFeature).appends.conflicts.lastToken],
+      [scheduler.running, scheduler.waiting, store.feature(dcbFeature).appends.conflicts.lastToken],
       [0, 0, 2000]
     )
   }
@@ -146,7 +146,11 @@ t.test('a reader receives large events one at a time, each preceded by an empty 
   const { reads } = store.feature(dcbFeature)
   for (const selection of [ODD, { from: 0, criteria: [] }]) {
     let sizes = ''
-    for await (const events of reads.source(reads.decodeSelection(sourceRequest(selection)), 8, PATIENT))
+    for await (const events of reads.source(
+      reads.decodeSelection(sourceRequest(selection)),
+      8,
+      NEVER_CANCELLED
+    ))
       sizes += events.length
     t.equal(sizes, '01'.repeat(8))
   }

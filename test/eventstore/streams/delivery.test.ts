@@ -17,7 +17,7 @@ import { decodeMessage, encodeMessage } from '../../../src/wire/index.js'
 import { DcbPort } from '../../support/dcb-port.js'
 import { streamProperties, WORK_DONE } from '../../support/stream-client.js'
 import { event } from '../store-fixture.js'
-import { quiet, range, StreamFixture, TAIL } from './stream-fixture.js'
+import { range, runPendingWork, StreamFixture, TAIL } from './stream-fixture.js'
 
 t.test('delivery respects permits, and resumes after the last acknowledged event', async t => {
   const fixture = await StreamFixture.open()
@@ -29,7 +29,7 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   first.acknowledge(7, 3)
   first.send({ $case: 'error', value: { segment: 0, error: 'x'.repeat(5000) } })
   first.call.halfClose()
-  await quiet()
+  await runPendingWork()
   t.equal(first.call.outcome, 'OK')
   t.same(fixture.segments, [{ segment: 0, position: 2, lag: 7, clientId: '', error: 'x'.repeat(1000) }])
   t.equal(fixture.streams.activeCount, 0, 'a stream without clients is inactive')
@@ -38,7 +38,7 @@ t.test('delivery respects permits, and resumes after the last acknowledged event
   await fixture.append(2)
   t.same(second.tokens, range(3, 12))
   second.acknowledgeAll()
-  await quiet()
+  await runPendingWork()
   t.same(fixture.segments, [{ segment: 0, position: 11, lag: 0, clientId: 'reader', error: '' }])
   await fixture.streams.delete('s')
   t.equal(second.call.outcome, 'OK')
@@ -98,7 +98,7 @@ t.test('a client that stops reading receives one batch and does not block other 
   const { length } = other.events
   t.ok(stalled.events.length <= 500)
   stalled.call.drain()
-  await quiet()
+  await runPendingWork()
   t.equal(stalled.events.length + length, 3000)
 })
 
@@ -111,15 +111,15 @@ t.test('the streams on a connection share a limited number of slots for a large 
   }
   for (const { call } of clients) call.isReading = false
   await fixture.member.store.feature(aggregateFeature).append([event('a', 0, 0, 'x'.repeat(600_000))])
-  await quiet()
+  await runPendingWork()
   const served = clients.filter(({ events }) => events.length > 0)
   t.equal(served.length, 16)
   await fixture.streams.reset('19', TAIL)
-  await quiet()
+  await runPendingWork()
   t.equal(fixture.readLimits.streamedEvents.waiting, 3, 'a stream that lost its segment stops waiting')
   served[0]!.call.cancel()
   served[1]!.call.drain()
-  await quiet()
+  await runPendingWork()
   t.equal(clients.flatMap(({ events }) => events).length, 18)
 })
 
@@ -134,7 +134,7 @@ t.test('a stream skips the events that retention has deleted', async t => {
   const client = await fixture.connect({ permits: 2 })
   await store.propose(encodeEntry(store.header(RetentionEntry.deleteBefore), encodeOrdered(6)))
   client.request(0, 10)
-  await quiet()
+  await runPendingWork()
   t.same(client.tokens, [0, 1, 6, 7, 8])
 })
 
@@ -147,13 +147,13 @@ t.test('the service creates a stream once, and stores the last acknowledgements 
     initializationProperties: streamProperties()
   })
   for (const result of [CreateResult.created, CreateResult.already_exists]) {
-    const [answer] = await new DcbPort(service).call('/CreateStream', request)
-    t.same(decodeMessage(CreateStreamResponse, answer!), { result })
+    const [response] = await new DcbPort(service).call('/CreateStream', request)
+    t.same(decodeMessage(CreateStreamResponse, response!), { result })
   }
   await fixture.append(5)
   const client = await fixture.connect()
   const leaving = service.leave!(10_000)
-  await quiet()
+  await runPendingWork()
   client.acknowledge(0, 3)
   client.letGo()
   await leaving
@@ -194,9 +194,9 @@ t.test('a handler that outlasts two resets does not undo the second', async t =>
   await fixture.streams.reset('s', TAIL)
   await fixture.pass(10_000)
   await fixture.streams.reset('s', TAIL)
-  await quiet()
+  await runPendingWork()
   client.acknowledge(0, WORK_DONE)
-  await quiet()
+  await runPendingWork()
   client.acknowledge(0, 4)
   client.acknowledge(0, WORK_DONE)
   await fixture.pass(1000)
@@ -258,7 +258,7 @@ t.test('acknowledgements share log entries, can be buffered, and survive rejecte
   const refusing = t.capture(sequencer, 'propose', () => Promise.reject(new Error('the disk is full')))
   client.acknowledge(0, 97)
   client.call.halfClose()
-  await quiet()
+  await runPendingWork()
   t.same((await fixture.connect()).tokens, [98, 99])
   refusing.restore()
   await fixture.pass(1000)
@@ -285,11 +285,11 @@ t.test(
         if (random.chance(0.2)) clients.push(await fixture.connect({ permits: 3 }))
         if (clients.length > 1 && random.chance(0.2)) clients.shift()!.call.halfClose()
         work(clients[random.below(clients.length)]!, random.below(5))
-        await quiet(random.below(4))
+        await runPendingWork(random.below(4))
       }
       for (let round = 0; round < 5; round++) {
         for (const client of clients) work(client, 1000)
-        await quiet()
+        await runPendingWork()
       }
       const byAggregate = (tokens: number[]) => tokens.sort((a, b) => (a % 10) - (b % 10)).join()
       t.equal(byAggregate(handled), byAggregate(range(0, 400)), `seed ${seed}`)
@@ -304,7 +304,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   const policy = (policyName: string, ...parameter: string[]) => ({
     sequencingPolicy: { policyName, parameter }
   })
-  for (const [properties, words] of [
+  for (const [properties, pattern] of [
     [{ segments: 0 }, /1 to 256 segments/],
     [{ segments: 257 }, /1 to 256 segments/],
     [{ streamName: 'x'.repeat(501) }, /1 to 500 characters/],
@@ -318,7 +318,7 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
   ] as const)
     await t.rejects(streams.create('new', streamProperties(properties)), {
       code: 'AXONIQ-2311',
-      message: words
+      message: pattern
     })
   await t.rejects(streams.create('', streamProperties()), /The id/)
   await t.rejects(streams.update('s', { name: 'n', segments: -1 }), /segments/)

@@ -22,8 +22,8 @@ const AGGREGATES = 10
 export const range = (from: number, to: number) => Array.from({ length: to - from }, (_, i) => from + i)
 
 /** Waits for all pending work. Disk and log are in memory, so a fixed number of event loop ticks suffices on any machine. */
-export async function quiet(turns = 60): Promise<void> {
-  for (let turn = 0; turn < turns; turn++) await setImmediate()
+export async function runPendingWork(ticks = 60): Promise<void> {
+  for (let tick = 0; tick < ticks; tick++) await setImmediate()
 }
 
 /** A leader with a manual clock and the stream "s". */
@@ -57,7 +57,7 @@ export class StreamFixture {
 
   /** Returns the stored positions, once all pending work has finished. */
   async positions(): Promise<number[]> {
-    await quiet()
+    await runPendingWork()
     return this.segments.map(({ position }) => position)
   }
 
@@ -68,18 +68,18 @@ export class StreamFixture {
     await store
       .feature(aggregateFeature)
       .append(tokens.map(token => event(`a${token % AGGREGATES}`, Math.floor(token / AGGREGATES), token)))
-    await quiet()
+    await runPendingWork()
   }
 
   async pass(ms: number): Promise<void> {
-    await quiet()
+    await runPendingWork()
     this.member.clock.advance(ms)
-    await quiet()
+    await runPendingWork()
   }
 
   async connect({ id = 's', permits = 10_000 } = {}): Promise<StreamClient & { call: Caller }> {
     const client = connectTo(this.member.store, id, { permits, readLimits: this.readLimits })
-    await quiet()
+    await runPendingWork()
     return client
   }
 }

@@ -4,10 +4,17 @@ import { readEventAt } from '../../../src/eventstore/features/dcb/match-reader.j
 import { aggregateFeature, dcbFeature } from '../../../src/eventstore/index.js'
 import type { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { tagsRequest } from '../../support/dcb-messages.js'
-import { append, dcbDisk, settled, source } from '../dcb/dcb-fixture.js'
+import { append, dcbDisk, source, untilIndexIdle } from '../dcb/dcb-fixture.js'
 import { event } from '../store-fixture.js'
 import type { Member } from '../transfer-fixture.js'
-import { collect, filesWithSecret, openMember, SECRET, soon, transform } from './transformation-fixture.js'
+import {
+  collect,
+  filesWithSecret,
+  openMember,
+  pollUntil,
+  SECRET,
+  transform
+} from './transformation-fixture.js'
 
 const COUNT = 100
 
@@ -20,7 +27,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
     await store.feature(aggregateFeature).append([event(`a${n}`, 0, 1000, n < 3 ? SECRET : 'x'.repeat(n))])
   await append(store, [{ id: 'tagged', name: 'Other', tags: [] }])
   await store.feature(dcbFeature).tags.add(tagsRequest(2, ['added=1']))
-  await settled(store)
+  await untilIndexIdle(store)
   const replacement = event('a1', 1, 1000, 'y'.repeat(500))
   const check = async ({ store }: Member, when: string) => {
     const find = (tags: string[], names: string[]) => source(store, { from: 0, criteria: [{ tags, names }] })
@@ -58,7 +65,7 @@ t.test('in a DCB context, transformed events are found by their tags and their n
   fs.injectFault(undefined)
   const second = await openMember(options)
   await check(second, 'after a restart')
-  await soon(() => !fs.paths.some(path => path.includes('/tags/')))
+  await pollUntil(() => !fs.paths.some(path => path.includes('/tags/')))
   t.equal(second.store.state.stateOf(dcbFeature).index.version, 1)
   await check(second, 'with the new index')
   await t.rejects(collect(second.store, new Map([[COUNT, undefined]])), /appended with tags/)

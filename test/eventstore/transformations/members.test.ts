@@ -5,8 +5,8 @@ import { purgeRange } from '../../../src/eventstore/core/state/purge.js'
 import { aggregateFeature, transformationFeature } from '../../../src/eventstore/index.js'
 import { FaultyFileSystem } from '../../../src/storage/testing.js'
 import { event } from '../store-fixture.js'
-import { GroupHistory, type Member, type MemberOptions, move, receive } from '../transfer-fixture.js'
-import { disk, sameContent } from '../transfer-pair.js'
+import { GroupHistory, type Member, type MemberOptions, receive, transferState } from '../transfer-fixture.js'
+import { assertSameContent, disk } from '../transfer-pair.js'
 import {
   beginApplying,
   changed,
@@ -14,11 +14,11 @@ import {
   eventAt,
   filesWithSecret,
   fill,
-  finished,
   isFinished,
   openMember,
-  soon,
+  pollUntil,
   transform,
+  untilFinished,
   withoutSecrets,
   wrongTokens
 } from './transformation-fixture.js'
@@ -38,7 +38,7 @@ const diskOf = ({ options }: Member) => options.fs as FaultyFileSystem
 
 /** Advances the member's clock until the condition holds. */
 function inTime({ clock }: Member, condition: () => boolean): Promise<void> {
-  return soon(() => {
+  return pollUntil(() => {
     clock.advance(500)
     return condition()
   })
@@ -53,7 +53,7 @@ t.test('indexes find events that have moved twice, even after being rebuilt from
     const after = changed(before, changes)
     await beginApplying(leader.store, changes)
     t.same(await wrongTokens(leader.store, before, after), [], 'reads continue in the meantime')
-    await finished(leader.store)
+    await untilFinished(leader.store)
     before = [...after, ...(await fill(leader.store, 10))]
     t.same(await wrongTokens(leader.store, before), [])
   }
@@ -101,7 +101,7 @@ t.test(
       .cancel(await collect(leader.store, new Map([[149, undefined]])))
     await transform(leader.store, second)
     await follow(slow)
-    await soon(() =>
+    await pollUntil(() =>
       /Not enough disk space/.test(slow.store.feature(transformationFeature).progress.obstacle ?? '')
     )
     const failing = () => failingTransformations({ stores: () => [slow.store] })
@@ -113,20 +113,20 @@ t.test(
 
     await slow.checkpoint()
     const newcomer = await open()
-    await move(slow, newcomer)
-    await finished(newcomer.store)
-    await sameContent(t, leader, newcomer, 'the receiver completes the rewrite')
+    await transferState(slow, newcomer)
+    await untilFinished(newcomer.store)
+    await assertSameContent(t, leader, newcomer, 'the receiver completes the rewrite')
     diskOf(slow).freeBytes = FaultyFileSystem.prototype.freeBytes
     await inTime(slow, () => isFinished(slow.store))
     t.strictSame(failing(), [])
-    await sameContent(t, leader, slow, 'the rewrite resumes once there is space')
+    await assertSameContent(t, leader, slow, 'the rewrite resumes once there is space')
   }
 )
 
 t.test('transfers keep the files that they started with, and leave no old content behind', async t => {
   const { leader, open, follow } = await group()
   const [away, resumed, byLog] = [await open(), await open(), await open()]
-  for (const member of [resumed, byLog]) await t.rejects(move(leader, member, { breakAt: 2 }))
+  for (const member of [resumed, byLog]) await t.rejects(transferState(leader, member, { breakAt: 2 }))
   const source = await leader.transfer.openSource()
   await beginApplying(leader.store, ERASING)
   await inTime(leader, () =>
@@ -137,13 +137,13 @@ t.test('transfers keep the files that they started with, and leave no old conten
   source.release()
   await inTime(leader, () => isFinished(leader.store))
   await leader.store.feature(transformationFeature).compact()
-  await finished(leader.store)
-  await move(leader, away)
-  await move(leader, resumed)
+  await untilFinished(leader.store)
+  await transferState(leader, away)
+  await transferState(leader, resumed)
   await follow(byLog)
   for (const member of [away, resumed, byLog]) {
     await inTime(member, () => isFinished(member.store))
-    await sameContent(t, leader, member, 'equal')
+    await assertSameContent(t, leader, member, 'equal')
     t.same(filesWithSecret(diskOf(member)), [])
   }
 })
@@ -202,7 +202,7 @@ t.test('rejects invalid requests and changes nothing', async t => {
     [{ replacement: otherType }, /aggregate type "Offer"/],
     [{ replacement: Buffer.of(0, 1) }, /./]
   ] as const
-  for (const [fault, words] of refused) await t.rejects(calls.change([{ ...good, ...fault }]), words)
+  for (const [fault, pattern] of refused) await t.rejects(calls.change([{ ...good, ...fault }]), pattern)
   await t.rejects(calls.start('second'), /is ACTIVE, and a context can run only one at a time/)
   await t.rejects(calls.apply(id, 1, ''), /Wrong sequence/)
   diskOf(leader).freeBytes = async () => 1000
@@ -221,7 +221,7 @@ t.test('rejects invalid requests and changes nothing', async t => {
   )
   await calls.apply(id, 1, '')
   await t.rejects(calls.cancel(id), /Only an ACTIVE transformation/)
-  await finished(leader.store)
+  await untilFinished(leader.store)
   t.same(await wrongTokens(leader.store, changed(events, new Map([[3, undefined]]))), [])
 })
 
@@ -235,5 +235,5 @@ t.test('a corrupt shift table fails reads and transfers', async t => {
     code: 'AXONIQ-9000',
     message: /its shift table does not match/
   })
-  await t.rejects(move(leader, await open()), /is corrupt, and cannot be sent to a peer/)
+  await t.rejects(transferState(leader, await open()), /is corrupt, and cannot be sent to a peer/)
 })

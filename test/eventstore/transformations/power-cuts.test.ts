@@ -8,7 +8,7 @@ import {
   filesWithSecret,
   fill,
   isFinished,
-  soon,
+  pollUntil,
   transform,
   withoutSecrets,
   wrongTokens
@@ -32,7 +32,7 @@ t.test('applying and compacting resume automatically after a power cut at any di
         journalFileBytes: 64 * 1024
       })
     const first = await open()
-    await agreeOnRules(first)
+    await adoptFeatureVersion(first)
     const events = await fill(first.store, COUNT)
     await collect(first.store, CHANGES)
     // After the power cut, the event store may no longer return the context.
@@ -72,21 +72,21 @@ t.test(
         event: { takeOverUnknown: true }
       })
     const first = await open()
-    await agreeOnRules(first)
+    await adoptFeatureVersion(first)
     const events = changed(await fill(first.store, COUNT), CHANGES)
     await transform(first.store, CHANGES)
     await first.eventStore.close()
     for (const path of fs.paths) if (path.startsWith('/data/log/')) await fs.remove(path)
     const second = await open()
-    await agreeOnRules(second)
+    await adoptFeatureVersion(second)
     const more = new Map([[1, undefined]])
     await transform(second.store, more)
     t.same(await wrongTokens(second.store, changed(events, more)), [])
   }
 )
 
-function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
-  return soon(() => {
+function adoptFeatureVersion({ store, clock }: StoreFixture): Promise<void> {
+  return pollUntil(() => {
     clock.advance(100)
     return store.state.featureVersion >= 3
   })
@@ -96,7 +96,7 @@ function agreeOnRules({ store, clock }: StoreFixture): Promise<void> {
 async function applyAndCompact({ store, clock }: StoreFixture): Promise<void> {
   const state = store.state.stateOf(transformationFeature)
   const workEnds = () =>
-    soon(() => {
+    pollUntil(() => {
       if (state.obstacle !== undefined) throw new Error(state.obstacle)
       if (store.state.segments.failure !== undefined) throw store.state.segments.failure
       clock.advance(50)

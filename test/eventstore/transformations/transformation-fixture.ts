@@ -66,7 +66,7 @@ export async function beginApplying(store: ContextStore, changes: Changes): Prom
 
 export async function transform(store: ContextStore, changes: Changes): Promise<void> {
   await beginApplying(store, changes)
-  await finished(store)
+  await untilFinished(store)
 }
 
 export function isFinished(store: ContextStore): boolean {
@@ -74,12 +74,12 @@ export function isFinished(store: ContextStore): boolean {
   return backlog.items.length === 0 && !isCompacting
 }
 
-export function finished(store: ContextStore): Promise<void> {
-  return soon(() => isFinished(store))
+export function untilFinished(store: ContextStore): Promise<void> {
+  return pollUntil(() => isFinished(store))
 }
 
 /** Polls a condition on every event loop tick, for work that runs in this process. */
-export async function soon(condition: () => boolean): Promise<void> {
+export async function pollUntil(condition: () => boolean): Promise<void> {
   for (const endMs = performance.now() + 60_000; !condition(); await new Promise(setImmediate))
     if (performance.now() > endMs) throw new Error(`condition not met within a minute: ${condition}`)
 }

@@ -65,8 +65,8 @@ t.test('rejects invalid input with a clear error and changes nothing', async t =
     ['/AddTags', /has no event 1/, tagsRequest(1, ['c=1'])],
     ['/Add', /UTF-8/, wrapMessage(4, wrapMessage(1, Buffer.of(0xff)))]
   ]
-  for (const [method, words, ...messages] of refusals)
-    await t.rejects(port.call(method, ...messages), words, `${method} ${words}`)
+  for (const [method, pattern, ...messages] of refusals)
+    await t.rejects(port.call(method, ...messages), pattern, `${method} ${pattern}`)
   t.same(store.state.stateOf(dcbFeature).now, { head: 1, tagChanges: 0 })
   t.equal(budget.usedBytes, 0)
   await t.resolves(
@@ -104,7 +104,7 @@ t.test('returns events byte for byte, and only the later ones after a snapshot',
   ])
   const sourced = async () =>
     (await port.call('SnapshottedDcbEventStore/Source', request)).map(
-      answer => decodeMessage(SnapshottedSourceEventsResponse, answer).result!.value
+      response => decodeMessage(SnapshottedSourceEventsResponse, response).result!.value
     )
   t.match(await sourced(), [{ sequence: 1 }, { sequence: 2 }, 3])
   await port.call('/Add', addSnapshot(1))
@@ -153,7 +153,7 @@ t.test('interceptors can modify and reject appended events, scheduled events and
   const changed = { event: { name: 'A', version: '1', payload: Buffer.from('A0'), metadata: { bytes: '0' } } }
   t.match(
     (await port.call('/Source', sourceRequest(ALL))).map(
-      answer => decodeMessage(SourceEventsResponse, answer).result!.value
+      response => decodeMessage(SourceEventsResponse, response).result!.value
     ),
     [changed, changed, 2]
   )

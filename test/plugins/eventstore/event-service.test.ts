@@ -56,8 +56,8 @@ t.test(
   async t => {
     const limits = { eventsMax: 5, transactionBytesMax: 10_000 }
     const { client } = await serveEvents(t, { event: { limits } })
-    const refused = async (events: readonly Buffer[], wanted: unknown, context = 'default') =>
-      t.match(await failureOf(client.append(events, context)), wanted)
+    const refused = async (events: readonly Buffer[], expected: unknown, context = 'default') =>
+      t.match(await failureOf(client.append(events, context)), expected)
     await refused([event('a', 1)], {
       status: status.OUT_OF_RANGE,
       errorCode: 'AXONIQ-2000',
@@ -351,7 +351,7 @@ t.test('events of one context are not visible in another', async t => {
 })
 
 t.test('queued reads are served round-robin by caller, and a cancelled one takes no slot', async t => {
-  const turns = new FairLimiter(1)
+  const limiter = new FairLimiter(1)
   const begun: string[] = []
   const tasks = new Map(
     ['a1', 'a2', 'a3', 'a4', 'b1', 'c1'].map(name => [
@@ -359,8 +359,8 @@ t.test('queued reads are served round-robin by caller, and a cancelled one takes
       { caller: name[0]!, onGranted: () => begun.push(name) }
     ])
   )
-  for (const task of tasks.values()) if (turns.acquire('default', task)) task.onGranted()
-  turns.release('default', tasks.get('c1')!)
-  for (const name of begun) turns.release('default', tasks.get(name)!)
-  t.same([begun, turns.waiting], [['a1', 'a2', 'b1', 'a3', 'a4'], 0])
+  for (const task of tasks.values()) if (limiter.acquire('default', task)) task.onGranted()
+  limiter.release('default', tasks.get('c1')!)
+  for (const name of begun) limiter.release('default', tasks.get(name)!)
+  t.same([begun, limiter.waiting], [['a1', 'a2', 'b1', 'a3', 'a4'], 0])
 })

@@ -81,8 +81,8 @@ t.test('a cancelled event is not published, and cancelling an unknown token succ
 t.test('rejects an event that could never be published, and schedules nothing', async t => {
   const service = await serveEvents(t)
   const { client, node } = service
-  const refused = async (method: string, request: Buffer, wanted: unknown) =>
-    t.match(await failureOf(client.unary(`${SCHEDULER}/${method}`, request)), wanted)
+  const refused = async (method: string, request: Buffer, expected: unknown) =>
+    t.match(await failureOf(client.unary(`${SCHEDULER}/${method}`, request)), expected)
   const missing = { status: status.CANCELLED, errorCode: 'AXONIQ-0001', text: /contains no event/ }
   await refused(
     'ScheduleEvent',

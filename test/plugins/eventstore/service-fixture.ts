@@ -158,8 +158,8 @@ export class TestClient {
     )
   }
 
-  track(context = 'default'): Tracked {
-    return new Tracked(
+  track(context = 'default'): ListEventsClient {
+    return new ListEventsClient(
       this.raw.makeBidiStreamRequest<Buffer, Buffer>(
         `${EVENT_STORE}/ListEvents`,
         bytes,
@@ -186,7 +186,7 @@ export class TestClient {
 }
 
 /** One ListEvents call. */
-export class Tracked {
+export class ListEventsClient {
   readonly received: { readonly token: number; readonly bytes: Buffer }[] = []
   readonly ended: Promise<Failure>
 

@@ -6,7 +6,7 @@ import type { StreamMethod } from '../../../src/wire/grpc/index.js'
 import { decodeMessage, encodeMessage, OPERATIONS } from '../../../src/wire/index.js'
 import { GroupHistory } from '../../eventstore/transfer-fixture.js'
 import { disk } from '../../eventstore/transfer-pair.js'
-import { fill, openMember, soon } from '../../eventstore/transformations/transformation-fixture.js'
+import { fill, openMember, pollUntil } from '../../eventstore/transformations/transformation-fixture.js'
 import { Caller } from '../../peers/caller.js'
 
 async function serve() {
@@ -32,14 +32,14 @@ t.test(
     const { caller, send, acknowledged } = await serve()
     caller.isReading = false
     let sent = 0
-    for (let turn = 0; turn < 200; turn++) {
+    for (let tick = 0; tick < 200; tick++) {
       if (!caller.isPaused) send(sent++)
       await new Promise(setImmediate)
     }
     t.ok(sent < 100, `${sent} requests were accepted`)
     caller.halfClose()
     caller.drain()
-    await soon(() => caller.isOver)
+    await pollUntil(() => caller.isOver)
     t.same([caller.outcome, acknowledged()], ['OK', [...Array(sent).keys()]])
   }
 )
@@ -47,7 +47,7 @@ t.test(
 t.test('stores the requests before a rejected one, and none after it', async t => {
   const { caller, send, acknowledged } = await serve()
   for (const sequence of [0, 1, 2, 4, 3]) send(sequence)
-  await soon(() => caller.isOver)
+  await pollUntil(() => caller.isOver)
   t.same(acknowledged(), [0, 1, 2])
   t.match(caller.error, { message: /Continue with sequence 3/ })
 })

@@ -1,7 +1,7 @@
 import assert from 'node:assert'
 import { type ContextStore, dcbFeature } from '../../../src/eventstore/index.js'
 import { append } from '../../eventstore/dcb/dcb-fixture.js'
-import { PlainStore } from '../../eventstore/dcb/plain-store.js'
+import { ReferenceStore } from '../../eventstore/dcb/reference-store.js'
 import { type PlainSelection, tagsRequest } from '../../support/dcb-messages.js'
 import type { AppendOperation } from '../history/operation.js'
 import { pick, randomFor } from '../world/randoms.js'
@@ -11,7 +11,7 @@ const TAGS = 8
 
 /** Makes a group's appends conditional, changes tags in between, and checks every result against a full scan. */
 export class TaggedLoad {
-  readonly #plain = new PlainStore()
+  readonly #plain = new ReferenceStore()
   /** The conditions of pending appends that no event has violated at any time since the call started. */
   readonly #unbroken = new Set<PlainSelection>()
 

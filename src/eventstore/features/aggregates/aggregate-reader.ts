@@ -84,13 +84,13 @@ export async function firstRemainingSequence(
   // The deleted range can end in the middle of a segment, either between two deletion steps or because the leader uses a different segment
   // size.
   const found: number[] = []
-  if (runs.some(({ extent: part }) => segment <= part && part < firstToken))
+  if (runs.some(({ extent }) => segment <= extent && extent < firstToken))
     await segments.cursor(firstToken).next(1, 0, found)
   const [firstPosition = Number.POSITIVE_INFINITY] = found
   let remaining = 0
-  for (const { extent: part, firstSequence, positions } of runs) {
-    if (part >= firstToken) break
-    const deleted = part < segment ? positions : positions.filter(position => position < firstPosition)
+  for (const { extent, firstSequence, positions } of runs) {
+    if (extent >= firstToken) break
+    const deleted = extent < segment ? positions : positions.filter(position => position < firstPosition)
     if (deleted.length > 0) remaining = firstSequence + deleted.length
   }
   return remaining

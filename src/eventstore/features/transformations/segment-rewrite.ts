@@ -95,7 +95,7 @@ async function fetchRewritten(
   const [expected] = await summaries(segment, context.segments.segmentOf(segment).nextToken, number)
   if (expected === undefined || (expected.version ?? 0) < number) return false
   await withTemporaryFile(context, async path => {
-    const { replace } = await context.segments.versions.rebuild({ expected: expected, sources, path })
+    const { replace } = await context.segments.versions.rebuild({ expected, sources, path })
     await replaceWhenUnused(environment, replace)
   })
   return true

@@ -138,11 +138,11 @@ export class StreamDelivery {
       if (isOutdated || lease.consumer !== this.#owners[lease.segment]) this.#revoke(lease)
     // A sequence key may now map to a different segment, so all old leases must end before a new one is granted.
     if (isOutdated && this.leases.size > 0) return
-    const { pending: unstored } = this.progress
-    if (this.#initialDelay === undefined) this.#grantLeases(withProgress(record, unstored))
+    const { pending } = this.progress
+    if (this.#initialDelay === undefined) this.#grantLeases(withProgress(record, pending))
     if (this.leases.size > 0) return
     this.#onAllReleased?.()
-    if (this.clients === 0 && unstored.length === 0) this.end()
+    if (this.clients === 0 && pending.length === 0) this.end()
   }
 
   #grantLeases(record: StreamRecord): void {

@@ -7,13 +7,13 @@ t.test(
   async t => {
     const store = new MemoryKeyValueStore()
     await store.open()
-    const folders = new RepairDirectories(store)
+    const repairDirectories = new RepairDirectories(store)
     const add = (contextId: number, n: number) =>
-      folders.add(contextId, { path: `/${n}`, directories: [] }, [[n, n + 1]])
+      repairDirectories.add(contextId, { path: `/${n}`, directories: [] }, [[n, n + 1]])
     for (let n = 0; n < 8; n++) await add(1, n)
     await t.rejects(add(1, 8), /already remembers 8 repair directories.*--forget-folders/)
     await add(2, 0)
-    await folders.forget(1, [0, 7])
+    await repairDirectories.forget(1, [0, 7])
     await add(1, 8)
     const restarted = new RepairDirectories(store)
     await restarted.load()

@@ -2,18 +2,18 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import t from 'tap'
 import { FaultyFileSystem } from '../../src/storage/testing.js'
 import { Gate } from '../cluster/memory/gate.js'
-import { AGGREGATES, contentOf, Member, move, receive, work } from './transfer-fixture.js'
-import { disk, pair, sameContent } from './transfer-pair.js'
+import { AGGREGATES, contentOf, Member, receive, runWorkload, transferState } from './transfer-fixture.js'
+import { assertSameContent, disk, pair } from './transfer-pair.js'
 
 t.test('ignores duplicate chunks and rejects out-of-order ones', async t => {
   const { leader, options } = await pair()
-  await work(leader, 60)
+  await runWorkload(leader, 60)
   const joined = await Member.open(options)
   const source = await leader.transfer.openSource()
   const sink = await joined.transfer.openSink()
-  const pieces: Buffer[] = []
-  for await (const piece of source.chunks(await sink.begin(source.manifest))) pieces.push(piece)
-  const segments = pieces.filter(piece => piece[0] === 1)
+  const chunks: Buffer[] = []
+  for await (const chunk of source.chunks(await sink.begin(source.manifest))) chunks.push(chunk)
+  const segments = chunks.filter(chunk => chunk[0] === 1)
   await t.rejects(sink.write(segments[1]!.subarray(0, 4)))
   await sink.write(segments[0]!)
   await sink.write(segments[0]!)
@@ -21,15 +21,15 @@ t.test('ignores duplicate chunks and rejects out-of-order ones', async t => {
   later.writeUIntBE(10, 5, 6)
   await t.rejects(sink.write(later), { message: /does not follow/ })
   await t.rejects(sink.commit(source.position), { message: /is incomplete/ })
-  for (const piece of pieces) await sink.write(piece)
+  for (const chunk of chunks) await sink.write(chunk)
   await joined.sequencer.pause(async () => {
     await sink.commit(source.position)
     joined.sequencer.position = source.position
   })
-  await sameContent(t, leader, joined, 'after the install')
-  await t.rejects(sink.write(pieces[0]!), { message: /ended/ })
+  await assertSameContent(t, leader, joined, 'after the install')
+  await t.rejects(sink.write(chunks[0]!), { message: /ended/ })
   await sink.abort()
-  await sameContent(t, leader, joined, 'an abort after the commit has no effect')
+  await assertSameContent(t, leader, joined, 'an abort after the commit has no effect')
   source.release()
   await leader.close()
   await joined.close()
@@ -37,7 +37,7 @@ t.test('ignores duplicate chunks and rejects out-of-order ones', async t => {
 
 t.test('detects a modified chunk before anything is installed', async t => {
   const { leader, options } = await pair()
-  await work(leader, 60)
+  await runWorkload(leader, 60)
   const joined = await Member.open(options)
   const source = await leader.transfer.openSource()
   const falsified = {
@@ -45,26 +45,26 @@ t.test('detects a modified chunk before anything is installed', async t => {
     manifest: source.manifest,
     release: () => source.release(),
     async *chunks(have: Buffer) {
-      for await (const piece of source.chunks(have)) {
-        if (piece[0] === 1) piece[300]! ^= 1
-        yield piece
+      for await (const chunk of source.chunks(have)) {
+        if (chunk[0] === 1) chunk[300]! ^= 1
+        yield chunk
       }
     }
   }
   await t.rejects(receive(falsified, joined), { message: /is corrupt/ })
   source.release()
   t.equal(joined.store.lastToken(), -1)
-  await move(leader, joined)
-  await sameContent(t, leader, joined, 'after an unmodified transfer')
+  await transferState(leader, joined)
+  await assertSameContent(t, leader, joined, 'after an unmodified transfer')
   await leader.close()
   await joined.close()
 })
 
 t.test('entries that the state already includes are not applied again', async t => {
   const { history, leader, options } = await pair()
-  await work(leader, 50)
+  await runWorkload(leader, 50)
   const joined = await Member.open(options)
-  await move(leader, joined)
+  await transferState(leader, joined)
   const before = await contentOf(joined, AGGREGATES)
   for (const entry of history.entries) {
     await joined.machine.prepare(entry.data)
@@ -78,11 +78,11 @@ t.test('entries that the state already includes are not applied again', async t 
 
 t.test('no checkpoint is taken until the sequencer knows the position of the new state', async t => {
   const { history, leader, options } = await pair()
-  await work(leader, 30)
+  await runWorkload(leader, 30)
   const behind = await Member.open(options)
   await behind.sequencer.follow(10)
   const { position } = behind.sequencer
-  await move(leader, behind)
+  await transferState(leader, behind)
   behind.sequencer.position = position
   await behind.checkpoint()
   t.equal(behind.eventStore.checkpointer.newest(7)?.position.index, history.lastIndex)
@@ -94,11 +94,11 @@ t.test(
   'rejects other transfers while a state is being installed, without disturbing the install',
   async t => {
     const { leader, options } = await pair()
-    await work(leader, 60)
+    await runWorkload(leader, 60)
     const joined = await Member.open(options)
     const source = await leader.transfer.openSource()
     const sink = await joined.transfer.openSink()
-    for await (const piece of source.chunks(await sink.begin(source.manifest))) await sink.write(piece)
+    for await (const chunk of source.chunks(await sink.begin(source.manifest))) await sink.write(chunk)
     const asked: Promise<unknown>[] = []
     const fs = options.fs as FaultyFileSystem
     fs.injectFault(operation => {
@@ -112,10 +112,10 @@ t.test(
       joined.sequencer.position = source.position
     })
     t.ok(asked.length > 2)
-    for (const answer of await Promise.all(asked))
-      t.match(answer, { code: 'AXONIQ-1900', message: /replaced/ })
+    for (const response of await Promise.all(asked))
+      t.match(response, { code: 'AXONIQ-1900', message: /replaced/ })
     fs.injectFault(undefined)
-    await sameContent(t, leader, joined, 'after the install')
+    await assertSameContent(t, leader, joined, 'after the install')
     const given = await joined.transfer.openSource()
     t.same(given.position, source.position)
     given.release()
@@ -127,12 +127,12 @@ t.test(
 
 t.test('a transfer fails with a clear error if the sender loses a segment while it runs', async t => {
   const { leader, options } = await pair()
-  await work(leader, 200)
+  await runWorkload(leader, 200)
   const joined = await Member.open(options)
   const fs = leader.options.fs as FaultyFileSystem
   const doomed = fs.paths.filter(path => path.endsWith('.events'))[3]!
   await t.rejects(
-    move(leader, joined, { onPiece: async piece => (piece === 1 ? fs.remove(doomed) : undefined) }),
+    transferState(leader, joined, { onChunk: async chunk => (chunk === 1 ? fs.remove(doomed) : undefined) }),
     {
       code: 'AXONIQ-9000',
       message: /is corrupt, and cannot be sent to a peer until it is repaired/
@@ -145,11 +145,11 @@ t.test('a transfer fails with a clear error if the sender loses a segment while 
 t.test('a source includes the requested log index, or is rejected if that index does not exist', async t => {
   const { history, leader } = await pair()
   await t.rejects(leader.transfer.openSource(), { code: 'AXONIQ-7000' })
-  await work(leader, 10)
+  await runWorkload(leader, 10)
   const oldest = await leader.transfer.openSource()
   const { index } = oldest.position
   t.equal(index, history.lastIndex, 'a checkpoint is taken if there is none')
-  await work(leader, 10)
+  await runWorkload(leader, 10)
   const second = await leader.transfer.openSource()
   t.equal(second.position.index, index, 'the newest checkpoint is recent enough')
   const third = await leader.transfer.openSource(index + 1)
@@ -173,7 +173,7 @@ t.test(
   'receives only one state at a time, and rejects an unsuitable one before anything is sent',
   async t => {
     const { history, leader } = await pair()
-    await work(leader, 50)
+    await runWorkload(leader, 50)
     const source = await leader.transfer.openSource()
     const fs = new FaultyFileSystem({ seed: 1, spaceBytes: 12_000 })
     const small = await Member.open(disk(history, { fs, event: { freeBytesMin: 4000 } }))
@@ -195,24 +195,24 @@ t.test(
   'if the disk fills up during a transfer, the old state remains and a later transfer succeeds',
   async t => {
     const { history, leader, options } = await pair()
-    await work(leader, 200)
+    await runWorkload(leader, 200)
     const fs = options.fs as FaultyFileSystem
     const behind = await Member.open(options)
     await behind.sequencer.follow(30)
     const before = await contentOf(behind, AGGREGATES)
     await t.rejects(
-      move(leader, behind, {
-        onPiece: async piece => {
-          if (piece === 2) fs.spaceBytes = 40_000
+      transferState(leader, behind, {
+        onChunk: async chunk => {
+          if (chunk === 2) fs.spaceBytes = 40_000
         }
       }),
       { name: 'StorageFullError' }
     )
     t.same(await contentOf(behind, AGGREGATES), before)
     fs.spaceBytes = Number.MAX_SAFE_INTEGER
-    await move(leader, behind)
+    await transferState(leader, behind)
     await behind.sequencer.follow(history.lastIndex)
-    await sameContent(t, leader, behind, 'after space was freed')
+    await assertSameContent(t, leader, behind, 'after space was freed')
     await leader.close()
     await behind.close()
   }
@@ -220,30 +220,30 @@ t.test(
 
 t.test('the data of an interrupted transfer is removed after ten minutes or at a restart', async t => {
   const { leader, options } = await pair()
-  await work(leader, 200)
+  await runWorkload(leader, 200)
   const fs = options.fs as FaultyFileSystem
   const incoming = () => fs.paths.filter(path => path.includes('/incoming-'))
   let joined = await Member.open(options)
-  await t.rejects(move(leader, joined, { breakAt: 5 }), { name: 'BrokenOff' })
+  await t.rejects(transferState(leader, joined, { breakAt: 5 }), { name: 'TransferInterruptedError' })
   t.ok(incoming().length > 0)
   joined.clock.advance(9 * 60_000)
   await new Promise(resolve => setImmediate(resolve))
   t.ok(incoming().length > 0, 'retained for the next attempt')
   joined.clock.advance(2 * 60_000)
   while (incoming().length > 0) await new Promise(resolve => setImmediate(resolve))
-  await t.rejects(move(leader, joined, { breakAt: 5 }), { name: 'BrokenOff' })
+  await t.rejects(transferState(leader, joined, { breakAt: 5 }), { name: 'TransferInterruptedError' })
   await joined.close()
   joined = await Member.open(options)
   t.same(incoming(), [])
-  await move(leader, joined)
-  await sameContent(t, leader, joined, 'at the end')
+  await transferState(leader, joined)
+  await assertSameContent(t, leader, joined, 'at the end')
   await leader.close()
   await joined.close()
 })
 
 t.test('deleting a context or stopping the store aborts its transfers', async t => {
   const { history, leader, options } = await pair()
-  await work(leader, 100)
+  await runWorkload(leader, 100)
   const joined = await Member.open(options)
   const source = await leader.transfer.openSource()
   const sink = await joined.transfer.openSink()
@@ -260,21 +260,21 @@ t.test('deleting a context or stopping the store aborts its transfers', async t 
 
 t.test('a chunk that is being written while its context is deleted leaves no file behind', async t => {
   const { leader, options } = await pair()
-  await work(leader, 100)
+  await runWorkload(leader, 100)
   const joined = await Member.open(options)
   const source = await leader.transfer.openSource()
   const sink = await joined.transfer.openSink()
-  const piece = await first(source.chunks(await sink.begin(source.manifest)))
+  const chunk = await first(source.chunks(await sink.begin(source.manifest)))
   const fs = options.fs as FaultyFileSystem
   const open = fs.open.bind(fs)
   const slowDisk = new Gate()
   fs.open = (path, mode) => slowDisk.opened.then(() => open(path, mode))
-  const writing = sink.write(piece!)
+  const writing = sink.write(chunk!)
   await nextTurn()
   fs.open = open
   const deleting = joined.deleteContext()
   // Long enough for a deletion that wrongly does not wait for the write.
-  for (let turn = 0; turn < 100; turn++) await nextTurn()
+  for (let tick = 0; tick < 100; tick++) await nextTurn()
   slowDisk.open()
   await Promise.all([writing, deleting])
   t.same(

@@ -3,9 +3,9 @@ import { dcbFeature, encodeRetryMarker } from '../../../src/eventstore/index.js'
 import { SeededRandom } from '../../../src/storage/testing.js'
 import { eventually } from '../../plugins/grpc/fixture.js'
 import { appendRequest, type PlainSelection, sourceRequest, tagsRequest } from '../../support/dcb-messages.js'
-import { GroupHistory, Member, move } from '../transfer-fixture.js'
-import { append, commit, dcbDisk, idOf, settled, source } from './dcb-fixture.js'
-import { PlainStore } from './plain-store.js'
+import { GroupHistory, Member, transferState } from '../transfer-fixture.js'
+import { append, commit, dcbDisk, idOf, source, untilIndexIdle } from './dcb-fixture.js'
+import { ReferenceStore } from './reference-store.js'
 
 const NAMES = ['A', 'B', 'C', '', 'N'.repeat(300)]
 /** Includes tags that differ only in where the key ends or in their last byte, and one that resembles a name. */
@@ -13,7 +13,7 @@ const COMMON_TAGS = ['a=b', 'ab=', '=ab', '=', '=A', `k=${'v'.repeat(300)}1`, `k
 
 /** Generates random appends, conditions and tag changes, and applies the resulting log to a reference model. */
 class Load {
-  readonly plain = new PlainStore()
+  readonly plain = new ReferenceStore()
   readonly history = new GroupHistory()
   readonly #random: SeededRandom
   #applied = 0
@@ -35,10 +35,10 @@ class Load {
       for (let ticks = this.#random.below(60); ticks > 0; ticks--) await undefined
       const events = [this.#event(), ...this.#some(2, () => this.#event())]
       const unless = this.selection()
-      return { id: events[0]!.id, unless, verdict: await append(store, events, unless) }
+      return { id: events[0]!.id, unless, outcome: await append(store, events, unless) }
     })
     const [results] = await Promise.all([Promise.all(appends), ...changes])
-    const unexplained = new Set(results.filter(({ verdict }) => verdict === 'conflict'))
+    const unexplained = new Set(results.filter(({ outcome }) => outcome === 'conflict'))
     for (;;) {
       for (const result of unexplained) if (plain.select(result.unless).length > 0) unexplained.delete(result)
       const entry = this.history.entries[this.#applied]
@@ -48,10 +48,10 @@ class Load {
     }
     this.refusedInApply -= changes.length
     if (unexplained.size > 0) throw new Error(`rejected without a match: ${JSON.stringify([...unexplained])}`)
-    for (const { id, verdict } of results) {
+    for (const { id, outcome } of results) {
       const token = plain.events.findLastIndex(event => event.id === id)
-      if (verdict !== (token < 0 ? 'conflict' : token))
-        throw new Error(`${id} returned ${verdict}, but a scan finds ${token}`)
+      if (outcome !== (token < 0 ? 'conflict' : token))
+        throw new Error(`${id} returned ${outcome}, but a scan finds ${token}`)
     }
   }
 
@@ -115,11 +115,11 @@ for (let seed = 1; seed <= (process.env.CI_FULL ? 40 : 2); seed++) {
       for (let round = 0; round < 50; round++) await load.round(leader)
       await load.compare(t, leader, 'the leader')
       await leader.checkpoint()
-      if (phase === 2) await move(leader, follower)
+      if (phase === 2) await transferState(leader, follower)
       await follower.sequencer.follow(load.history.entries.length)
       await load.compare(t, follower, phase === 2 ? 'a member whose files were replaced' : 'a follower')
-      await settled(follower.store)
-      t.match(await settled(leader.store), { unindexedEvents: 0 })
+      await untilIndexIdle(follower.store)
+      t.match(await untilIndexIdle(leader.store), { unindexedEvents: 0 })
       await leader.close()
       leader = await Member.open({ ...options, known: load.history.entries.length })
     }
@@ -190,7 +190,7 @@ t.test('a stream delivers each match once while events arrive and a transfer rep
   })()
   for (let i = 0; i < 600; i++) {
     await append(leader.store, [{ id: `${i}`, name: 'A', tags: [`seat=${i % 3}`] }])
-    if (i === 400) await move(leader, follower)
+    if (i === 400) await transferState(leader, follower)
     else if (i < 200 || i > 400) await follower.sequencer.follow(i + 1)
     if (i % 7 === 0) await new Promise(resolve => setImmediate(resolve))
   }

@@ -11,7 +11,7 @@ import { decodeMessage } from '../../../src/wire/index.js'
 import { type PlainSelection, tagText, type Wanted } from '../../support/dcb-messages.js'
 
 /** A reference model of a DCB context. It has no index and no two-phase check, and scans all events for every request. */
-export class PlainStore {
+export class ReferenceStore {
   readonly events: { readonly id: string; readonly name: string; readonly tags: Set<string> }[] = []
 
   /** Returns the tokens of the matching events. */

@@ -61,23 +61,23 @@ async function tamper(
   return length
 }
 
-const { aggregateRun, highestSequence, extentMarker: partMarker, extent: segmentPart } = KeyKind
+const { aggregateRun, highestSequence, extentMarker, extent } = KeyKind
 const cases: Record<
   string,
   readonly [kinds: readonly number[], change: (value: Buffer) => Buffer | undefined]
 > = {
-  unchanged: [[segmentPart], value => value],
-  lost: [[segmentPart], () => undefined],
+  unchanged: [[extent], value => value],
+  lost: [[extent], () => undefined],
   'with a flipped bit': [
-    [segmentPart],
+    [extent],
     value => Buffer.concat([value.subarray(0, -1), Buffer.of(value.at(-1)! ^ 4)])
   ],
   'describing other records': [
-    [segmentPart],
+    [extent],
     value => encodeExtent({ ...decodeExtent(value)!, recordsCrc: 12345 })
   ],
   'lost along with all other indexes': [
-    [aggregateRun, highestSequence, partMarker, segmentPart],
+    [aggregateRun, highestSequence, extentMarker, extent],
     () => undefined
   ]
 }
